@@ -130,6 +130,8 @@ pub struct Config {
     pub streams: usize,
     /// The time in which everything that this validator keeps is read once, to find damage.
     pub scrub_every: Duration,
+    /// The number of outputs from which a ledger is joined from a snapshot; `None` if it never is.
+    pub snapshot_min_outputs: Option<u64>,
     /// Export of traces; `None` when it is off.
     pub traces: Option<TraceSettings>,
     /// The log filter: a level, or directives of `tracing`.
@@ -228,6 +230,8 @@ struct ConfigFile {
     #[serde(default)]
     scrub: WrittenScrub,
     #[serde(default)]
+    join: WrittenJoin,
+    #[serde(default)]
     traces: traces::TracesSection,
     #[serde(default)]
     log: Option<String>,
@@ -284,6 +288,13 @@ struct WrittenScrub {
     every_s: Option<u64>,
 }
 
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WrittenJoin {
+    snapshot: Option<bool>,
+    min_outputs: Option<u64>,
+}
+
 /// Upper limit of `streams`: more than one process has file descriptors for.
 const STREAMS_MAX: usize = 100_000;
 
@@ -318,6 +329,7 @@ impl Config {
             mempool,
             streams,
             scrub,
+            join,
             traces,
             log,
             log_format,
@@ -325,18 +337,7 @@ impl Config {
         } = written;
         check_name("name", &name)?;
         let peers = checked_peers(peers)?;
-        let listen = Listen {
-            api: listens("listen.api", &overrides.api, listen.api, 9984)?,
-            api_events: listens(
-                "listen.api_events",
-                &overrides.api_events,
-                listen.api_events,
-                9985,
-            )?,
-            admin: listens("listen.admin", &overrides.admin, listen.admin, 9986)?,
-            mesh: listens("listen.mesh", &overrides.mesh, listen.mesh, 9987)?,
-        };
-        check_distinct(&listen)?;
+        let listen = listen.checked(overrides)?;
         let log = log_filter(overrides.log.clone().or(log))?;
         let order = overrides.order.or(order).unwrap_or(OrderKind::Raft);
         let store = overrides.store.or(store).unwrap_or(StoreKind::Embedded);
@@ -368,11 +369,25 @@ impl Config {
             mempool: mempool.checked()?,
             streams: streams.checked()?,
             scrub_every: scrub.checked()?,
+            snapshot_min_outputs: join.min_outputs(),
             traces: traces.checked(base, overrides)?,
             log,
             log_format: overrides.log_format.or(log_format).unwrap_or(LogFormat::Text),
             create_keys: overrides.create_keys.unwrap_or(create_keys),
         })
+    }
+}
+
+impl WrittenListen {
+    fn checked(self, overrides: &Overrides) -> Result<Listen, String> {
+        let listen = Listen {
+            api: listens("listen.api", &overrides.api, self.api, 9984)?,
+            api_events: listens("listen.api_events", &overrides.api_events, self.api_events, 9985)?,
+            admin: listens("listen.admin", &overrides.admin, self.admin, 9986)?,
+            mesh: listens("listen.mesh", &overrides.mesh, self.mesh, 9987)?,
+        };
+        check_distinct(&listen)?;
+        Ok(listen)
     }
 }
 
@@ -411,6 +426,12 @@ impl WrittenStreams {
             Some(most @ 1..=STREAMS_MAX) => Ok(most),
             Some(other) => Err(format!("streams.most: {other} must be from 1 to {STREAMS_MAX}")),
         }
+    }
+}
+
+impl WrittenJoin {
+    fn min_outputs(self) -> Option<u64> {
+        self.snapshot.unwrap_or(true).then(|| self.min_outputs.unwrap_or(100_000))
     }
 }
 

@@ -9,11 +9,11 @@ use std::{
 };
 
 use cairn_ledger::{
-    block::Block,
+    block::{Block, Header},
     execution::Outcome,
     federation::{Election, FederationTip},
     genesis::Genesis,
-    ids::Height,
+    ids::{Height, Position},
     json::Strictness,
     receipt::{Receipt, SetChange},
     recovery::is_recovery,
@@ -33,6 +33,8 @@ const COPIES: &str = "federation";
 pub struct Era {
     /// The height of the block that made them validators; 0 for those of the genesis.
     pub made: Height,
+    /// The last position of the ordered log in that block.
+    pub order_to: Position,
     /// The validators.
     pub set: Arc<ValidatorSet>,
     /// The proof that they are; `None` for those of the genesis.
@@ -47,8 +49,9 @@ pub struct History {
     /// Oldest first; at least one.
     eras: Vec<Era>,
     tip: RwLock<FederationTip>,
-    /// The directory with copies of the blocks that changed the federation: a damaged block is fetched
-    /// from a peer, and who the peers are follows from these. `None` without a data directory.
+    /// The directory with copies of the blocks that changed the federation: a damaged or absent
+    /// block is fetched from a peer, and who the peers are follows from these. `None` without a data
+    /// directory.
     copies: Option<PathBuf>,
     founders: usize,
     /// The blocks with which the chain continued after the loss of a quorum.
@@ -60,7 +63,8 @@ impl History {
     pub fn founded(genesis: &Genesis) -> Self {
         let tip = FederationTip::founded(genesis);
         let set = Arc::clone(tip.set());
-        let eras = vec![Era { made: Height(0), set, proof: None, elections: Vec::new() }];
+        let (made, order_to) = (Height(0), Position(0));
+        let eras = vec![Era { made, order_to, set, proof: None, elections: Vec::new() }];
         let founders = genesis.validators().len();
         Self { eras, tip: RwLock::new(tip), copies: None, founders, recoveries: Vec::new() }
     }
@@ -105,12 +109,18 @@ impl History {
         Ok(history)
     }
 
-    /// Executes the elections, votes and registrations of a block.
+    /// Takes a stored block that changed the federation.
     fn take(&mut self, store: &dyn Store, height: Height) -> Result<(), StoreError> {
         let block = match store.block(height) {
             Ok(block) => block.ok_or_else(|| corrupt(height, "it is not there"))?,
             Err(error) => self.copy(height).ok_or(error)?,
         };
+        self.execute(&block)
+    }
+
+    /// Executes the elections, votes and registrations of a block.
+    fn execute(&mut self, block: &Block) -> Result<(), StoreError> {
+        let Header { height, order_to, .. } = block.header;
         let body = block.body.iter().zip(&block.outcomes);
         let committed = body.filter(|(_, outcome)| **outcome == Outcome::Committed);
         let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();
@@ -123,9 +133,10 @@ impl History {
             self.recoveries.push(height);
         }
         if !tip.record().has_members_of(self.tip.get_mut().record()) {
-            let proof = Some(SetChange::of(&block, &self.era().set, tip.record()));
+            let proof = Some(SetChange::of(block, &self.era().set, tip.record()));
             let elections = self.tip.get_mut().record().concluded(height, &parsed);
-            self.eras.push(Era { made: height, set: Arc::clone(tip.set()), proof, elections });
+            let set = Arc::clone(tip.set());
+            self.eras.push(Era { made: height, order_to, set, proof, elections });
         }
         *self.tip.get_mut() = tip;
         Ok(())
@@ -136,24 +147,44 @@ impl History {
     /// # Errors
     /// As [`History::read`].
     pub fn followed(&self, store: &dyn Store) -> Result<Self, StoreError> {
-        let (eras, tip) = (self.eras.clone(), RwLock::new(self.tip()));
-        let (copies, recoveries) = (self.copies.clone(), self.recoveries.clone());
-        let mut next = Self { eras, tip, copies, founders: self.founders, recoveries };
+        let mut next = self.fork();
         next.take(store, store.tip().0.height)?;
         Ok(next)
     }
 
-    /// Keeps a copy of a block that changed the federation.
-    pub(crate) fn keep(&self, block: &Block) {
-        let Some(copies) = &self.copies else { return };
+    /// The history after the next block that changed the federation, which comes from a peer and is
+    /// not in the store. A copy of it is kept.
+    ///
+    /// # Errors
+    /// A sentence that says why it is not that block.
+    pub(crate) fn skip_to(&self, change: &Block) -> Result<Self, String> {
+        let (height, mut next) = (change.header.height, self.fork());
+        self.verify(change).map_err(|error| format!("block {height}: {error}"))?;
+        // Its header names the federation before it, so no change can be left out.
+        if next.execute(change).is_err() || next.tip().changed() <= self.tip().changed() {
+            return Err(format!("block {height} is not the next change of the federation"));
+        }
+        let unkept = || format!("no copy of block {height} can be written");
+        self.keep(change).then_some(next).ok_or_else(unkept)
+    }
+
+    fn fork(&self) -> Self {
+        let (eras, tip) = (self.eras.clone(), RwLock::new(self.tip()));
+        let (copies, recoveries) = (self.copies.clone(), self.recoveries.clone());
+        Self { eras, tip, copies, founders: self.founders, recoveries }
+    }
+
+    /// Keeps a copy of a block that changed the federation. Returns false if that fails.
+    pub(crate) fn keep(&self, block: &Block) -> bool {
+        let Some(copies) = &self.copies else { return true };
         let path = copies.join(block.header.height.to_string());
         let bytes = block.encode(self.founders);
         let kept = fs::create_dir_all(copies).is_ok()
             && replace(&path, |file| file.write_all(&bytes)).is_ok();
         if !kept {
-            // It is needed only if the block is damaged, too.
             tracing::warn!(target: "cairn_node::node", path = %path.display(), "no copy of a block that changed the federation was kept");
         }
+        kept
     }
 
     /// Keeps the copies that a crash or an import has left out.

@@ -3,7 +3,10 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -38,6 +41,7 @@ mod era;
 mod examination;
 mod failures;
 mod founding;
+mod join;
 mod known_height;
 mod listeners;
 mod log;
@@ -341,6 +345,7 @@ impl Running {
             listener: listeners.mesh,
             election_problem: ElectionProblem::default(),
             incarnation: u64::from_be_bytes(clock::random()),
+            has_joined: AtomicBool::new(false),
             config,
         };
         let era = eras.begin(history, Some(signing)).await?;
@@ -405,7 +410,18 @@ impl Running {
                 break (reason, Some(era));
             }
             eras.mempool.set_order(None);
+            let wants_snapshot = era.wants_snapshot.load(Ordering::Relaxed);
             let next = match era.end().await {
+                Ok(_) if wants_snapshot => {
+                    let joined = tokio::select! {
+                        () = shutdown.requested() => break (Ok(()), None),
+                        joined = eras.join() => joined,
+                    };
+                    match joined {
+                        Ok(history) => eras.begin(history, None).await,
+                        Err(failure) => Err(failure),
+                    }
+                }
                 Ok(End::ValidatorsChanged) => eras.next().await,
                 Ok(End::Stopped) => eras.again().await,
                 Err(fatal) => break (Err(fatal_failure(fatal)), None),
@@ -446,6 +462,9 @@ async fn reason_to_end(era: &Era, shutdown: &mut ShutdownSignal) -> Option<Resul
             () = shutdown.requested() => return Some(Ok(())),
             () = era.shell.ended() => return None,
             _ = look.tick() => {
+                if era.wants_snapshot.load(Ordering::Relaxed) {
+                    return None;
+                }
                 match &*era.log_ended.borrow() {
                     None => {}
                     Some(LogEnd::Failed(failure)) => return Some(Err(failure.clone())),

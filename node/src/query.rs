@@ -123,6 +123,11 @@ impl Query {
         (height, changed.unwrap_or(Height(0)))
     }
 
+    /// What the store still lacks of the history before its snapshot, if anything.
+    pub fn incomplete_because(&self) -> Option<String> {
+        self.store.incomplete_because()
+    }
+
     /// Height of the last stored block, as a channel that changes with each block.
     pub fn heights(&self) -> watch::Receiver<Height> {
         self.store.tips()

@@ -44,6 +44,8 @@ mod full_disk;
 mod heal;
 #[path = "processes/idle.rs"]
 mod idle;
+#[path = "processes/joining.rs"]
+mod joining;
 #[path = "processes/long_outage.rs"]
 mod long_outage;
 #[path = "processes/lost_log.rs"]

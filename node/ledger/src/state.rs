@@ -81,6 +81,13 @@ impl StateHash {
         }
         self.rows = self.rows.checked_sub(1).expect("a removed row was added before");
     }
+    /// Adds all rows of another set, which has none in common with this one.
+    pub fn merge(&mut self, other: &Self) {
+        for (lane, other) in self.lanes.iter_mut().zip(other.lanes.iter()) {
+            *lane = lane.wrapping_add(*other);
+        }
+        self.rows += other.rows;
+    }
     /// The number of rows.
     pub fn rows(&self) -> u64 {
         self.rows
@@ -170,7 +177,9 @@ mod tests {
             prop_assert_eq!(forward.root(), backward.root());
 
             let stays = stays.min(numbers.len());
-            let mut state = forward;
+            let mut state = with(numbers[..stays].iter().copied());
+            state.merge(&with(numbers[stays..].iter().copied()));
+            prop_assert_eq!(&state, &forward);
             for (at, row) in numbers[stays..].iter().copied().map(row) {
                 state.remove(&at, &row);
             }

@@ -53,12 +53,17 @@ mod proposed;
 mod quorum_height;
 mod reader;
 mod signing;
+mod snapshots;
 mod timers;
 
 pub use peer_reports::PeerReports;
 pub use quorum_height::QuorumHeightReader;
 
-pub(crate) use self::{effects::guests, peers::ask_consent};
+pub(crate) use self::{
+    effects::guests,
+    peers::{Request, ask_blocks, ask_consent},
+    snapshots::{Offer, SnapshotRequest},
+};
 use self::{pace::ProposalPace, proposed::Proposals, signing::SignHold, timers::Timers};
 
 /// How long the log may take to provide the body of a proposal before it is requested from a peer.
@@ -150,6 +155,8 @@ pub struct Parts {
     pub evidence: PathBuf,
     /// Answers peers that ask for the consent to a protocol.
     pub sign_consent: SignConsent,
+    /// No block is requested from a peer until this is true, or closed: a snapshot may come instead.
+    pub may_fetch: watch::Receiver<bool>,
 }
 
 /// Signs the consent to a protocol, or says why not. It may wait for the store.
@@ -314,6 +321,7 @@ impl Shell {
             newest_signatures: newest_signatures.clone(),
             reports: reports.clone(),
             sign_consent: parts.sign_consent.clone(),
+            snapshots: snapshots::SnapshotServer::new(parts.store.clone(), parts.history.clone()),
         };
         parts.mesh.serve(Channel::Blocks, Arc::new(blocks));
 
@@ -441,6 +449,7 @@ struct Chain {
     mempool: Arc<Mempool>,
     metrics: Arc<Metrics>,
     evidence: PathBuf,
+    may_fetch: watch::Receiver<bool>,
     inbox: Inbox,
     runtime: Handle,
     tip: watch::Sender<Tip>,
@@ -509,6 +518,7 @@ impl Chain {
             mempool,
             metrics,
             evidence,
+            may_fetch,
         } = parts;
         let validators = set.validators().len();
         let replay = replay
@@ -539,6 +549,7 @@ impl Chain {
             mempool,
             metrics,
             evidence,
+            may_fetch,
             inbox,
             runtime,
             tip,

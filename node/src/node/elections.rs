@@ -173,6 +173,10 @@ impl Elections {
     }
 
     fn check_quorum(&self, change: &Member, record: &Federation) -> Result<(), String> {
+        // Otherwise the last validator that has all blocks could leave.
+        if let Some(why) = self.query.incomplete_because().filter(|_| change.validator.power == 0) {
+            return Err(format!("votes to remove {} later: {why}", change.validator.name));
+        }
         let status = self.status.borrow().clone();
         let running =
             RunningMembers { voting: &status.voting_validators, joining: &status.joining };

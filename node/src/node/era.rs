@@ -5,7 +5,10 @@
 //! mempool and API go on meanwhile. So no part of an era has to handle another set of validators,
 //! and no message, vote or log entry of one era counts in another.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
 use cairn_ledger::{
     federation::Member,
@@ -74,6 +77,8 @@ pub(super) struct EraOpener {
     pub(super) election_problem: ElectionProblem,
     /// Random for each start of the process.
     pub(super) incarnation: u64,
+    /// Whether this process has tried to join from a snapshot. It tries once.
+    pub(super) has_joined: AtomicBool,
 }
 
 /// A running era.
@@ -81,6 +86,8 @@ pub(super) struct Era {
     pub(super) shell: Shell,
     pub(super) order: Arc<dyn Order>,
     pub(super) log_ended: watch::Receiver<Option<LogEnd>>,
+    /// Set when a snapshot should replace the blocks that this validator lacks.
+    pub(super) wants_snapshot: Arc<AtomicBool>,
     mesh: Arc<Mesh>,
     tasks: Vec<AbortHandle>,
 }
@@ -171,7 +178,6 @@ impl EraOpener {
             mesh: &mesh,
             metrics,
             tikv: self.tikv.as_ref(),
-            store: &**store,
         };
         let (order, log_ended) = opening.order(&signing, tip.order).await?;
         let Signing {
@@ -192,6 +198,7 @@ impl EraOpener {
         let member = SigningKey::from_seed(self.member_key.seed());
         let signer = Arc::new(ConsentSigner { member, query: Arc::clone(&self.query) });
         let for_peers = Arc::clone(&signer);
+        let (allow_fetching, may_fetch) = watch::channel(false);
         let shell = Shell::start(
             Parts {
                 history: Arc::clone(&history),
@@ -207,6 +214,7 @@ impl EraOpener {
                 metrics: Arc::clone(metrics),
                 evidence: config.data.join("evidence.jsonl"),
                 sign_consent: Arc::new(move |protocol| for_peers.sign(protocol)),
+                may_fetch,
             },
             &tokio::runtime::Handle::current(),
         );
@@ -240,6 +248,8 @@ impl EraOpener {
         self.status.send_replace(reporter.status(&shell.status().borrow()));
         let reporting = tokio::spawn(reporter.run(shell.status(), Arc::clone(&self.status)));
         let mut tasks = vec![reporting.abort_handle()];
+        let wants_snapshot = Arc::default();
+        tasks.extend(self.compare_with_peers(&mesh, &set, allow_fetching, &wants_snapshot));
         if recovers {
             tasks.push(tokio::spawn(recovery.run()).abort_handle());
         }
@@ -278,11 +288,11 @@ impl EraOpener {
                 tasks.push(tokio::spawn(elections.run()).abort_handle());
             }
         }
-        Ok(Era { shell, order, log_ended, mesh, tasks })
+        Ok(Era { shell, order, log_ended, wants_snapshot, mesh, tasks })
     }
 
     /// Connects nothing before it is started.
-    fn connections(&self, peers: Peers, history: &History) -> Arc<Mesh> {
+    pub(super) fn connections(&self, peers: Peers, history: &History) -> Arc<Mesh> {
         let others = (0..).zip(&peers.contacts).filter(|(index, _)| *index != peers.me);
         for (_, Contact { name, .. }) in others.filter(|(_, it)| it.address.is_empty()) {
             // The validator whose name is smaller connects to the other one.

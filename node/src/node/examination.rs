@@ -47,7 +47,8 @@ pub(crate) fn examine(config: &Config) -> Result<Examined, Failure> {
     }
     let search = open_search(config, store, &opened.http.api.metrics)?;
     // A missing block delays the search index, but not the check of its files.
-    while search.nearly().is_none() || search.height().is_err() && damaged.is_empty() {
+    let has_all = damaged.is_empty() && store.incomplete_because().is_none();
+    while search.nearly().is_none() || search.height().is_err() && has_all {
         std::thread::sleep(Duration::from_millis(20));
     }
     search.stop();

@@ -13,10 +13,9 @@ use cairn_order::{
 };
 use tokio::sync::watch;
 
-use cairn_store::Store;
 use sha2::{Digest, Sha256};
 
-use super::{signing::Signing, store_failure, tikv::Tikv};
+use super::{signing::Signing, tikv::Tikv};
 use crate::{
     config::{Config, OrderKind},
     exit::{ExitCode, Failure},
@@ -32,7 +31,6 @@ pub(super) struct LogOpener<'a> {
     pub(super) mesh: &'a Arc<Mesh>,
     pub(super) metrics: &'a Metrics,
     pub(super) tikv: Option<&'a Tikv>,
-    pub(super) store: &'a dyn Store,
 }
 
 /// Why a log cannot go on.
@@ -80,7 +78,7 @@ impl LogOpener<'_> {
             )),
             OrderKind::Memory => Ok((Arc::new(Memory::after(tip)), watch::channel(None).1)),
             OrderKind::Raft => {
-                let Era { made, .. } = *self.history.era();
+                let Era { made, order_to: before, .. } = *self.history.era();
                 let (name, chain) = raft_of(self.history);
                 if made == Height(0) {
                     let expected = tip > Position(0)
@@ -90,8 +88,6 @@ impl LogOpener<'_> {
                 }
                 // Each set of validators has a log of its own, which begins after the last block of
                 // the set before it.
-                let before = self.store.header(made).map_err(store_failure)?;
-                let before = before.map_or(tip, |header| header.order_to);
                 let blocks = Position(tip.0.saturating_sub(before.0));
                 let expected = blocks > Position(0) || signing.highest_stored_height > made;
                 let opened = self.raft(&name, chain, signing.member, expected, blocks).await?;

@@ -351,6 +351,8 @@ impl StatusReporter {
             Some(format!("it has {tip} blocks of the {highest} that it had once"))
         } else if behind > READY_WITHIN_BLOCKS {
             Some(format!("{behind} blocks behind the best peer"))
+        } else if let Some(why) = self.store.incomplete_because() {
+            Some(why)
         } else if self.is_unknown_to_all() {
             Some("no validator has connected: an election has to propose this one".to_owned())
         } else if !is_alone

@@ -7,11 +7,16 @@
 //! * [`index`]: the query index, which [`indexing`] writes behind the commits. [`Pending`] answers
 //!   for the blocks that it does not contain yet.
 //! * [`opening`] and [`replay`]: the start. [`repair`]: damaged blocks. [`scrub`]: finds damage in
-//!   all of these files; [`renewal`]: replaces a damaged query index.
+//!   all of these files; [`renewal`]: replaces a damaged or partial query index.
+//! * [`chunks`]: the state at a height, for a validator that joins. [`install`]: begins with such a
+//!   state; [`backfill`]: the blocks before it.
 
+mod backfill;
+mod chunks;
 mod cores;
 mod index;
 mod indexing;
+mod install;
 mod opening;
 mod outputs;
 mod record;
@@ -38,6 +43,7 @@ use cairn_ledger::{
     block::{self, Block, Header, Place, Tip},
     genesis::Genesis,
     ids::{Height, OutputReference, PublicKey, TransactionId},
+    limits::BLOCK_BYTES_MAX,
     rules::{OutputState, Reads, View},
     state::{Changes, StateHash},
 };
@@ -45,9 +51,12 @@ use cairn_metrics::Histogram;
 use parking_lot::{Condvar, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
 
+pub use self::chunks::IdRange;
 use self::{
+    chunks::SpentSince,
     index::Index,
     outputs::Outputs,
+    renewal::Renewal,
     repair::Damage,
     replay::{Blocks, Decode},
     segments::Log,
@@ -75,6 +84,8 @@ struct Options {
     /// Commits wait while the pending rows have a greater weight. A transaction usually has two or
     /// three rows, but may have a thousand.
     pending_weight_max: usize,
+    /// The maximum size of a chunk of a snapshot.
+    chunk_bytes: usize,
 }
 
 impl Default for Options {
@@ -84,6 +95,7 @@ impl Default for Options {
             delta_bytes: 16 * 1024 * 1024,
             index_weight: 128 * 1024,
             pending_weight_max: 256 * 1024,
+            chunk_bytes: BLOCK_BYTES_MAX,
         }
     }
 }
@@ -103,7 +115,12 @@ struct Shared {
     log: Log,
     /// `None` while the index is opened again. Code that needs both locks locks `state` first.
     index: RwLock<Option<Index>>,
+    /// The index that will replace the current one. It is locked, before all other locks, while an
+    /// index is written or replaced.
+    renewal: Mutex<Option<Renewal>>,
     state: RwLock<State>,
+    /// For the snapshots that peers are fetching.
+    spent_since: Mutex<Vec<SpentSince>>,
     /// Locked by the thread that writes the state to the disk.
     keeper: Mutex<Keeper>,
     recent: Mutex<Recent>,
@@ -141,8 +158,10 @@ struct Work {
     interrupted: bool,
     /// Why the index cannot be written any more.
     index_error: Option<String>,
-    /// The next block for the index that replaces a damaged one, while there is one.
+    /// The next block for the index that replaces a damaged or partial one, while there is one.
     renewal: Option<Height>,
+    /// Why the last attempt at that failed, and when.
+    renewal_error: Option<(String, Stopwatch)>,
 }
 
 impl Embedded {
@@ -228,6 +247,7 @@ impl Shared {
             if keeper.is_snapshot_due(outputs, self.options.delta_bytes) {
                 self.write_snapshot(&mut keeper);
             }
+            self.forget_unused_snapshots();
         }
         if !self.work.lock().abandoned
             && let Err(error) = self.keeper.lock().sync()
@@ -452,10 +472,17 @@ impl Store for Embedded {
         if let Some(block) = kept {
             return Ok(block.body.get(place.index as usize).cloned());
         }
-        let within = shared.with_index(|state, index| match state.pending.rows(place.height) {
-            Some(rows) => Ok(rows.body(place.index)),
-            None => index.body(place),
+        let (within, partial_to) = shared.with_index(|state, index| {
+            let within = match state.pending.rows(place.height) {
+                Some(rows) => rows.body(place.index),
+                None => index.body(place)?,
+            };
+            Ok((within, index.partial_to()))
         })?;
+        if partial_to >= Some(place.height) {
+            let block = self.block_to_index(place.height)?;
+            return Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()));
+        }
         let Some(within) = within else { return Ok(None) };
         shared.of_block(place.height, || {
             let Some(head) = shared.log.read_part(place.height, 0..Block::HEAD_BYTES)? else {
@@ -493,7 +520,7 @@ impl Store for Embedded {
         asset: &TransactionId,
         stretch: &Stretch,
     ) -> Result<Vec<Place>, StoreError> {
-        self.shared.with_index(|state, index| {
+        self.shared.with_whole_index(|state, index| {
             let made = Shared::made(state, index, asset)?.map(Ok);
             let indexed = state.pending.indexed().min(stretch.to);
             let transfers = index.transfers_along(asset, indexed, stretch);
@@ -503,7 +530,7 @@ impl Store for Embedded {
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
-        self.shared.with_index(|state, index| {
+        self.shared.with_whole_index(|state, index| {
             if let Some(place) = state.pending.transfers(asset).next_back() {
                 return Ok(Some(place));
             }
@@ -520,7 +547,7 @@ impl Store for Embedded {
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
-        self.shared.with_index(|state, index| {
+        self.shared.with_whole_index(|state, index| {
             let heights = Height(0)..=state.pending.indexed();
             let indexed = index.outputs(owner, &heights);
             let all = indexed.chain(state.pending.outputs(owner).map(Ok));
@@ -542,7 +569,7 @@ impl Store for Embedded {
         newest_first: bool,
         least: usize,
     ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-        self.shared.with_index(|state, index| {
+        self.shared.with_whole_index(|state, index| {
             let indexed = *heights.start()..=state.pending.indexed().min(*heights.end());
             let indexed = index.outputs(owner, &indexed);
             let pending = state.pending.outputs(owner);
@@ -557,6 +584,14 @@ impl Store for Embedded {
 
     fn unavailable_because(&self) -> Option<String> {
         self.shared.state.read().unindexed().map(|error| error.to_string())
+    }
+
+    fn incomplete_because(&self) -> Option<String> {
+        self.shared.incomplete_because()
+    }
+
+    fn embedded(&self) -> Option<&Embedded> {
+        Some(self)
     }
 
     fn damaged(&self) -> Vec<Height> {

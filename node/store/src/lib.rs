@@ -265,6 +265,17 @@ pub trait Store: Send + Sync + 'static {
         None
     }
 
+    /// What the store still lacks of the history before the snapshot that it began with, in one
+    /// sentence; `None` if it has everything.
+    fn incomplete_because(&self) -> Option<String> {
+        None
+    }
+
+    /// The store, if it is of the kind that gives and takes snapshots.
+    fn embedded(&self) -> Option<&embedded::Embedded> {
+        None
+    }
+
     /// Counters of damage and repairs since the start.
     fn damage_counts(&self) -> DamageCounts {
         DamageCounts::default()
@@ -298,7 +309,8 @@ pub trait Store: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Replaces a block of [`Store::damaged`] by the copy of a peer.
+    /// Replaces a block of [`Store::damaged`] by the copy of a peer, or adds a block from before the
+    /// snapshot that the store began with. Other blocks are ignored.
     ///
     /// # Errors
     /// [`StoreError::Foreign`] when the certificate is not valid for the block, or another block

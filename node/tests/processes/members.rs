@@ -19,13 +19,13 @@ pub(crate) fn validators(node: &Node) -> Vec<Validator> {
 }
 
 /// What an organisation wants, in the files of these validators.
-fn want(nodes: &[Node], members: &str) {
+pub(crate) fn want(nodes: &[Node], members: &str) {
     for node in nodes {
         fs::write(node.directory.join("members.toml"), format!("protocol = 2\n{members}")).unwrap();
     }
 }
 
-fn votes(node: &Node) -> Option<()> {
+pub(crate) fn votes(node: &Node) -> Option<()> {
     (node.status()?["voting"] == true).then_some(())
 }
 

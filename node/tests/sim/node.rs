@@ -338,7 +338,7 @@ impl Node {
         let asking = self.roster.validator(peer);
         let index_at = |height| process.history.at(height).index_of(&asking?.consensus_key);
         let (newest, index) = (&process.newest_signatures, self.roster.index(peer));
-        let message = newest.of(index, &*process.store, &index_at).unwrap();
+        let message = newest.of(index, &*process.store, &index_at);
         Some(message.map(|message| message.encode()).unwrap_or_default())
     }
 

@@ -64,9 +64,9 @@ pub(crate) fn answer(
     from: Peer,
     store: &dyn Store,
     history: &History,
-) -> Result<Bytes, String> {
+) -> Bytes {
     let asking = history.era().set.validators().get(usize::from(from));
     let index_at = |height| history.at(height).index_of(&asking?.consensus_key);
-    let message = newest.of(from, store, &index_at).map_err(|error| error.to_string())?;
-    Ok(message.map(|message| message.encode().into()).unwrap_or_default())
+    let message = newest.of(from, store, &index_at);
+    message.map(|message| message.encode().into()).unwrap_or_default()
 }

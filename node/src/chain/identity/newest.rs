@@ -11,7 +11,7 @@ use crate::chain::{
     message::{Message, SignedVote},
 };
 use cairn_mesh::Peer;
-use cairn_store::{Store, StoreError};
+use cairn_store::Store;
 
 /// How many of the last blocks are searched for a validator's signature. One that signed none of them has
 /// to catch up before it can sign, and its older signatures are at decided heights.
@@ -55,46 +55,43 @@ impl NewestSignatures {
 
     /// The newest vote or proposal of a validator, here or in the certificates of the last blocks.
     /// `index_at` gives its index at earlier heights.
-    ///
-    /// # Errors
-    /// When the store cannot be read.
     pub fn of(
         &self,
         validator: Peer,
         store: &dyn Store,
         index_at: &dyn Fn(Height) -> Option<Peer>,
-    ) -> Result<Option<Message>, StoreError> {
+    ) -> Option<Message> {
         let heard = self.0.lock().get(&validator).cloned();
         let above = heard.as_ref().map_or(Height(0), Message::height);
-        Ok(in_last_blocks(index_at, above, store)?.map(Message::Vote).or(heard))
+        in_last_blocks(index_at, above, store).map(Message::Vote).or(heard)
     }
 }
 
-/// The newest precommit of a validator in the last blocks above a height.
+/// The newest precommit of a validator in the last blocks above a height, as far as they can be read.
 fn in_last_blocks(
     index_at: &dyn Fn(Height) -> Option<Peer>,
     above: Height,
     store: &dyn Store,
-) -> Result<Option<SignedVote>, StoreError> {
+) -> Option<SignedVote> {
     let tip = store.tip().0.height.0;
     let first = above.0.max(tip.saturating_sub(BLOCKS_SEARCHED));
     for height in (first + 1..=tip).rev() {
-        let Some(block) = store.block(Height(height))? else { continue };
+        let Some(block) = store.block(Height(height)).ok()? else { continue };
         let Some(validator) = index_at(Height(height)) else { continue };
         let certificate = &block.certificate;
         let signed = certificate.signatures.iter().find(|(signer, _)| *signer == validator);
         if let Some((_, signature)) = signed {
-            return Ok(Some(SignedVote {
+            return Some(SignedVote {
                 kind: VoteKind::Precommit,
                 height: certificate.height,
                 round: certificate.round,
                 block: Some(certificate.block),
                 validator,
                 signature: *signature,
-            }));
+            });
         }
     }
-    Ok(None)
+    None
 }
 
 /// Who signed a vote or a proposal, and its place in the order in which a validator signs.

@@ -115,7 +115,7 @@ fn the_newest_signature_is_found_in_messages_certificates_and_blocks() {
     let store = MemoryStore::new(&federation.genesis);
     let newest = NewestSignatures::default();
     let found = |of| {
-        let message = newest.of(of, &store, &|_| Some(of)).unwrap()?;
+        let message = newest.of(of, &store, &|_| Some(of))?;
         message::verify(set, &message, 3).unwrap();
         let Message::Vote(vote) = message else { panic!("{message:?}") };
         assert_eq!(vote.validator, of);
@@ -145,7 +145,7 @@ fn the_newest_signature_is_found_in_messages_certificates_and_blocks() {
     assert_eq!([1, 3].map(found), [Some((2, 0)); 2], "the certificate of the last block");
     let restarted = NewestSignatures::default();
     restarted.remember_journal(&[Record::Vote(vote(1, 3, 0))]);
-    let message = restarted.of(1, &store, &|_| Some(1)).unwrap();
+    let message = restarted.of(1, &store, &|_| Some(1));
     assert_eq!(
         message,
         Some(Message::Vote(vote(1, 3, 0))),

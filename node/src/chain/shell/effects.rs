@@ -414,7 +414,12 @@ impl Chain {
 
     fn ask_for_blocks(&self, from: Peer, height: Height) {
         let (mesh, inbox, set) = (self.mesh.clone(), self.inbox.clone(), self.set.clone());
-        self.runtime.spawn(peers::fetch_blocks(mesh, inbox, set, height, from));
+        let mut may_fetch = self.may_fetch.clone();
+        self.runtime.spawn(async move {
+            let _ = may_fetch.wait_for(|may| *may).await;
+            let blocks = peers::ask_blocks(&mesh, set, height, from).await;
+            inbox.put(Event::Blocks { from, height, blocks });
+        });
     }
 
     fn blocks_came(&mut self, from: Peer, height: Height, blocks: Vec<Block>) -> Result<(), Fatal> {

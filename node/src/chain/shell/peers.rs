@@ -25,7 +25,10 @@ use cairn_ledger::{
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::{ChainStatus, Event, Inbox, PeerReports, SignConsent, quorum_height};
+use super::{
+    ChainStatus, Event, Inbox, PeerReports, SignConsent, quorum_height,
+    snapshots::{SnapshotRequest, SnapshotServer},
+};
 use crate::{
     chain::{
         identity::{self, NewestSignatures},
@@ -90,7 +93,7 @@ impl Service for Messages {
 
 /// A request on the channel for blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Request {
+pub(crate) enum Request {
     /// Decided blocks, beginning at a height.
     BlocksFrom(Height),
     /// The body of a proposed block.
@@ -103,10 +106,12 @@ pub(super) enum Request {
     OwnSignature,
     /// The consent of the peer to a protocol.
     Consent(u16),
+    /// A request of a validator that joins.
+    Snapshot(SnapshotRequest),
 }
 
 impl Request {
-    pub(super) fn encode(self) -> Bytes {
+    pub(crate) fn encode(self) -> Bytes {
         let mut writer = Writer::default();
         match self {
             Self::BlocksFrom(height) => writer.u8(0).u64(height.0),
@@ -115,6 +120,7 @@ impl Request {
             Self::Report => writer.u8(3),
             Self::OwnSignature => writer.u8(4),
             Self::Consent(protocol) => writer.u8(5).u16(protocol),
+            Self::Snapshot(request) => request.write(writer.u8(6)),
         };
         writer.finish().into()
     }
@@ -128,6 +134,7 @@ impl Request {
             3 => Self::Report,
             4 => Self::OwnSignature,
             5 => Self::Consent(reader.u16()?),
+            6 => Self::Snapshot(SnapshotRequest::read(&mut reader)?),
             _ => return Err(reader.malformed()),
         };
         reader.finish()?;
@@ -171,6 +178,7 @@ pub(super) struct Blocks {
     pub(super) newest_signatures: NewestSignatures,
     pub(super) reports: Arc<PeerReports>,
     pub(super) sign_consent: SignConsent,
+    pub(super) snapshots: SnapshotServer,
 }
 
 #[async_trait::async_trait]
@@ -205,8 +213,9 @@ impl Service for Blocks {
                     identity::answer(&newest, from, store.as_ref(), &history)
                 })
                 .await
-                .map_err(|_| "reading blocks failed".to_owned())?
+                .map_err(|_| "reading blocks failed".to_owned())
             }
+            Request::Snapshot(request) => self.snapshots.answer(request).await,
         }
     }
 }
@@ -289,20 +298,8 @@ pub(super) async fn fetch_body(mesh: Arc<Mesh>, inbox: Inbox, header: Header, fr
     inbox.put(Event::Body { header, body });
 }
 
-/// Requests decided blocks from a peer and queues the response.
-pub(super) async fn fetch_blocks(
-    mesh: Arc<Mesh>,
-    inbox: Inbox,
-    set: Arc<ValidatorSet>,
-    height: Height,
-    from: Peer,
-) {
-    let blocks = ask_blocks(&mesh, set, height, from).await;
-    inbox.put(Event::Blocks { from, height, blocks });
-}
-
 /// Requests decided blocks from a peer, beginning at a height. Returns none if the peer has none.
-pub(super) async fn ask_blocks(
+pub(crate) async fn ask_blocks(
     mesh: &Mesh,
     set: Arc<ValidatorSet>,
     height: Height,
@@ -326,7 +323,7 @@ pub(super) async fn ask_blocks(
 mod tests {
     use super::*;
     use crate::testing::{Federation, create, key};
-    use cairn_store::memory::MemoryStore;
+    use cairn_store::{embedded::IdRange, memory::MemoryStore};
 
     #[test]
     fn a_response_has_the_blocks_that_were_read_in_time() {
@@ -350,6 +347,10 @@ mod tests {
             Request::Report,
             Request::OwnSignature,
             Request::Consent(2),
+            Request::Snapshot(SnapshotRequest::Offer),
+            Request::Snapshot(SnapshotRequest::ChangeAfter(Height(7))),
+            Request::Snapshot(SnapshotRequest::Chunk(Height(7), IdRange::of_shard(9))),
+            Request::Snapshot(SnapshotRequest::ChunkHash(Height(7), IdRange::of_shard(255))),
         ] {
             let bytes = request.encode();
             assert_eq!(Request::decode(&bytes), Ok(request));

@@ -1,4 +1,4 @@
-//! Distributes work over all cores while a store is opened, when nothing else runs.
+//! Distributes work over all cores while a store is opened or filled, when little else runs.
 
 use std::{num::NonZero, thread};
 

@@ -10,6 +10,7 @@
 mod assets;
 mod bodies;
 mod owners;
+mod partial;
 mod spenders;
 mod transactions;
 
@@ -31,6 +32,7 @@ use fjall::{
     config::PinningPolicy,
 };
 
+pub(super) use self::partial::RuleRows;
 use crate::{
     StoreError, Stretch,
     files::{corrupt, io_error, is_damage},
@@ -44,6 +46,8 @@ use crate::{
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
 /// The version of the layout of all families. An index with another version is rebuilt.
 const LAYOUT: u8 = 4;
+/// The same for a partial index, so that programs which know none rebuild it.
+const LAYOUT_PARTIAL: u8 = 128 + LAYOUT;
 
 /// The query index. Its height is the lowest height of its families.
 pub(super) struct Index {
@@ -53,6 +57,7 @@ pub(super) struct Index {
     assets: Keyspace,
     owners: Keyspace,
     spenders: Keyspace,
+    partial_to: Option<Height>,
     /// The files that only opening the tree changes.
     fixed: Vec<FixedFile>,
     /// Set when something could not be read or had an unexpected value.
@@ -72,23 +77,32 @@ impl std::fmt::Debug for Index {
 pub(super) struct IndexedBlock {
     pub(super) height: Height,
     pub(super) block: BlockId,
+    /// See [`Index::partial_to`].
+    partial_to: Option<Height>,
 }
 
 impl IndexedBlock {
     fn encode(&self, chain: &ChainId) -> Vec<u8> {
         let mut writer = Writer::default();
-        writer.u8(LAYOUT).raw(&chain.0).u64(self.height.0).raw(&self.block.0);
+        let layout = if self.partial_to.is_some() { LAYOUT_PARTIAL } else { LAYOUT };
+        writer.u8(layout).raw(&chain.0).u64(self.height.0).raw(&self.block.0);
+        if let Some(to) = self.partial_to {
+            writer.u64(to.0);
+        }
         writer.finish()
     }
 
     fn decode(bytes: &[u8], chain: &ChainId) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("mark of the index", bytes);
-        if reader.u8()? != LAYOUT || reader.array()? != chain.0 {
+        let layout = reader.u8()?;
+        if ![LAYOUT, LAYOUT_PARTIAL].contains(&layout) || reader.array()? != chain.0 {
             return Err(reader.malformed());
         }
-        let indexed_block = Self { height: Height(reader.u64()?), block: BlockId(reader.array()?) };
+        let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
+        let partial_to =
+            (layout == LAYOUT_PARTIAL).then(|| reader.u64().map(Height)).transpose()?;
         reader.finish()?;
-        Ok(indexed_block)
+        Ok(Self { height, block, partial_to })
     }
 }
 
@@ -121,6 +135,12 @@ impl Index {
 
     /// Replaces the index by an empty one.
     pub(super) fn reset(path: &Path, chain: &ChainId) -> Result<Self, StoreError> {
+        Self::remove(path)?;
+        Self::try_open(path, chain).map(|(index, _)| index)
+    }
+
+    /// Removes the files of a closed index.
+    pub(super) fn remove(path: &Path) -> Result<(), StoreError> {
         if path.exists() {
             fs::remove_dir_all(path).map_err(io_error("removing", path))?;
         }
@@ -128,7 +148,7 @@ impl Index {
         if note.exists() {
             fs::remove_file(&note).map_err(io_error("removing", &note))?;
         }
-        Self::try_open(path, chain).map(|(index, _)| index)
+        Ok(())
     }
 
     fn damage_note(path: &Path) -> PathBuf {
@@ -150,6 +170,7 @@ impl Index {
         };
         let mut index = Self {
             path: path.to_owned(),
+            partial_to: None,
             fixed: Vec::new(),
             bodies: family("bodies")?,
             transactions: family("transactions")?,
@@ -160,6 +181,7 @@ impl Index {
             database,
         };
         let indexed_block = index.indexed_block(chain)?;
+        index.partial_to = indexed_block.and_then(|it| it.partial_to);
         index.fixed = fixed_files(path);
         Ok((index, indexed_block))
     }
@@ -202,7 +224,8 @@ impl Index {
     /// again.
     pub(super) fn write(&self, chain: &ChainId, blocks: &[Stored]) -> Result<(), StoreError> {
         let Some((block, last)) = blocks.last() else { return Ok(()) };
-        let indexed_block = IndexedBlock { height: last.height, block: *block }.encode(chain);
+        let (height, partial_to) = (last.height, self.partial_to);
+        let indexed_block = IndexedBlock { height, block: *block, partial_to }.encode(chain);
         let all = || blocks.iter().map(|(_, rows)| &**rows);
         let statuses = self.statuses(all())?;
         let statuses = statuses.into_iter().map(|(id, status)| (id.0, status.encode()));

@@ -15,7 +15,7 @@ use cairn_ledger::ids::Height;
 use super::{
     Shared, State, Work,
     index::Index,
-    renewal::Renewal,
+    renewal::{RETRY_AFTER, Renewal},
     replay::{Blocks, CHUNK_BLOCKS},
 };
 use crate::{
@@ -34,7 +34,7 @@ enum Task {
     Reopen,
     /// Write the rows of the pending blocks.
     Write(Vec<Stored>),
-    /// Continue the index that replaces a damaged one.
+    /// Continue the index that replaces a damaged or partial one.
     Renew,
     /// Read the rows of earlier blocks, starting at a height.
     Read(Height),
@@ -96,10 +96,15 @@ impl Shared {
     pub(super) fn keep_index(&self) {
         lower_priority();
         let (mut failures, mut reopen, mut full) = (0, false, false);
-        let mut renewal = None;
-        while let Some(task) = self.next_task(reopen) {
+        while self.wait_for_task(reopen) {
+            let mut renewal = self.renewal.lock();
+            // A snapshot may have been installed since.
+            let task = self.due_task(reopen, &self.work.lock());
+            let Some(task) = task else { continue };
             let is_reopened = matches!(task, Task::Reopen);
-            match self.perform(task, &mut renewal) {
+            let performed = self.perform(task, &mut renewal);
+            drop(renewal);
+            match performed {
                 Ok(is_sound) => {
                     failures = if is_reopened { failures } else { 0 };
                     reopen = !is_sound;
@@ -131,17 +136,20 @@ impl Shared {
         }
     }
 
-    /// Waits for the next task; `None` if the store stops.
-    fn next_task(&self, reopen: bool) -> Option<Task> {
+    /// Waits until a task is due. Returns false if the store stops.
+    fn wait_for_task(&self, reopen: bool) -> bool {
         let mut work = self.work.lock();
         loop {
             if work.abandoned {
-                return None;
+                return false;
             }
             match self.due_task(reopen, &work) {
-                None if work.stopping => return None,
+                Some(_) => return true,
+                None if work.stopping => return false,
+                None if work.renewal_error.is_some() => {
+                    self.changed.wait_for(&mut work, RETRY_AFTER);
+                }
                 None => self.changed.wait(&mut work),
-                task => return task,
             }
         }
     }
@@ -154,13 +162,14 @@ impl Shared {
         }
         let next = state.pending.end().next();
         // Rows after a damaged block wait until it is repaired.
-        let is_readable = |height: &Height| !self.damage.lock().heights.contains(height);
+        let is_readable = |height: &Height| !self.damage.lock().lacks(*height);
         let can_read = !state.is_indexed() && is_readable(&next);
         let is_due = state.pending.weight() >= self.options.index_weight;
         if is_due || stopping && state.pending.weight() > 0 {
             return Some(Task::Write(state.pending.blocks().cloned().collect()));
         }
-        if work.renewal.as_ref().is_some_and(is_readable) && !stopping {
+        let pauses = work.renewal_error.as_ref().is_some_and(|(_, at)| at.elapsed() < RETRY_AFTER);
+        if work.renewal.as_ref().is_some_and(is_readable) && !stopping && !pauses {
             return Some(Task::Renew);
         }
         (can_read && !stopping).then_some(Task::Read(next))

@@ -20,9 +20,10 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use tokio::sync::watch;
 
 use super::{
-    Options, Shared, State,
+    Options, Shared, State, Work,
     index::{Index, IndexedBlock},
     indexing::lower_priority,
+    install,
     record::Framing,
     renewal,
     repair::Damage,
@@ -65,7 +66,9 @@ impl Shared {
             segments::are_of_chain(&path.join("blocks"), &chain)
         })?;
         // A replacement that was not complete. Where it cannot be removed, it takes space only.
-        let _ = fs::remove_dir_all(directory.join(renewal::DIRECTORY));
+        for name in [renewal::DIRECTORY, install::DIRECTORY] {
+            let _ = fs::remove_dir_all(directory.join(name));
+        }
         let (blocks, snapshots) = (directory.join("blocks"), directory.join("snapshot"));
         let index_path = directory.join("index");
         let (kept, (index, indexed_block)) = read_derived(&snapshots, &index_path, &chain)?;
@@ -83,12 +86,15 @@ impl Shared {
         let committed = indexed_block
             .map_or(Height(0), |indexed_block| indexed_block.height)
             .max(opening.kept.end.height);
-        let known = Known { spans: mem::take(&mut opening.kept.spans), committed };
+        let absent_to = opening.partial_to().unwrap_or_default();
+        let known = Known { spans: mem::take(&mut opening.kept.spans), committed, absent_to };
         let (log, missing) = Log::open(&blocks, &chain, options.segment_bytes, known, damaged)?;
         let (replayed, keeper) = opening.replay(&blocks, &log)?;
         let Replayed { tip, header, state: hash, outputs, pending, damaged } = replayed;
         let missing = missing.into_iter().filter(|height| *height <= tip.height);
-        let damaged = damaged.into_iter().chain(missing).collect();
+        let partial_to = opening.partial_to();
+        let (absent, damaged) =
+            damaged.into_iter().chain(missing).partition(|height| Some(*height) <= partial_to);
         let Opening { genesis, index, .. } = opening;
         Ok(Self {
             genesis,
@@ -97,11 +103,13 @@ impl Shared {
             log,
             index: RwLock::new(index),
             tips: watch::Sender::new(tip.height),
+            renewal: Mutex::default(),
+            spent_since: Mutex::default(),
             state: RwLock::new(State { tip, header, hash, outputs, pending }),
             keeper: Mutex::new(keeper),
             recent: Mutex::default(),
-            damage: Mutex::new(Damage::of(damaged)),
-            work: Mutex::default(),
+            damage: Mutex::new(Damage::of(damaged, absent)),
+            work: Mutex::new(Work { renewal: partial_to.map(|_| Height(1)), ..Work::default() }),
             snapshot_seconds: OnceLock::new(),
             changed: Condvar::new(),
             directory,
@@ -126,7 +134,7 @@ fn read_derived(
 }
 
 /// The hash seed for the table of unspent outputs.
-fn seed() -> [u64; 2] {
+pub(super) fn seed() -> [u64; 2] {
     [cairn_base::clock::random(), cairn_base::clock::random()].map(u64::from_le_bytes)
 }
 
@@ -143,6 +151,10 @@ struct Opening {
 }
 
 impl Opening {
+    fn partial_to(&self) -> Option<Height> {
+        self.index.as_ref().and_then(Index::partial_to)
+    }
+
     /// Computes the state at the last block; without the snapshot if it does not match the blocks.
     fn replay(&mut self, directory: &Path, log: &Log) -> Result<(Replayed, Keeper), StoreError> {
         let genesis = Arc::clone(&self.genesis);

@@ -19,19 +19,23 @@ use cairn_ledger::{
     ids::{OutputReference, PublicKey, TransactionId},
     limits::CONDITION_KEYS_MAX,
     rules::OutputRow,
+    state::StateHash,
 };
 use hashbrown::{HashTable, hash_table::Entry};
 
 /// The number of shards: one for each first byte of a transaction id.
 pub(super) const SHARDS: usize = 256;
 
-/// Passes each step to the function that rebuilds its shard.
-pub(super) fn split(steps: &[u8], mut hand: impl FnMut(usize, &[u8])) -> Result<(), DecodeError> {
+/// Passes each step and its output to a function.
+pub(super) fn split<'a>(
+    steps: &'a [u8],
+    mut hand: impl FnMut(OutputReference, &'a [u8]),
+) -> Result<(), DecodeError> {
     let mut reader = Reader::new("changes of unspent outputs", steps);
     while !reader.is_done() {
         let start = reader.at();
         let step = OutputChange::decode(&mut reader)?;
-        hand(shard_of(&step.at()), &steps[start..reader.at()]);
+        hand(step.at(), &steps[start..reader.at()]);
     }
     Ok(())
 }
@@ -151,6 +155,13 @@ impl OutputChange {
 }
 
 impl Shard {
+    /// The hash over its outputs.
+    pub(super) fn hash(&self) -> StateHash {
+        let mut hash = StateHash::default();
+        self.rows.iter().for_each(|row| hash.add(&row.at(), &self.output(row)));
+        hash
+    }
+
     fn find(&self, seed: Seed, at: &OutputReference) -> Option<u32> {
         let same = |number: &u32| self.rows[*number as usize].at() == *at;
         self.table.find(seed.hash(at), same).copied()
@@ -269,9 +280,18 @@ impl Outputs {
 
     /// The rows of a shard for a snapshot, as steps that create them.
     pub(super) fn encode_shard(&self, number: usize) -> Vec<u8> {
+        self.encode_some(number, |_| true)
+    }
+
+    /// The same for the outputs of some transactions.
+    pub(super) fn encode_some(
+        &self,
+        number: usize,
+        is_wanted: impl Fn(&TransactionId) -> bool,
+    ) -> Vec<u8> {
         let shard = &self.shards[number];
         let mut writer = Writer::with_capacity(shard.rows.len() * COMES_BYTES);
-        for row in &shard.rows {
+        for row in shard.rows.iter().filter(|row| is_wanted(&row.transaction)) {
             shard.encode(row, &mut writer);
         }
         writer.finish()
@@ -376,7 +396,8 @@ mod tests {
             copies.resize(SHARDS, (0, Vec::new()));
             let mut since = vec![Vec::new(); SHARDS];
             for (age, steps) in steps.iter().enumerate() {
-                let hand = |shard: usize, step: &[u8]| {
+                let hand = |at: OutputReference, step: &[u8]| {
+                    let shard = shard_of(&at);
                     if copies[shard].0 <= age {
                         since[shard].extend(step);
                     }

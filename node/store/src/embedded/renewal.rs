@@ -1,9 +1,13 @@
-//! Replaces a query index with damaged files. A new one is made beside it. Meanwhile the old one
-//! answers what it can, so that the chain goes on.
+//! Replaces a query index that has damaged files, or is partial because it came with a snapshot. A
+//! new one is made beside it from the blocks. Meanwhile the old one answers what it can, so that the
+//! chain goes on.
 
-use std::{fs, sync::Arc};
+use std::{fs, path::Path, sync::Arc, time::Duration};
 
-use cairn_base::files::{RESERVE_BYTES, check_room};
+use cairn_base::{
+    clock::Stopwatch,
+    files::{RESERVE_BYTES, check_room},
+};
 use cairn_ledger::ids::Height;
 
 use super::{
@@ -11,12 +15,20 @@ use super::{
     index::Index,
     replay::{Blocks, CHUNK_BLOCKS},
 };
-use crate::{StoreError, files::io_error, pending::Pending};
+use crate::{
+    StoreError,
+    files::{io_error, sync_directory},
+    pending::Pending,
+};
 
 /// The name of the new index's directory.
 pub(super) const DIRECTORY: &str = "index-new";
 
+/// The pause after an attempt that failed.
+pub(super) const RETRY_AFTER: Duration = Duration::from_secs(60);
+
 /// An index that is being made.
+#[derive(Debug)]
 pub(super) struct Renewal {
     index: Index,
     /// The last blocks, which it does not have yet.
@@ -26,16 +38,34 @@ pub(super) struct Renewal {
 impl Shared {
     /// Adds some blocks to the new index. When it has as many as the old one, it takes its place.
     pub(super) fn renew_index(&self, renewal: &mut Option<Renewal>) {
-        let next = self.add_blocks(renewal).unwrap_or_else(|error| {
-            // The next scrub begins again.
-            tracing::warn!(target: "cairn_node::store::embedded", %error, "the query index could not be replaced");
-            None
-        });
-        if next.is_none() {
-            *renewal = None;
-            let _ = fs::remove_dir_all(self.directory.join(DIRECTORY));
+        let added = self.add_blocks(renewal);
+        if !matches!(added, Ok(Some(_))) {
+            self.discard_renewal(renewal);
         }
-        self.work.lock().renewal = next;
+        let (next, error) = match added {
+            Ok(next) => (next, None),
+            Err(error) => {
+                tracing::warn!(target: "cairn_node::store::embedded", %error, "the query index could not be replaced");
+                (Some(Height(1)), Some((error.to_string(), Stopwatch::start())))
+            }
+        };
+        let mut work = self.work.lock();
+        (work.renewal, work.renewal_error) = (next, error);
+    }
+
+    /// Closes and removes the index that is being made.
+    pub(super) fn discard_renewal(&self, renewal: &mut Option<Renewal>) {
+        *renewal = None;
+        let _ = fs::remove_dir_all(self.directory.join(DIRECTORY));
+    }
+
+    /// Closes the index, and moves a closed one into its place. The caller opens that.
+    pub(super) fn replace_index(&self, new: &Path) -> Result<(), StoreError> {
+        *self.index.write() = None;
+        let old = self.directory.join("index");
+        Index::remove(&old)?;
+        fs::rename(new, &old).map_err(io_error("renaming", new))?;
+        sync_directory(&self.directory.join(""))
     }
 
     /// Returns the next block that the new index needs; `None` once it is in place.
@@ -76,16 +106,16 @@ impl Shared {
         if !is_complete {
             return Ok(Some(pending.end().next()));
         }
-        // Both trees are closed before their directories are moved.
+        let was_partial = self.partial_to().is_some();
         *renewal = None;
-        *self.index.write() = None;
-        let old = self.directory.join("index");
-        // A missing directory is as good as a removed one; any other error is that of the renaming.
-        let _ = fs::remove_dir_all(&old);
-        fs::rename(&path, &old).map_err(io_error("renaming", &path))?;
+        self.replace_index(&path)?;
         self.reopen_index()?;
-        self.damage.lock().repaired += 1;
-        tracing::info!(target: "cairn_node::store::embedded", height = goal.0, "the damaged query index was replaced");
+        if was_partial {
+            tracing::info!(target: "cairn_node::store::embedded", height = goal.0, "the history before the snapshot is complete");
+        } else {
+            self.damage.lock().repaired += 1;
+            tracing::info!(target: "cairn_node::store::embedded", height = goal.0, "the damaged query index was replaced");
+        }
         Ok(None)
     }
 }

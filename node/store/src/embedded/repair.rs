@@ -16,6 +16,9 @@ use crate::{DamageCounts, StoreError, certified};
 pub(super) struct Damage {
     /// Blocks that cannot be read.
     pub(super) heights: BTreeSet<Height>,
+    /// Blocks before the snapshot that the store began with, which were not fetched yet. They are not
+    /// counted as damaged.
+    pub(super) absent: BTreeSet<Height>,
     pub(super) found: u64,
     pub(super) repaired: u64,
     /// Blocks that were read to find damage.
@@ -27,9 +30,14 @@ pub(super) struct Damage {
 }
 
 impl Damage {
-    /// Starts with the blocks that were damaged when the store was opened.
-    pub(super) fn of(heights: BTreeSet<Height>) -> Self {
-        Self { found: heights.len() as u64, heights, ..Self::default() }
+    /// Starts with the blocks that were damaged, and absent, when the store was opened.
+    pub(super) fn of(heights: BTreeSet<Height>, absent: BTreeSet<Height>) -> Self {
+        Self { found: heights.len() as u64, heights, absent, ..Self::default() }
+    }
+
+    /// Whether a block has to come from a peer.
+    pub(super) fn lacks(&self, height: Height) -> bool {
+        self.heights.contains(&height) || self.absent.contains(&height)
     }
 
     pub(super) fn counts(&self) -> DamageCounts {
@@ -42,12 +50,16 @@ impl Shared {
     /// Reads a part of a block. A damaged block is fetched from a peer.
     ///
     /// # Errors
-    /// [`StoreError::Damaged`] until it is repaired.
+    /// [`StoreError::Damaged`] until it is repaired; [`StoreError::Unreachable`] while it is absent.
     pub(super) fn of_block<T>(
         &self,
         height: Height,
         read: impl FnOnce() -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
+        let is_absent = self.damage.lock().absent.contains(&height);
+        if is_absent {
+            return Err(self.backfill_error());
+        }
         read().map_err(|error| match error {
             StoreError::Corrupt { .. } => {
                 self.found_damaged(height, &error);
@@ -59,7 +71,7 @@ impl Shared {
 
     pub(super) fn found_damaged(&self, height: Height, error: &StoreError) {
         let mut damage = self.damage.lock();
-        if !damage.heights.insert(height) {
+        if damage.absent.contains(&height) || !damage.heights.insert(height) {
             return;
         }
         damage.found += 1;
@@ -73,10 +85,10 @@ impl Shared {
         }
     }
 
-    /// Replaces a damaged block by the copy of a peer.
+    /// Stores the copy of a peer in place of a damaged or absent block.
     pub(super) fn repair(&self, block: &Block) -> Result<(), StoreError> {
         let height = block.header.height;
-        if !self.damage.lock().heights.contains(&height) {
+        if !self.damage.lock().lacks(height) {
             return Ok(());
         }
         certified::check(block, &self.genesis)?;
@@ -91,8 +103,8 @@ impl Shared {
         self.log.write_again(height, &bytes)?;
         {
             let mut damage = self.damage.lock();
-            damage.heights.remove(&height);
-            damage.repaired += 1;
+            damage.absent.remove(&height);
+            damage.repaired += u64::from(damage.heights.remove(&height));
         }
         // The index may wait for this block.
         self.notify();

@@ -56,8 +56,10 @@ struct Progress {
     last: Option<(Height, Span)>,
     /// The first place without a record where one was expected.
     unreadable: Option<StoreError>,
-    /// The maximum height, because each block takes at least a sector.
+    /// The maximum height, because each block after the known ones takes at least a sector.
     height_max: u64,
+    /// Missing blocks up to this height are no damage.
+    absent_to: Height,
 }
 
 /// The end of the records of a segment, and the bytes after it.
@@ -70,7 +72,7 @@ struct SegmentEnd {
 impl Scan<'_> {
     pub(super) fn run(&self, known: Known) -> Result<Found, StoreError> {
         let lengths = self.lengths()?;
-        let Known { spans, committed } = known;
+        let Known { spans, committed, absent_to } = known;
         let (first, from) = spans.last().map_or((0, 0), |last| (last.segment, last.end()));
         let last_used = self.last_used(&lengths)?.unwrap_or(first).max(first);
         let sectors = self.segment_bytes / SECTOR as u64;
@@ -78,7 +80,8 @@ impl Scan<'_> {
             last: spans.last().map(|last| (Height(spans.len() as u64), *last)),
             spans,
             unreadable: None,
-            height_max: (u64::from(last_used) + 1) * sectors,
+            height_max: committed.0 + (u64::from(last_used) + 1) * sectors,
+            absent_to,
         };
         let mut end = SegmentEnd { segment: first, sector: from, bytes: Vec::new() };
         for segment in first..=last_used {
@@ -181,8 +184,11 @@ impl Scan<'_> {
             if let Some((height, span)) = self.record(progress, segment, sector, &first) {
                 // A second record of a block counts only if it is intact, because an earlier one
                 // may be.
-                let again = height.0 <= progress.spans.len() as u64;
-                if !again || self.is_whole(height, &read(sector, span.sectors as usize * SECTOR)?) {
+                let index = usize::try_from(height.0 - 1).expect("spans fit memory");
+                let needs_no_check = progress.spans.get(index).is_none_or(|known| *known == span);
+                if needs_no_check
+                    || self.is_whole(height, &read(sector, span.sectors as usize * SECTOR)?)
+                {
                     progress.place(height, span);
                 }
                 sector = span.end();
@@ -229,7 +235,7 @@ impl Scan<'_> {
         lengths: &[u64],
         committed: Height,
     ) -> Result<Found, StoreError> {
-        let Progress { mut spans, last, unreadable, .. } = progress;
+        let Progress { mut spans, last, unreadable, absent_to, .. } = progress;
         let (mut segment, mut sector) = (end.segment, end.sector);
         let (mut torn, mut damage) = (Vec::new(), None);
         let damaged = |Span { segment, sector, .. }: Span, height| {
@@ -267,7 +273,7 @@ impl Scan<'_> {
         let nowhere = Span { segment: end.segment, sector: end.sector, sectors: 0 };
         spans.resize(spans.len().max(committed), nowhere);
         let missing = missing(&spans, lengths);
-        if let (Some(height), None) = (missing.first(), &damage) {
+        if let (Some(height), None) = (missing.iter().find(|it| **it > absent_to), &damage) {
             let span = spans[usize::try_from(height.0 - 1).expect("spans fit memory")];
             damage = unreadable.or_else(|| Some(damaged(span, *height)));
         }

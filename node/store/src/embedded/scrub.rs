@@ -74,12 +74,12 @@ impl Shared {
                 if work.index_error.is_some() {
                     return false;
                 }
-                work.renewal
+                work.renewal.filter(|_| work.renewal_error.is_none())
             };
             let is_behind = self.state.read().unindexed().is_some();
             let damage = self.damage.lock();
-            renewal.is_some_and(|next| !damage.heights.contains(&next))
-                || is_behind && damage.heights.is_empty()
+            renewal.is_some_and(|next| !damage.lacks(next))
+                || is_behind && damage.heights.is_empty() && damage.absent.is_empty()
         };
         while waits() {
             thread::sleep(Duration::from_millis(10));
@@ -115,6 +115,9 @@ impl Shared {
             if segment.replace(span.segment) != Some(span.segment) {
                 // So that its blocks are read from the disk. A missing file is found below.
                 let _ = open_uncached(&segment_path(&self.blocks, span.segment));
+            }
+            if self.damage.lock().absent.contains(&height) {
+                continue;
             }
             let bytes = match self.log.read(height) {
                 Ok(block) => block.map_or(0, |bytes| bytes.len()),

@@ -93,6 +93,8 @@ pub(super) struct Known {
     pub(super) spans: Vec<Span>,
     /// Blocks up to this height were committed.
     pub(super) committed: Height,
+    /// Blocks up to this height may be absent, because the store began with a snapshot.
+    pub(super) absent_to: Height,
 }
 
 /// The block log of one chain.
@@ -196,16 +198,19 @@ impl Log {
         self.spans.write().truncate(usize::try_from(height.0).expect("spans fit memory"));
     }
 
-    /// Writes and syncs the record of the next block. After an error nothing more is written,
-    /// because the kernel marks pages clean that could not be synced, so that a later sync would
-    /// succeed.
+    /// Writes and syncs the record of a block above the last one. Blocks in between are missing.
+    /// After an error nothing more is written, because the kernel marks pages clean that could not
+    /// be synced, so that a later sync would succeed.
     pub(super) fn append(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
         let span = self.write(height, payload)?;
-        self.spans.write().push(span);
+        let mut spans = self.spans.write();
+        let before = usize::try_from(height.0 - 1).expect("spans fit memory");
+        spans.resize(before, Span { sectors: 0, ..span });
+        spans.push(span);
         Ok(())
     }
 
-    /// Writes and syncs another record of a damaged block.
+    /// Writes and syncs the record of a damaged or missing block.
     pub(super) fn write_again(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
         let span = self.write(height, payload)?;
         self.change_place(height, span)

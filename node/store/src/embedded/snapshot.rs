@@ -25,7 +25,7 @@ use cairn_base::{files::open_uncached, pace::Pace};
 use cairn_ledger::{
     block::Header,
     encoding::{DecodeError, Reader, Writer},
-    ids::{BlockId, ChainId, Height},
+    ids::{BlockId, ChainId, Height, OutputReference},
     state::StateHash,
 };
 
@@ -262,7 +262,8 @@ fn read_deltas(
             if delta.after() != Some(reached) {
                 break;
             }
-            let hand = |shard: usize, step: &[u8]| {
+            let hand = |at: OutputReference, step: &[u8]| {
+                let shard = outputs::shard_of(&at);
                 if shards[shard] < height {
                     since[shard].extend(step);
                 }
@@ -372,6 +373,13 @@ impl Keeper {
         let (directory, delta_bytes) = (directory.to_owned(), kept.delta_bytes);
         let (deltas, parts) = (Deltas::Unbegun, kept.parts.clone());
         Self { directory, chain: *chain, height, header, deltas, parts, delta_bytes }
+    }
+
+    /// Continues after a state that is not on the disk. The caller writes a snapshot next.
+    pub(super) fn skip_to(&mut self, header: &Header) {
+        (self.height, self.header) = (header.height, Some(header.clone()));
+        // Without it, only a damaged last block costs more.
+        let _ = self.write_headers(&[&self.header]);
     }
 
     /// The height up to which it has received the changes.

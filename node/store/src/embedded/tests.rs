@@ -1,4 +1,5 @@
 mod damage;
+mod joining;
 
 use std::{
     fs, io,
@@ -24,6 +25,8 @@ const OPTIONS: Options = Options {
     // One or two blocks at a time.
     index_weight: 25,
     pending_weight_max: 30,
+    // One or two transactions.
+    chunk_bytes: 500,
 };
 
 /// A directory that is removed when the test ends.

@@ -11,6 +11,13 @@ pub(super) fn key(at: &OutputReference) -> Vec<u8> {
     writer.finish()
 }
 
+pub(super) fn decode_key(key: &[u8]) -> Result<OutputReference, DecodeError> {
+    let mut reader = Reader::new("spent output", key);
+    let at = OutputReference { transaction: TransactionId(reader.array()?), index: reader.u32()? };
+    reader.finish()?;
+    Ok(at)
+}
+
 pub(super) fn decode(value: &[u8]) -> Result<TransactionId, DecodeError> {
     let mut reader = Reader::new("spender of an output", value);
     let spender = TransactionId(reader.array()?);

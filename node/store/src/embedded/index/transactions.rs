@@ -9,7 +9,10 @@ const TRANSFERRED: u8 = 1;
 const CREATED: u8 = 2;
 
 impl TransactionStatus {
-    pub(super) fn encode(&self) -> Vec<u8> {
+    /// The length of the binary form.
+    pub(in crate::embedded) const BYTES: usize = 1 + 8 + 4;
+
+    pub(in crate::embedded) fn encode(&self) -> Vec<u8> {
         let (kind, place) = match *self {
             Self::Refused { place } => (REFUSED, place),
             Self::Committed { place, created: false } => (TRANSFERRED, place),
@@ -20,7 +23,7 @@ impl TransactionStatus {
         writer.finish()
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(in crate::embedded) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("status of a transaction", bytes);
         let malformed = reader.malformed();
         let kind = reader.u8()?;

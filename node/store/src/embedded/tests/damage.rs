@@ -6,7 +6,10 @@ use cairn_ledger::block::Block;
 use super::*;
 use crate::certified;
 
-fn open_fetching(path: &Path, federation: &Federation) -> Result<Arc<Embedded>, StoreError> {
+pub(super) fn open_fetching(
+    path: &Path,
+    federation: &Federation,
+) -> Result<Arc<Embedded>, StoreError> {
     let genesis = Arc::clone(&federation.genesis);
     Embedded::open_with(path, genesis, DamagedBlocks::Fetch, OPTIONS).map(Arc::new)
 }

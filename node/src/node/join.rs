@@ -1,0 +1,302 @@
+//! Joins a large ledger from a snapshot, instead of executing all of its blocks.
+//!
+//! 1. At the beginning of an era the validator compares its ledger with those of its peers. If
+//!    theirs are much larger, the era ends.
+//! 2. It verifies the blocks that changed the federation, and connects to the current validators.
+//! 3. It picks a recent certified block. Its `state_root` proves the unspent outputs after the
+//!    block before it.
+//! 4. It fetches that snapshot ([`sources`]) and installs it. The next era begins at its height, and
+//!    fetches the earlier blocks in the background.
+//!
+//! If a step fails, the next era fetches and executes all blocks.
+
+mod sources;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{
+    block::{Block, Header},
+    ids::Height,
+    validator_set::ValidatorSet,
+};
+use cairn_mesh::{AskError, Mesh, Peer, PeerEvent};
+use cairn_store::{Store, StoreError};
+use futures_util::{
+    StreamExt,
+    future::join_all,
+    stream::{self, FuturesUnordered},
+};
+use tokio::{
+    sync::{mpsc, watch},
+    task::{AbortHandle, block_in_place, spawn_blocking},
+    time::{Instant, sleep, sleep_until},
+};
+
+use self::sources::{Ask, PATIENCE, Sources, has_a_correct_one};
+use super::{
+    era::{EraOpener, Peers},
+    listeners::twin_of,
+    store_failure,
+};
+use crate::{
+    chain::shell::{Offer, SnapshotRequest, ask_blocks},
+    exit::Failure,
+    history::History,
+};
+
+/// A snapshot is taken if the ledger of the peers is more than so many times as large.
+const LARGER_BY: u64 = 10;
+
+/// How long the other peers may take to connect and answer, after the first one has.
+const OFFERS_WITHIN: Duration = Duration::from_secs(10);
+
+/// The interval between attempts to find a block for the snapshot.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// The number of shards that are fetched at the same time.
+const SHARDS_AT_ONCE: usize = 4;
+
+/// Why a join did not succeed.
+enum NotJoined {
+    /// The store is as before.
+    Because(String),
+    /// The process has to end.
+    Failed(Failure),
+}
+
+/// The validators that are known so far, and the connections to them.
+struct Federation {
+    history: Arc<History>,
+    mesh: Arc<Mesh>,
+}
+
+impl EraOpener {
+    /// Starts the task that sets `wanted` if a snapshot is worthwhile. The chain fetches no blocks
+    /// while that is likely. There is no task if this validator takes no snapshot.
+    pub(super) fn compare_with_peers(
+        &self,
+        mesh: &Arc<Mesh>,
+        set: &Arc<ValidatorSet>,
+        may_fetch: watch::Sender<bool>,
+        wanted: &Arc<AtomicBool>,
+    ) -> Option<AbortHandle> {
+        let least = self.config.snapshot_min_outputs?;
+        let store = self.store.embedded().filter(|_| !self.has_joined.load(Ordering::Relaxed))?;
+        let (height, own) = (store.tip().0.height, store.output_count());
+        let is_worthwhile = move |offer: &Offer| {
+            offer.outputs >= least
+                && offer.outputs / LARGER_BY > own
+                && offer.height > height.next()
+        };
+        let (mesh, set, wanted) = (Arc::clone(mesh), Arc::clone(set), Arc::clone(wanted));
+        let compare = async move {
+            if are_far_ahead(&mesh, &set, is_worthwhile, &may_fetch).await {
+                wanted.store(true, Ordering::Relaxed);
+                // The chain keeps waiting until its era ends.
+                may_fetch.closed().await;
+            }
+        };
+        Some(tokio::spawn(compare).abort_handle())
+    }
+
+    /// Fetches and installs a snapshot, between two eras. Returns the history for the next one.
+    pub(super) async fn join(&self) -> Result<Arc<History>, Failure> {
+        self.has_joined.store(true, Ordering::Relaxed);
+        self.report_joining("looks for one");
+        let watch = Stopwatch::start();
+        let mut federation = self.connect(self.query.history())?;
+        let joined = self.fetch_snapshot(&mut federation).await;
+        federation.mesh.stop().await;
+        match joined {
+            Ok(Height(height)) => {
+                tracing::info!(target: "cairn_node::node", height, seconds = watch.seconds(), "joined from a snapshot");
+            }
+            Err(NotJoined::Because(why)) => {
+                tracing::warn!(target: "cairn_node::node", why, "cannot join from a snapshot: executes all blocks");
+            }
+            Err(NotJoined::Failed(failure)) => return Err(failure),
+        }
+        let read = || History::read(&*self.store, &self.genesis, &self.config.data);
+        block_in_place(read).map(Arc::new).map_err(store_failure)
+    }
+
+    async fn fetch_snapshot(&self, federation: &mut Federation) -> Result<Height, NotJoined> {
+        let watch = Stopwatch::start();
+        let (last, next) = loop {
+            match self.choose_block(federation).await {
+                Ok(found) => break found,
+                Err(NotJoined::Because(_)) if watch.elapsed() < PATIENCE => {
+                    sleep(RETRY_AFTER).await
+                }
+                Err(not_joined) => return Err(not_joined),
+            }
+        };
+        let height = last.header.height;
+        tracing::info!(target: "cairn_node::node", height = height.0, "fetches a snapshot");
+        let (sender, mut receiver) = mpsc::channel(SHARDS_AT_ONCE);
+        let store = Arc::clone(&self.store);
+        let installed = spawn_blocking(move || {
+            let store = store.embedded().expect("no other store asks for a snapshot");
+            store.install(&last, next.state_root, iter::from_fn(|| receiver.blocking_recv()))
+        });
+        let sources = Sources::new(&*federation.mesh, &federation.history.era().set, height);
+        let shards = stream::iter(0..=u8::MAX).map(|shard| sources.shard(shard));
+        let (mut shards, mut fetched) = (shards.buffered(SHARDS_AT_ONCE).enumerate(), Ok(()));
+        while let Some((done, chunks)) = shards.next().await {
+            self.report_joining(&format!("has {} % of that of block {height}", done * 100 / 256));
+            let is_taken = match chunks {
+                Ok(chunks) => sender.send(chunks).await.is_ok(),
+                Err(why) => {
+                    fetched = Err(NotJoined::Because(why));
+                    false
+                }
+            };
+            if !is_taken {
+                break;
+            }
+        }
+        drop(sender);
+        let installed = installed.await.map_err(|it| NotJoined::Failed(Failure::general(it)))?;
+        fetched?;
+        installed.map(|()| height).map_err(|error| match error {
+            StoreError::Foreign(why) => NotJoined::Because(why),
+            other => NotJoined::Failed(store_failure(other)),
+        })
+    }
+
+    /// The block after which the snapshot is taken, and the header that has the hash of its state.
+    /// Brings `federation` up to date.
+    async fn choose_block(
+        &self,
+        federation: &mut Federation,
+    ) -> Result<(Block, Header), NotJoined> {
+        let Federation { history, mesh } = federation;
+        let ask = |peer| {
+            let answer = mesh.request(peer, SnapshotRequest::Offer);
+            async move { Some((peer, Offer::decode(&answer.await.ok()?).ok()?)) }
+        };
+        let offers = join_all(mesh.connected().into_iter().map(ask)).await;
+        let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
+        let before = history.era().made;
+        for (peer, offer) in &offers {
+            if let Err(why) = follow_changes(mesh, history, *peer, offer.changed).await {
+                tracing::debug!(target: "cairn_node::node", why, peer = mesh.name(*peer), "a change of the federation was not taken");
+            }
+        }
+        if history.era().made != before {
+            mesh.stop().await;
+            *federation = self.connect(Arc::clone(history)).map_err(NotJoined::Failed)?;
+            return Err(NotJoined::Because("the validators keep changing".to_owned()));
+        }
+        let having = |height| offers.iter().filter(move |it| it.1.height >= height).map(|it| *it.0);
+        let heights = offers.values().map(|offer| offer.height);
+        let height = heights.filter(|it| has_a_correct_one(&history.era().set, having(*it))).max();
+        let lowest = history.tip().changed().max(Height(2));
+        for peer in height.filter(|it| *it >= lowest).into_iter().flat_map(having) {
+            if let Some(found) = certified_pair(mesh, history, peer, height.unwrap_or(lowest)).await
+            {
+                return Ok(found);
+            }
+        }
+        let why = "the validators that offer one have no more than a third of the voting power";
+        Err(NotJoined::Because(why.to_owned()))
+    }
+
+    /// Connects to the validators of a history, and serves them nothing.
+    fn connect(&self, history: Arc<History>) -> Result<Federation, Failure> {
+        let peers = Peers::of(&self.config, &self.genesis, &history, &self.member_key)?;
+        let mesh = self.connections(peers, &history);
+        mesh.start(twin_of(&self.listener)?);
+        Ok(Federation { history, mesh })
+    }
+
+    fn report_joining(&self, progress: &str) {
+        let why = Some(format!("it joins from a snapshot, and {progress}"));
+        self.metrics.ready.set(0);
+        self.metrics.voting.set(0);
+        self.status.send_modify(|status| {
+            (status.ready, status.not_ready_because) = (false, why.clone());
+            (status.voting, status.not_voting_because) = (false, why);
+        });
+    }
+}
+
+/// Whether the offer of at least one correct validator is worthwhile. The first other answer lets the
+/// chain fetch blocks.
+async fn are_far_ahead(
+    mesh: &Mesh,
+    set: &ValidatorSet,
+    is_worthwhile: impl Fn(&Offer) -> bool,
+    may_fetch: &watch::Sender<bool>,
+) -> bool {
+    let ask = |peer| async move { (peer, mesh.request(peer, SnapshotRequest::Offer).await) };
+    let mut events = mesh.events();
+    let mut answers: FuturesUnordered<_> = mesh.connected().into_iter().map(ask).collect();
+    let (mut ahead, mut ends_at) = (BTreeSet::new(), None);
+    while !has_a_correct_one(set, ahead.iter().copied()) {
+        tokio::select! {
+            event = events.recv() => {
+                if let Ok(PeerEvent::Connected(peer)) = event {
+                    answers.push(ask(peer));
+                }
+            }
+            Some((peer, answer)) = answers.next() => {
+                ends_at.get_or_insert(Instant::now() + OFFERS_WITHIN);
+                match answer {
+                    Ok(offer) if Offer::decode(&offer).is_ok_and(|it| is_worthwhile(&it)) => {
+                        ahead.insert(peer);
+                    }
+                    Err(AskError::Disconnected(_)) => {}
+                    _ => drop(may_fetch.send_replace(true)),
+                }
+            }
+            () = sleep_until(ends_at.unwrap_or_else(Instant::now)), if ends_at.is_some() => return false,
+        }
+    }
+    true
+}
+
+/// Verifies the changes of the federation that a peer has, up to a height.
+async fn follow_changes(
+    mesh: &Mesh,
+    history: &mut Arc<History>,
+    peer: Peer,
+    to: Height,
+) -> Result<(), String> {
+    while history.tip().changed() < to {
+        let request = SnapshotRequest::ChangeAfter(history.tip().changed());
+        let bytes = mesh.request(peer, request).await.map_err(|error| error.to_string())?;
+        let change = Block::decode(&bytes, history.era().set.founders());
+        let change = change.map_err(|error| error.to_string())?;
+        *history = Arc::new(block_in_place(|| history.skip_to(&change))?);
+    }
+    Ok(())
+}
+
+/// Fetches and verifies the block before a height, and the header at it.
+async fn certified_pair(
+    mesh: &Mesh,
+    history: &History,
+    peer: Peer,
+    height: Height,
+) -> Option<(Block, Header)> {
+    let fetch = async |height| {
+        let blocks = ask_blocks(mesh, Arc::clone(&history.era().set), height, peer).await;
+        let is_right = |it: &Block| it.header.height == height && history.verify(it).is_ok();
+        blocks.into_iter().next().filter(is_right)
+    };
+    let (last, next) = (fetch(Height(height.0 - 1)).await?, fetch(height).await?.header);
+    // Otherwise a change is missing, and other validators decide at that height.
+    let changed = next.federation.as_ref().map_or(Height(0), |link| link.changed);
+    let is_current = [changed, height].contains(&history.tip().changed());
+    (is_current && next.parent == last.header.id()).then_some((last, next))
+}

@@ -1,0 +1,298 @@
+//! The snapshot for a validator that joins: everything that the rules read, as of a recent height.
+//!
+//! It is not stored. Each chunk is computed when it is requested, from the current state without the
+//! changes of later blocks. So it is the same on all validators, byte for byte, whatever their
+//! heights are, and one can confirm what another has sent.
+//!
+//! ```text
+//! chunk = count (u32) ‖ (id ‖ status)*      the committed transactions of a range of ids
+//!       ‖ count (u32) ‖ (output ‖ spender)* their spent outputs
+//!       ‖ steps                             their unspent outputs; each part is sorted
+//! ```
+
+use std::{collections::BTreeSet, ops::RangeInclusive, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{
+    encoding::{DecodeError, Reader, Writer},
+    execution::row_of,
+    ids::{Height, OutputReference, TransactionId},
+    json::Strictness,
+    transaction,
+};
+
+use super::{
+    Embedded, Shared,
+    index::{Index, RuleRows},
+    outputs::{self, Outputs},
+    replay::Blocks,
+};
+use crate::{
+    Store, StoreError,
+    files::corrupt,
+    pending::{Stored, TransactionStatus},
+};
+
+/// The number of rows that are read from the index at a time. A commit waits for that.
+const SLICE_ROWS: usize = if cfg!(test) { 2 } else { 2048 };
+/// The number of heights for which snapshots are served at the same time.
+const HEIGHTS_MAX: usize = 3;
+/// A height is forgotten when no chunk of it was requested for so long.
+const UNUSED_AFTER: Duration = Duration::from_secs(60);
+/// One request reads later blocks for at most this time.
+const READ_WITHIN: Duration = Duration::from_secs(5);
+/// A height is served until so many outputs were spent after it, or a quarter of the unspent ones if
+/// that is more. This limits the memory.
+const SPENT_MAX: u64 = 1_000_000;
+
+/// Transaction ids with the same first byte, given by their first eight bytes as a big-endian number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IdRange {
+    first: u64,
+    last: u64,
+}
+
+impl IdRange {
+    /// All ids with this first byte.
+    pub fn of_shard(shard: u8) -> Self {
+        let first = u64::from(shard) << 56;
+        Self { first, last: first | (u64::MAX >> 8) }
+    }
+
+    /// Its lower and its upper half; `None` if it cannot be divided.
+    pub fn halves(self) -> Option<[Self; 2]> {
+        let (Self { first, last }, middle) = (self, self.first.midpoint(self.last));
+        (first < last).then(|| [Self { first, last: middle }, Self { first: middle + 1, last }])
+    }
+
+    /// Writes the binary form.
+    pub fn write(self, writer: &mut Writer) -> &mut Writer {
+        writer.u64(self.first).u64(self.last)
+    }
+
+    /// Reads the binary form.
+    pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (first, last) = (reader.u64()?, reader.u64()?);
+        let is_valid = first <= last && first >> 56 == last >> 56;
+        is_valid.then_some(Self { first, last }).ok_or_else(|| reader.malformed())
+    }
+
+    fn ids(self) -> RangeInclusive<TransactionId> {
+        let id = |front: u64, rest| {
+            let mut id = [rest; 32];
+            id[..8].copy_from_slice(&front.to_be_bytes());
+            TransactionId(id)
+        };
+        id(self.first, 0)..=id(self.last, u8::MAX)
+    }
+}
+
+/// The outputs that the blocks after a height have spent.
+#[derive(Debug)]
+pub(super) struct SpentSince {
+    height: Height,
+    /// The last block that was read.
+    to: Height,
+    outputs: BTreeSet<OutputReference>,
+    used: Stopwatch,
+}
+
+impl Embedded {
+    /// The approximate number of outputs, spent or not: a measure of the work to execute all blocks.
+    pub fn output_count(&self) -> u64 {
+        let state = self.shared.state.read();
+        let pending: usize = state.pending.blocks().map(|(_, rows)| rows.spent.len()).sum();
+        let indexed = self.shared.index.read().as_ref().map_or(0, Index::spent_count);
+        state.outputs.len() + pending as u64 + indexed
+    }
+
+    /// A chunk of the snapshot after the block at a height; `None` if it would be larger than a block.
+    ///
+    /// # Errors
+    /// [`StoreError::Unreachable`] when the height is not reached, or too far back.
+    pub fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError> {
+        let (shared, ids) = (&self.shared, range.ids());
+        let (mut steps, pending, indexed) = shared.with_index(|state, _| {
+            if state.tip.height < height {
+                return Err(StoreError::Unreachable(format!("block {height} is not here yet")));
+            }
+            let steps = state.outputs.encode_some(ids.start().0[0].into(), |id| ids.contains(id));
+            let pending: Vec<_> = state.pending.blocks().cloned().collect();
+            Ok((steps, pending, state.pending.indexed()))
+        })?;
+        let (mut committed, mut spent) = shared.rule_rows(&ids, indexed, &pending)?;
+        // Last, so that it covers every block whose rows were read above.
+        let spent_later = shared.spent_since(height, &ids)?;
+        committed.retain(|(_, status)| status.place().height <= height);
+        spent.retain(|(at, _)| spent_later.binary_search(at).is_err());
+        steps.extend(self.restore_outputs(&spent_later, &committed)?);
+        let mut unspent = Vec::new();
+        outputs::split(&steps, |at, step| unspent.push((at, step)))
+            .expect("they were just written");
+        unspent.sort_unstable_by_key(|(at, _)| *at);
+        unspent.dedup_by_key(|(at, _)| *at);
+        unspent.retain(|(at, _)| status_of(&committed, &at.transaction).is_some());
+        let chunk = encode(&(committed, spent), unspent.into_iter().map(|(_, step)| step));
+        Ok(Some(chunk).filter(|chunk| chunk.len() <= shared.options.chunk_bytes))
+    }
+
+    /// The steps that create spent outputs again, if they are of these transactions.
+    fn restore_outputs(
+        &self,
+        spent: &[OutputReference],
+        committed: &[(TransactionId, TransactionStatus)],
+    ) -> Result<Vec<u8>, StoreError> {
+        let mut restored = Outputs::new([0; 2]);
+        for outputs in spent.chunk_by(|a, b| a.transaction == b.transaction) {
+            let id = outputs[0].transaction;
+            let Some(status) = status_of(committed, &id) else { continue };
+            let lost = || corrupt(&self.shared.blocks, 0, format!("outputs of {id} are not there"));
+            let bytes = self.transaction(status.place())?.ok_or_else(lost)?;
+            let made = transaction::parse(bytes, Strictness::Lenient).map_err(|_| lost())?;
+            for at in outputs {
+                let output = made.outputs().get(at.index as usize).ok_or_else(lost)?;
+                let _ = restored.insert(*at, row_of(made.asset(), output));
+            }
+        }
+        Ok(restored.take_steps())
+    }
+}
+
+impl Shared {
+    /// The committed transactions of a range and their spent outputs, from the index and the blocks
+    /// that were pending when it had the height `indexed`.
+    fn rule_rows(
+        &self,
+        ids: &RangeInclusive<TransactionId>,
+        indexed: Height,
+        pending: &[Stored],
+    ) -> Result<RuleRows, StoreError> {
+        let mut committed =
+            self.in_slices(indexed, |index, after| index.statuses_in(ids, after, SLICE_ROWS))?;
+        committed.retain(|(_, status)| matches!(status, TransactionStatus::Committed { .. }));
+        let mut spent =
+            self.in_slices(indexed, |index, after| index.spenders_in(ids, after, SLICE_ROWS))?;
+        for (_, rows) in pending {
+            committed.extend(rows.committed.iter().filter(|it| ids.contains(&it.id)).map(|it| {
+                let (place, created) = (rows.place(it.index), it.id == it.asset);
+                (it.id, TransactionStatus::Committed { place, created })
+            }));
+            spent.extend(rows.spent.iter().filter(|(at, _)| ids.contains(&at.transaction)));
+        }
+        // The index may have taken in pending blocks meanwhile.
+        committed.sort_by_key(|(id, _)| *id);
+        committed.dedup();
+        spent.sort();
+        spent.dedup();
+        Ok((committed, spent))
+    }
+
+    /// Reads rows, a slice after each last key, from an index that has at least the height `indexed`.
+    fn in_slices<K: Copy, V>(
+        &self,
+        indexed: Height,
+        slice: impl Fn(&Index, Option<K>) -> Result<Vec<(K, V)>, StoreError>,
+    ) -> Result<Vec<(K, V)>, StoreError> {
+        let mut rows: Vec<(K, V)> = Vec::new();
+        loop {
+            let after = rows.last().map(|(key, _)| *key);
+            let more = self.with_index(|state, index| match state.pending.indexed() < indexed {
+                true => Err(StoreError::Unreachable("the query index was rebuilt".to_owned())),
+                false => slice(index, after),
+            })?;
+            let is_last = more.len() < SLICE_ROWS;
+            rows.extend(more);
+            if is_last {
+                return Ok(rows);
+            }
+        }
+    }
+
+    /// The outputs of a range of transactions that were spent after a height, sorted.
+    fn spent_since(
+        &self,
+        height: Height,
+        ids: &RangeInclusive<TransactionId>,
+    ) -> Result<Vec<OutputReference>, StoreError> {
+        let (mut all, used) = (self.spent_since.lock(), Stopwatch::start());
+        let known = all.iter().position(|it| it.height == height).map(|at| all.remove(at));
+        let new = || SpentSince { height, to: height, outputs: BTreeSet::new(), used };
+        all.insert(0, SpentSince { used, ..known.unwrap_or_else(new) });
+        all.truncate(HEIGHTS_MAX);
+        let since = &mut all[0];
+        let (tip, unspent) = {
+            let state = self.state.read();
+            (state.tip.height, state.outputs.len())
+        };
+        while since.to < tip {
+            let is_full = since.outputs.len() as u64 > SPENT_MAX.max(unspent / 4);
+            if is_full || used.elapsed() > READ_WITHIN {
+                return Err(StoreError::Unreachable(format!("block {height} is too far back")));
+            }
+            since.outputs.extend(self.spent_in(since.to.next())?.into_iter().map(|(at, _)| at));
+            since.to = since.to.next();
+        }
+        let first = OutputReference { transaction: *ids.start(), index: 0 };
+        let last = OutputReference { transaction: *ids.end(), index: u32::MAX };
+        Ok(since.outputs.range(first..=last).copied().collect())
+    }
+
+    fn spent_in(
+        &self,
+        height: Height,
+    ) -> Result<Vec<(OutputReference, TransactionId)>, StoreError> {
+        if let Some(rows) = self.state.read().pending.rows(height) {
+            return Ok(rows.spent.clone());
+        }
+        let blocks = Blocks { genesis: &self.genesis, directory: &self.blocks, log: &self.log };
+        Ok(self.of_block(height, || blocks.parse(height, height).remove(0))?.1.spent)
+    }
+
+    /// Frees the memory for snapshots that nobody fetches any more.
+    pub(super) fn forget_unused_snapshots(&self) {
+        if let Some(mut all) = self.spent_since.try_lock() {
+            all.retain(|since| since.used.elapsed() < UNUSED_AFTER);
+        }
+    }
+}
+
+fn status_of<'a>(
+    sorted: &'a [(TransactionId, TransactionStatus)],
+    id: &TransactionId,
+) -> Option<&'a TransactionStatus> {
+    sorted.binary_search_by_key(id, |(id, _)| *id).ok().map(|at| &sorted[at].1)
+}
+
+fn encode<'a>((committed, spent): &RuleRows, steps: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
+    let count = |rows: usize| u32::try_from(rows).expect("a shard has fewer than 2^32 rows");
+    let mut writer = Writer::default();
+    writer.u32(count(committed.len()));
+    for (id, status) in committed {
+        writer.raw(&id.0).raw(&status.encode());
+    }
+    writer.u32(count(spent.len()));
+    for (at, spender) in spent {
+        writer.raw(&at.transaction.0).u32(at.index).raw(&spender.0);
+    }
+    for step in steps {
+        writer.raw(step);
+    }
+    writer.finish()
+}
+
+/// Appends the rows of a chunk to those of its shard. Returns its steps.
+pub(super) fn decode<'a>(
+    chunk: &'a [u8],
+    (committed, spent): &mut RuleRows,
+) -> Result<&'a [u8], DecodeError> {
+    let mut reader = Reader::new("chunk of a snapshot", chunk);
+    for _ in 0..reader.u32()? {
+        let id = TransactionId(reader.array()?);
+        committed.push((id, TransactionStatus::decode(reader.raw(TransactionStatus::BYTES)?)?));
+    }
+    for _ in 0..reader.u32()? {
+        let (transaction, index) = (TransactionId(reader.array()?), reader.u32()?);
+        spent.push((OutputReference { transaction, index }, TransactionId(reader.array()?)));
+    }
+    Ok(reader.rest())
+}

@@ -1,0 +1,169 @@
+//! Snapshots for a store that joins, and the history that follows them.
+
+use cairn_ledger::ids::Hash;
+
+use super::{damage::open_fetching, *};
+
+type Shards = Vec<Vec<Vec<u8>>>;
+
+fn chunks_of(store: &Embedded, height: u64, range: IdRange) -> Vec<Vec<u8>> {
+    match store.chunk(Height(height), range).unwrap() {
+        Some(chunk) => vec![chunk],
+        None => range.halves().unwrap().map(|half| chunks_of(store, height, half)).concat(),
+    }
+}
+
+fn snapshot_of(store: &Embedded, height: u64) -> Shards {
+    (0..=u8::MAX).map(|shard| chunks_of(store, height, IdRange::of_shard(shard))).collect()
+}
+
+/// A store that has installed the snapshot after a block of the scenario.
+fn joined(scenario: &Scenario, source: &Embedded, height: usize) -> (Scratch, Arc<Embedded>) {
+    let scratch = Scratch::new();
+    let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
+    let (last, root) = (&scenario.blocks[height - 1], scenario.blocks[height].header.state_root);
+    store.install(last, root, snapshot_of(source, height as u64).into_iter()).unwrap();
+    (scratch, store)
+}
+
+/// Does what a validator does with the blocks of its peers, and checks all reads.
+fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
+    while let Some(height) = store.first_absent().or(store.damaged().first().copied()) {
+        store.repair(&scenario.blocks[usize::try_from(height.0 - 1).unwrap()]).unwrap();
+    }
+    let retrying = RetryingStore::new(Arc::clone(store) as Arc<dyn Store>);
+    for block in &scenario.blocks[usize::try_from(store.tip().0.height.0).unwrap()..] {
+        assert_eq!(scenario.federation.commit(&retrying, &block.body), *block);
+    }
+    store.shared.wait_for_repairs();
+    assert_eq!(store.incomplete_because(), None);
+    scenario.check(&retrying);
+}
+
+#[test]
+fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
+    let (scratch, federation) = (Scratch::new(), Federation::new(4));
+    let store = open(&scratch.0, &federation).unwrap();
+    let (alice, owners) = (key(1), [key(1).public(), key(2).public()]);
+    // So many have the same first byte that slices and chunks are divided; it is that of the mark.
+    let assets = (0..).map(|n| create(&alice, &n.to_string(), &[(&owners[..1], 1), (&owners, 1)]));
+    let assets: Vec<_> = assets.filter(|it| it.id.0[0] == b'm').take(6).collect();
+    let spend = |at: usize| {
+        transfer(assets[at].id, &[(&alice, assets[at].output(0))], &[(&owners[1..], 1)]).bytes
+    };
+    let bytes = |at: usize| Arc::clone(&assets[at].bytes);
+    let blocks = [
+        vec![bytes(0), bytes(1), bytes(2), spend(5)],
+        vec![bytes(3), spend(0), spend(3), bytes(1)],
+        vec![bytes(4), bytes(5), spend(1), spend(2)],
+        vec![spend(5), spend(4), spend(0)],
+    ];
+    let mut snapshots = Vec::new();
+    for (height, block) in (1..).zip(&blocks) {
+        federation.commit(&store, block);
+        snapshots.push(snapshot_of(&store, height));
+        for (earlier, snapshot) in (1..).zip(&snapshots) {
+            assert!(snapshot_of(&store, earlier) == *snapshot, "{earlier} at {height}");
+        }
+    }
+    assert!(snapshots[3][usize::from(b'm')].len() > 2);
+    assert!(store.chunk(Height(5), IdRange::of_shard(0)).is_err());
+    store.stop();
+    drop(store);
+    let store = open(&scratch.0, &federation).unwrap();
+    for (height, snapshot) in (1..).zip(&snapshots) {
+        assert!(snapshot_of(&store, height) == *snapshot, "{height}, from the index alone");
+    }
+    assert!((16..=18).contains(&store.output_count()), "{}", store.output_count());
+}
+
+#[test]
+fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
+    let (source, scenario) = stored_scenario();
+    let (federation, blocks) = (&scenario.federation, &scenario.blocks);
+    let source = open(&source.0, federation).unwrap();
+    // Duplicates, and the double spend.
+    let again = [blocks[0].body.clone(), blocks[2].body.clone()].concat();
+    for height in 1..=3 {
+        let (scratch, store) = joined(&scenario, &source, height);
+        for block in &blocks[height..] {
+            assert_eq!(federation.commit(&*store, &block.body), *block);
+        }
+        // Without a stop, as after a crash.
+        drop(store);
+        let store = open_fetching(&scratch.0, federation).unwrap();
+        if height > 1 {
+            assert_eq!(federation.decide(&*store, &again), federation.decide(&source, &again));
+            let why = store.incomplete_because().unwrap();
+            assert!(why.contains(&format!("the {} earlier blocks", height - 1)), "{why}");
+            let first = Place { height: Height(1), index: 0 };
+            for refused in [
+                store.block(Height(1)).err(),
+                store.transaction(first).err(),
+                store.outputs_of(&key(1).public(), Spent::Either, 9).err(),
+            ] {
+                assert!(matches!(refused, Some(StoreError::Unreachable(it)) if it == why));
+            }
+            store.scrub().unwrap();
+        }
+        complete(&store, &scenario);
+        assert_eq!((store.damage_counts().damaged, store.damage_counts().repaired), (0, 0));
+        store.stop();
+        drop(store);
+        scenario.check(&open(&scratch.0, federation).unwrap());
+        keep_only_blocks(&scratch.0);
+        scenario.check(&open(&scratch.0, federation).unwrap());
+    }
+}
+
+#[test]
+fn a_wrong_snapshot_is_refused_and_changes_nothing() {
+    let (source, scenario) = stored_scenario();
+    let right = snapshot_of(&open(&source.0, &scenario.federation).unwrap(), 3);
+    let (last, root) = (&scenario.blocks[2], scenario.blocks[3].header.state_root);
+    let used = right.iter().position(|chunks| chunks[0].len() > 8).unwrap();
+    type Change = fn(&mut Shards, usize, &mut Hash);
+    #[rustfmt::skip]
+    let table: [(&str, Change); 7] = [
+        ("another owner",      |all, at, _| *all[at][0].last_mut().unwrap() ^= 1),
+        ("a cut chunk",        |all, at, _| all[at][0].truncate(20)),
+        ("a chunk twice",      |all, at, _| all[at].extend_from_within(..)),
+        ("a missing chunk",    |all, at, _| all[at].clear()),
+        ("another shard",      |all, at, _| all.swap(at, at ^ 1)),
+        ("an early end",       |all, _, _| all.truncate(255)),
+        ("another state_root", |_, _, root| root.0[0] ^= 1),
+    ];
+    let scratch = Scratch::new();
+    let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
+    scenario.federation.commit(&*store, &scenario.blocks[0].body);
+    for (why, change) in table {
+        let (mut shards, mut root) = (right.clone(), root);
+        change(&mut shards, used, &mut root);
+        let refused = store.install(last, root, shards.into_iter());
+        assert!(matches!(refused, Err(StoreError::Foreign(_))), "{why}: {refused:?}");
+        assert_eq!((store.tip().0.height, store.incomplete_because()), (Height(1), None), "{why}");
+        assert!(!scratch.0.join(install::DIRECTORY).exists(), "{why}");
+    }
+    store.install(last, root, right.iter().cloned()).unwrap();
+    assert!(store.install(last, root, right.into_iter()).is_err(), "the same height again");
+    assert_eq!(store.first_absent(), Some(Height(2)));
+    complete(&store, &scenario);
+}
+
+/// A crash during the installation leaves the same files.
+#[test]
+fn a_store_that_joined_survives_the_loss_of_its_snapshot_or_index() {
+    let (source, scenario) = stored_scenario();
+    let (scratch, store) = joined(&scenario, &open(&source.0, &scenario.federation).unwrap(), 3);
+    store.stop();
+    drop(store);
+    for lost in [&["snapshot"][..], &["index"], &["snapshot", "index"], &["blocks"]] {
+        let copy = Scratch::copy_of(&scratch.0);
+        lost.iter().for_each(|name| fs::remove_dir_all(copy.0.join(name)).unwrap());
+        let store = open_fetching(&copy.0, &scenario.federation).unwrap();
+        complete(&store, &scenario);
+        store.stop();
+        drop(store);
+        scenario.check(&open(&copy.0, &scenario.federation).unwrap());
+    }
+}
