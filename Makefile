@@ -122,7 +122,7 @@ LINTED := $(if $(shell command -v clippy-driver),RUSTC_WORKSPACE_WRAPPER="$(CURD
 QUICK := $(LINTED) cargo test --locked --quiet
 # The tests with real processes that `make test` runs. Those with long outages are left to `make test-all`.
 QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
-  everyday:: machines:: members:: released:: tables::
+  everyday:: joining:: machines:: members:: released:: tables::
 
 .PHONY: test test-units test-processes
 test: ## Format, lints, unit and golden tests, the simulation, real processes, the demo; needs Rust and a C compiler
@@ -142,8 +142,8 @@ test-processes:
 	BASE_PORT=25984 e2e/demo.sh $(TARGET)/debug/cairn
 
 .PHONY: test-all
-test-all: needs check test-costs test-images test-alerts test-launcher test-rust ## That and everything else: TiKV, Kubernetes' API, Prometheus, the official drivers, WebAssembly
-	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target $(SUITES)
+test-all: needs check test-images test-launcher test-rust ## That and everything else: TiKV, Kubernetes' API, Prometheus, the official drivers, WebAssembly
+	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target $(filter-out $(LATER),$(SUITES))
 	@echo "make test-all: all passed"
 
 .PHONY: needs
@@ -151,7 +151,8 @@ needs:
 	@.ci/needs
 
 # Each has ports of its own: two run at a time, since some wait and others compile. The longest first.
-SUITES := test-openapi test-planted test-dashboards test-wasm test-explorer test-demo-tikv test-driver test-driver-python test-examples test-backup test-demo test-deb
+# LATER names those that the caller runs itself.
+SUITES := test-openapi test-planted test-dashboards test-wasm test-explorer test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-backup test-demo test-deb
 
 # As BUILD, so that nothing is built twice.
 TEST := cargo test --workspace --locked --features cairn-node/tikv
@@ -186,6 +187,11 @@ test-launcher: tikv-build # the launcher of the TiKV stores, its pure parts
 .PHONY: test-planted
 test-planted: # rules broken on purpose: the simulation must notice each
 	$(TEST) --features cairn-node/planted-bugs --test sim planted
+
+# With the features of test-planted, so that nothing is built again.
+.PHONY: test-seeds
+test-seeds: # only the seeds of the simulation, for more of them than test-rust has run
+	CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --features cairn-node/planted-bugs --test sim safe_and_finally_live
 
 # Programs and tests at once: programs alone would be built with fewer features of what both use, and so again.
 .PHONY: debug
