@@ -10,7 +10,7 @@ use cairn_ledger::{
     federation::Member,
     genesis::{PROTOCOLS, Validator},
     ids::{ChainId, PublicKey, TransactionId},
-    transaction::{Parsed, build},
+    transaction::{Parsed, build, claimed_id},
     upgrade::approval,
 };
 use clap::{Args, Subcommand};
@@ -440,7 +440,9 @@ fn approve(
             key.public()
         )));
     };
-    if !member.force {
+    // A vote that is repeated changes nothing.
+    let has_voted = || claimed_id(&vote).is_some_and(|vote| client.transaction(&vote).is_ok());
+    if !member.force && !has_voted() {
         check_last_vote(client, id, key.public())?;
     }
     let mut printed = send(client, &vote, &member.sending)?;

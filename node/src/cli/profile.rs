@@ -226,14 +226,14 @@ impl Profile {
         let given = connection.url.iter().filter(|url| !url.is_empty()).cloned().collect();
         let given =
             checked(given).map_err(|why| Failure::new(ExitCode::Usage, format!("--url: {why}")))?;
-        let urls = match (given.is_empty(), self.urls.is_empty()) {
+        let mut urls = match (given.is_empty(), self.urls.is_empty()) {
             (false, _) => given,
             (true, false) => self.urls.clone(),
             (true, true) => vec![DEFAULT_URL.to_owned()],
         };
         let Connection { url: _, ca, api_key } = connection;
         let api_key = api_key.clone().filter(|key| !key.0.is_empty());
-        let api_key = api_key.or_else(|| self.api_key.clone());
+        let api_key = api_key.or(take_key(&mut urls)).or_else(|| self.api_key.clone());
         Ok(Settings { urls, ca: self.ca(ca.as_deref()), api_key })
     }
 
@@ -293,6 +293,18 @@ fn with_scheme(url: &str) -> String {
         }
         None => url.to_owned(),
     }
+}
+
+/// Takes the API key out of URLs that end with `/key/KEY`, because messages name URLs. Different keys
+/// stay where they are.
+fn take_key(urls: &mut [String]) -> Option<Secret> {
+    let (_, key) = urls.first()?.rsplit_once("/key/").filter(|(_, key)| !key.contains('/'))?;
+    let (key, end) = (key.to_owned(), format!("/key/{key}"));
+    if !urls.iter().all(|url| url.ends_with(&end)) {
+        return None;
+    }
+    urls.iter_mut().for_each(|url| url.truncate(url.len() - end.len()));
+    Some(Secret(key))
 }
 
 fn checked_url(url: &str) -> Result<String, String> {
@@ -415,6 +427,14 @@ mod tests {
     fn flags(urls: &[&str]) -> Connection {
         let url = urls.iter().map(|url| (*url).to_owned()).collect();
         Connection { url, ca: None, api_key: None }
+    }
+
+    #[test]
+    fn a_key_in_a_url_becomes_the_api_key() {
+        let given = flags(&["http://a:1/key/ck_x/", "https://b/ledger/key/ck_x"]);
+        let Settings { urls, api_key, .. } = parse("").unwrap().settings(&given).unwrap();
+        assert_eq!(urls, ["http://a:1", "https://b/ledger"]);
+        assert_eq!(api_key.unwrap().0, "ck_x");
     }
 
     #[test]

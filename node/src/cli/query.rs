@@ -249,11 +249,17 @@ fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
         TextCollection::Metadata => ("/api/v1/metadata", "metadata"),
     };
     let mut pairs = vec![("search", words.words.clone())];
-    pairs.extend(words.limit.map(|limit| ("limit", limit.to_string())));
+    // One more shows whether there are more.
+    pairs.extend(words.limit.map(|limit| ("limit", (limit.min(1 << 32) + 1).to_string())));
     let found = client.get(&format!("{path}{}", query(pairs)))?.json()?;
     let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&item[field])], item);
-    let rows = found.elements().iter().map(row).collect();
-    let _ = Rows::new(context.output, &["transaction", field]).print(rows)?;
+    let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+    let rows = found.elements().iter().take(most).map(row).collect();
+    if Rows::new(context.output, &["transaction", field]).print(rows)?
+        && found.elements().len() > most
+    {
+        note!("there are more: a greater --limit shows them");
+    }
     Ok(Printed::nothing())
 }
 
