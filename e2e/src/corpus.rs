@@ -81,12 +81,12 @@ pub(crate) fn creates(label: &Label, count: usize, payload: usize) -> Vec<Signed
     })
 }
 
-/// Makes CREATEs with at least `outputs` outputs in total, [`OUTPUTS_EACH`] each.
-pub(crate) fn outputs(label: &Label, outputs: usize) -> Vec<Signed> {
-    on_all_cores("signing outputs", outputs.div_ceil(OUTPUTS_EACH), |index| {
+/// Makes CREATEs with at least `outputs` outputs in total, and so many each.
+pub(crate) fn outputs(label: &Label, outputs: usize, each: usize) -> Vec<Signed> {
+    on_all_cores("signing outputs", outputs.div_ceil(each), |index| {
         let data = format!("{{\"run\":\"{}-outputs-{index}\"}}", label.0);
-        let owned = |output| Share::to(key(index * OUTPUTS_EACH + output).public(), 1);
-        let shares: Vec<Share> = (0..OUTPUTS_EACH).map(owned).collect();
+        let owned = |output| Share::to(key(index * each + output).public(), 1);
+        let shares: Vec<Share> = (0..each).map(owned).collect();
         signed(create(&data, "null", &shares, key(index)).expect("the data is an object"))
     })
 }
@@ -256,7 +256,7 @@ mod tests {
 
     #[test]
     fn every_output_is_in_one_holding_and_consecutive_holdings_are_far_apart() {
-        let made = outputs(&Label::next(), 1000);
+        let made = outputs(&Label::next(), 1000, OUTPUTS_EACH);
         for count in [1, 4] {
             let holdings = holdings(&made, count);
             let places: BTreeSet<_> = holdings.iter().map(|h| (h.asset, h.first)).collect();
@@ -269,7 +269,7 @@ mod tests {
 
     #[test]
     fn a_spoiled_transaction_is_well_formed_and_its_signature_is_invalid() {
-        let made = outputs(&Label::next(), 1);
+        let made = outputs(&Label::next(), 1, OUTPUTS_EACH);
         let honest = holdings(&made, 1)[0].spend_only("", 1100);
         let admitted = |signed: &Signed| {
             let parsed = parse(signed.bytes.clone().into(), Strictness::Strict);
@@ -291,7 +291,7 @@ mod tests {
                 text.split("\"data\":").nth(1).and_then(|rest| rest.split("},\"id\"").next());
             assert_eq!(data.map(str::len), Some(payload), "{text}");
         }
-        let moved = holdings(&outputs(&label, 1), 1)[0].spend_only("", 1100);
+        let moved = holdings(&outputs(&label, 1, OUTPUTS_EACH), 1)[0].spend_only("", 1100);
         assert!((1050..1150).contains(&moved.bytes.len()), "{}", moved.bytes.len());
     }
 }

@@ -121,7 +121,8 @@ impl Federation {
         (self.data.clone(), self.base_port)
     }
 
-    fn directory(&self, validator: u16) -> PathBuf {
+    /// The directory with the configuration and the data of a validator.
+    pub(crate) fn directory(&self, validator: u16) -> PathBuf {
         self.data.join(format!("validator-{validator}"))
     }
 

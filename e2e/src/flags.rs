@@ -82,6 +82,13 @@ pub(crate) struct Flags {
     /// Also measures latency with one validator killed, and while the leader of the log changes.
     #[arg(long)]
     faults: bool,
+    /// Measures nothing but how long a validator takes to join a ledger of so many outputs: from a
+    /// snapshot, and by executing all blocks.
+    #[arg(long, value_name = "OUTPUTS")]
+    pub(crate) join: Option<usize>,
+    /// Outputs of each CREATE of that ledger.
+    #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=200))]
+    pub(crate) outputs_each: u8,
     /// Number of validators.
     #[arg(long, default_value_t = 4)]
     pub(crate) validators: u16,

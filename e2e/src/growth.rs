@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::{
     check::Sample,
-    corpus::{self, Label},
+    corpus::{self, Label, Signed},
     federation::{Federation, Kinds},
     flags::Grow,
     load::{self, Schedule},
@@ -160,7 +160,7 @@ async fn ledger(suite: &mut Suite, cairn: &Path) -> anyhow::Result<(Row, Vec<Poi
                 break 'growing;
             }
             let more = (size - filled).min(FILLED_AT_ONCE);
-            fill(&federation, more).await?;
+            fill(&federation.addresses(), corpus::creates(&Label::next(), more, 64), BATCH).await?;
             filled += more;
             say(&format!("  {filled} transactions"));
         }
@@ -171,10 +171,14 @@ async fn ledger(suite: &mut Suite, cairn: &Path) -> anyhow::Result<(Row, Vec<Poi
     Ok((row, points))
 }
 
-async fn fill(federation: &Federation, count: usize) -> anyhow::Result<()> {
-    let made = corpus::creates(&Label::next(), count, 64);
-    let requests = Arc::new(workload::good_requests(made, BATCH));
-    let seen = load::run(&federation.addresses(), FILLING, requests, Schedule::Closed).await?;
+/// Commits transactions, so many in a request.
+pub(crate) async fn fill(
+    addresses: &[String],
+    made: Vec<Signed>,
+    per_request: usize,
+) -> anyhow::Result<()> {
+    let requests = Arc::new(workload::good_requests(made, per_request));
+    let seen = load::run(addresses, FILLING, requests, Schedule::Closed).await?;
     match seen.first_wrong {
         Some(wrong) => bail!("the ledger could not be filled: {wrong}"),
         None => Ok(()),

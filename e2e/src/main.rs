@@ -21,6 +21,7 @@ mod flags;
 mod growth;
 mod http;
 mod interrupt;
+mod joining;
 mod latency;
 mod load;
 mod machine;
@@ -79,10 +80,13 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let result = runtime.block_on(async {
         interrupt::watch(data.clone())?;
-        bench(flags, plan, &data).await
+        match flags.join {
+            Some(outputs) => joining::measure(flags, plan, &data, outputs).await.map(|()| None),
+            None => bench(flags, plan, &data).await.map(Some),
+        }
     });
     std::fs::remove_dir_all(&data).with_context(|| format!("removing {}", data.display()))?;
-    let report = result?;
+    let Some(report) = result? else { return Ok(()) };
     if let Some(folder) = &flags.report {
         report.write(folder)?;
     }

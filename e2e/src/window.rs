@@ -192,7 +192,7 @@ const CHECKS_MAX: usize = 50;
 
 /// Waits until the validators are idle, because their remaining work would distort the yardstick.
 /// Returns the CPU seconds that they used until then.
-async fn settled(addresses: &[String], validators: &[Pid]) -> anyhow::Result<f64> {
+pub(crate) async fn settled(addresses: &[String], validators: &[Pid]) -> anyhow::Result<f64> {
     let start = Usage::now(validators);
     for address in addresses {
         // The search index is written at the next search, or some seconds later.

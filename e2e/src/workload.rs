@@ -201,7 +201,8 @@ struct Chains {
 
 fn chains(workload: Workload, label: &Label, count: usize, moves: usize, size: Size) -> Chains {
     let inputs = workload.inputs();
-    let prepare = corpus::outputs(label, (count * inputs).max(size.live_outputs));
+    let prepare =
+        corpus::outputs(label, (count * inputs).max(size.live_outputs), corpus::OUTPUTS_EACH);
     let holdings = corpus::holdings(&prepare, inputs);
     let bytes = size.transfer_bytes;
     let chains = corpus::on_all_cores("signing TRANSFERs", count, |number| {
@@ -242,7 +243,7 @@ fn chain(
 
 /// One asset, transferred again and again.
 fn hot(label: &Label, size: Size) -> Script {
-    let prepare = corpus::outputs(label, OUTPUTS_EACH);
+    let prepare = corpus::outputs(label, OUTPUTS_EACH, OUTPUTS_EACH);
     let mut holding = corpus::holdings(&prepare, 1)[0].clone();
     let moves = (0..size.transactions).map(|_| good(holding.move_on("", size.transfer_bytes)));
     let mut script = one_round(prepare, moves.collect(), size);
