@@ -92,7 +92,7 @@ impl History {
                 {
                     return Ok(history);
                 }
-                Err(error) => history.copy(next).ok_or(error)?.header.clone(),
+                Err(error) => history.copy_instead(store, next, error)?.header.clone(),
             };
             let Some(link) = header.federation else { break };
             if link.current != link.next {
@@ -113,7 +113,7 @@ impl History {
     fn take(&mut self, store: &dyn Store, height: Height) -> Result<(), StoreError> {
         let block = match store.block(height) {
             Ok(block) => block.ok_or_else(|| corrupt(height, "it is not there"))?,
-            Err(error) => self.copy(height).ok_or(error)?,
+            Err(error) => self.copy_instead(store, height, error)?,
         };
         self.execute(&block)
     }
@@ -187,13 +187,40 @@ impl History {
         kept
     }
 
-    /// Keeps the copies that a crash or an import has left out.
+    /// Keeps the copies that a crash or an import has left out. A store that began with a snapshot
+    /// gets the blocks of the copies, so that each exists twice.
     pub(crate) fn keep_missing(&self, store: &dyn Store) {
+        let copies = self.copies.iter().filter(|_| store.incomplete_because().is_some());
+        for file in copies.flat_map(fs::read_dir).flatten().flatten() {
+            let height = file.file_name().to_str().and_then(|name| name.parse().ok());
+            let copy = height.and_then(|height| self.copy(Height(height)));
+            if let Some(block) = copy.filter(|block| self.verify(block).is_ok()) {
+                // If it cannot be stored now, it comes from a peer like the others.
+                let _ = store.repair(&block);
+            }
+        }
         for era in self.eras[1..].iter().filter(|era| self.copy(era.made).is_none()) {
             if let Ok(Some(block)) = store.block(era.made) {
                 self.keep(&block);
             }
         }
+    }
+
+    /// The copy of a block that the store cannot read.
+    fn copy_instead(
+        &self,
+        store: &dyn Store,
+        height: Height,
+        error: StoreError,
+    ) -> Result<Arc<Block>, StoreError> {
+        self.copy(height).ok_or_else(|| match error {
+            StoreError::Unreachable(_) if store.incomplete_because().is_some() => {
+                let why =
+                    format!("{COPIES}/{height} is lost, and the validator joined from a snapshot");
+                corrupt(height, &format!("{why}: remove snapshot/, so that it joins again"))
+            }
+            other => other,
+        })
     }
 
     fn copy(&self, height: Height) -> Option<Arc<Block>> {

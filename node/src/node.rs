@@ -3,10 +3,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
@@ -345,7 +342,7 @@ impl Running {
             listener: listeners.mesh,
             election_problem: ElectionProblem::default(),
             incarnation: u64::from_be_bytes(clock::random()),
-            has_joined: AtomicBool::new(false),
+            join_attempts: Arc::default(),
             config,
         };
         let era = eras.begin(history, Some(signing)).await?;

@@ -128,6 +128,12 @@ impl Query {
         self.store.incomplete_because()
     }
 
+    /// Whether a block could not be read because it has yet to come from a peer.
+    pub fn is_being_fetched(&self, error: &StoreError) -> bool {
+        matches!(error, StoreError::Damaged { .. })
+            || matches!(error, StoreError::Unreachable(_)) && self.incomplete_because().is_some()
+    }
+
     /// Height of the last stored block, as a channel that changes with each block.
     pub fn heights(&self) -> watch::Receiver<Height> {
         self.store.tips()

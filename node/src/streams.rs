@@ -268,11 +268,13 @@ impl EventStream {
             }
             let block = match self.streams.events_at(height).await {
                 // It is fetched from a peer: the reader waits, and misses nothing.
-                Err(StoreError::Damaged { .. }) if Instant::now() < quiet_until => {
+                Err(error) if self.streams.query.is_being_fetched(&error) => {
+                    if Instant::now() >= quiet_until {
+                        break;
+                    }
                     tokio::time::sleep(DAMAGED_PAUSE).await;
                     continue;
                 }
-                Err(StoreError::Damaged { .. }) => break,
                 block => block?,
             };
             if let Some(portion) = self.portion(&block) {

@@ -120,7 +120,7 @@ pub const OF_REQUESTS: &[Code] = &[
         "The disk of this validator is full, or has less than 64 MiB free; it serves reads only",
         "Send writes to another validator; its operator must free or add space"),
     code("STORE_UNAVAILABLE", StatusCode::SERVICE_UNAVAILABLE,
-        "The store of this validator does not respond: TiKV is away, or an index is being checked or rebuilt",
+        "The store of this validator does not respond: TiKV is away, an index is being checked or rebuilt, or the validator joined from a snapshot and lacks earlier blocks",
         "Retry after `Retry-After`, or ask another validator"),
     code("STREAMS_FULL", StatusCode::SERVICE_UNAVAILABLE,
         "The maximum number of streams is open",

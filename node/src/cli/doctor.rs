@@ -62,14 +62,15 @@ pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Fail
 fn printed(findings: &[Finding], examined: Option<&Examined>) -> Printed {
     let mut rows: Vec<_> = findings.iter().map(|it| ("repaired", it.to_string())).collect();
     let mut json = json!({ "can_start": examined.is_some(), "findings": findings });
-    if let Some(Examined { height, damaged, not_voting_because }) = examined {
+    if let Some(Examined { height, damaged, absent, not_voting_because }) = examined {
         let votes =
             not_voting_because.as_ref().map_or("yes".to_owned(), |why| format!("no: {why}"));
         rows.push(("height", height.to_string()));
-        rows.push(("blocks to fetch", damaged.len().to_string()));
+        rows.push(("blocks to fetch", (damaged.len() + absent).to_string()));
         rows.push(("votes", votes));
         json["height"] = json!(height);
         json["blocks_to_fetch"] = json!(damaged);
+        json["blocks_before_snapshot_to_fetch"] = json!(absent);
         json["not_voting_because"] = json!(not_voting_because);
     }
     Printed::fields(&rows, json)

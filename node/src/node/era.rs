@@ -30,6 +30,7 @@ use tokio::{
 use super::{
     elections::{ElectionProblem, Elections, submit},
     founding::may_have_changed,
+    join::JoinAttempts,
     known_height::KnownHeight,
     listeners::{missing_address, twin_of},
     log::{LogEnd, LogOpener},
@@ -48,7 +49,7 @@ use crate::{
     exit::{ExitCode, Failure},
     history::History,
     mempool::Mempool,
-    metrics::Metrics,
+    metrics::{Metrics, value_of},
     query::Query,
 };
 use cairn_base::clock::Stopwatch;
@@ -77,8 +78,7 @@ pub(super) struct EraOpener {
     pub(super) election_problem: ElectionProblem,
     /// Random for each start of the process.
     pub(super) incarnation: u64,
-    /// Whether this process has tried to join from a snapshot. It tries once.
-    pub(super) has_joined: AtomicBool,
+    pub(super) join_attempts: Arc<JoinAttempts>,
 }
 
 /// A running era.
@@ -156,6 +156,7 @@ impl EraOpener {
         let peers = Peers::of(config, genesis, &history, &self.member_key)?;
         let (set, me) = (Arc::clone(&history.era().set), peers.me);
         let tip = store.tip().0;
+        metrics.height.set(value_of(tip.height.0));
         let signing = match signing {
             Some(signing) => signing,
             None => block_in_place(|| open_signing(&config.data, &history, me, tip.height))?,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
+use cairn_store::embedded::Embedded;
 
 use super::{OpenedNode, founding, log::raft_of, open_search, store_failure};
 use crate::{
@@ -18,6 +19,8 @@ pub(crate) struct Examined {
     pub(crate) height: Height,
     /// Damaged blocks, which the next start fetches from other validators.
     pub(crate) damaged: Vec<Height>,
+    /// The number of blocks before its snapshot that it has not fetched yet.
+    pub(crate) absent: usize,
     /// Why it will not vote, in one sentence.
     pub(crate) not_voting_because: Option<String>,
 }
@@ -65,5 +68,6 @@ pub(crate) fn examine(config: &Config) -> Result<Examined, Failure> {
     }
     let not_voting_because = opened.signing(config)?.not_because;
     store.stop();
-    Ok(Examined { height, damaged, not_voting_because })
+    let absent = store.embedded().map_or(0, Embedded::absent_count);
+    Ok(Examined { height, damaged, absent, not_voting_because })
 }

@@ -13,7 +13,7 @@
 mod sources;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     iter,
     sync::{
         Arc,
@@ -29,7 +29,7 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 use cairn_mesh::{AskError, Mesh, Peer, PeerEvent};
-use cairn_store::{Store, StoreError};
+use cairn_store::{StoreError, embedded::Embedded};
 use futures_util::{
     StreamExt,
     future::join_all,
@@ -65,12 +65,25 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 /// The number of shards that are fetched at the same time.
 const SHARDS_AT_ONCE: usize = 4;
 
+const TOO_FEW: &str = "the validators that offer one have no more than a third of the voting power";
+
 /// Why a join did not succeed.
 enum NotJoined {
+    /// The step may succeed when it is repeated.
+    Yet(String),
     /// The store is as before.
     Because(String),
     /// The process has to end.
     Failed(Failure),
+}
+
+/// What a process does only once.
+#[derive(Debug, Default)]
+pub(super) struct JoinAttempts {
+    /// The chain has waited in vain for enough offers.
+    has_waited: AtomicBool,
+    /// A snapshot was looked for between two eras.
+    has_joined: AtomicBool,
 }
 
 /// The validators that are known so far, and the connections to them.
@@ -90,12 +103,14 @@ impl EraOpener {
         wanted: &Arc<AtomicBool>,
     ) -> Option<AbortHandle> {
         let least = self.config.snapshot_min_outputs?;
-        let store = self.store.embedded().filter(|_| !self.has_joined.load(Ordering::Relaxed))?;
-        let (height, own) = (store.tip().0.height, store.output_count());
+        let attempts = Arc::clone(&self.join_attempts);
+        self.store.embedded().filter(|_| !attempts.has_joined.load(Ordering::Relaxed))?;
+        may_fetch.send_replace(attempts.has_waited.load(Ordering::Relaxed));
+        let store = Arc::clone(&self.store);
         let is_worthwhile = move |offer: &Offer| {
-            offer.outputs >= least
-                && offer.outputs / LARGER_BY > own
-                && offer.height > height.next()
+            let own = store.embedded().map_or(u64::MAX, Embedded::output_count);
+            let is_ahead = offer.height > store.tip().0.height.next();
+            is_ahead && offer.outputs >= least && offer.outputs / LARGER_BY > own
         };
         let (mesh, set, wanted) = (Arc::clone(mesh), Arc::clone(set), Arc::clone(wanted));
         let compare = async move {
@@ -103,6 +118,9 @@ impl EraOpener {
                 wanted.store(true, Ordering::Relaxed);
                 // The chain keeps waiting until its era ends.
                 may_fetch.closed().await;
+            } else if !*may_fetch.borrow() {
+                attempts.has_waited.store(true, Ordering::Relaxed);
+                tracing::warn!(target: "cairn_node::node", why = TOO_FEW, "cannot join from a snapshot: executes all blocks");
             }
         };
         Some(tokio::spawn(compare).abort_handle())
@@ -110,7 +128,7 @@ impl EraOpener {
 
     /// Fetches and installs a snapshot, between two eras. Returns the history for the next one.
     pub(super) async fn join(&self) -> Result<Arc<History>, Failure> {
-        self.has_joined.store(true, Ordering::Relaxed);
+        self.join_attempts.has_joined.store(true, Ordering::Relaxed);
         self.report_joining("looks for one");
         let watch = Stopwatch::start();
         let mut federation = self.connect(self.query.history())?;
@@ -120,13 +138,17 @@ impl EraOpener {
             Ok(Height(height)) => {
                 tracing::info!(target: "cairn_node::node", height, seconds = watch.seconds(), "joined from a snapshot");
             }
-            Err(NotJoined::Because(why)) => {
+            Err(NotJoined::Yet(why) | NotJoined::Because(why)) => {
                 tracing::warn!(target: "cairn_node::node", why, "cannot join from a snapshot: executes all blocks");
             }
             Err(NotJoined::Failed(failure)) => return Err(failure),
         }
-        let read = || History::read(&*self.store, &self.genesis, &self.config.data);
-        block_in_place(read).map(Arc::new).map_err(store_failure)
+        block_in_place(|| {
+            let history = History::read(&*self.store, &self.genesis, &self.config.data);
+            let history = history.map_err(store_failure)?;
+            history.keep_missing(&*self.store);
+            Ok(Arc::new(history))
+        })
     }
 
     async fn fetch_snapshot(&self, federation: &mut Federation) -> Result<Height, NotJoined> {
@@ -134,9 +156,7 @@ impl EraOpener {
         let (last, next) = loop {
             match self.choose_block(federation).await {
                 Ok(found) => break found,
-                Err(NotJoined::Because(_)) if watch.elapsed() < PATIENCE => {
-                    sleep(RETRY_AFTER).await
-                }
+                Err(NotJoined::Yet(_)) if watch.elapsed() < PATIENCE => sleep(RETRY_AFTER).await,
                 Err(not_joined) => return Err(not_joined),
             }
         };
@@ -152,7 +172,7 @@ impl EraOpener {
         let shards = stream::iter(0..=u8::MAX).map(|shard| sources.shard(shard));
         let (mut shards, mut fetched) = (shards.buffered(SHARDS_AT_ONCE).enumerate(), Ok(()));
         while let Some((done, chunks)) = shards.next().await {
-            self.report_joining(&format!("has {} % of that of block {height}", done * 100 / 256));
+            self.report_joining(&format!("has fetched {} % of it", done * 100 / 256));
             let is_taken = match chunks {
                 Ok(chunks) => sender.send(chunks).await.is_ok(),
                 Err(why) => {
@@ -195,20 +215,22 @@ impl EraOpener {
         if history.era().made != before {
             mesh.stop().await;
             *federation = self.connect(Arc::clone(history)).map_err(NotJoined::Failed)?;
-            return Err(NotJoined::Because("the validators keep changing".to_owned()));
+            return Err(NotJoined::Yet("the validators keep changing".to_owned()));
         }
         let having = |height| offers.iter().filter(move |it| it.1.height >= height).map(|it| *it.0);
         let heights = offers.values().map(|offer| offer.height);
         let height = heights.filter(|it| has_a_correct_one(&history.era().set, having(*it))).max();
-        let lowest = history.tip().changed().max(Height(2));
-        for peer in height.filter(|it| *it >= lowest).into_iter().flat_map(having) {
-            if let Some(found) = certified_pair(mesh, history, peer, height.unwrap_or(lowest)).await
-            {
+        let too_few = || NotJoined::Yet(TOO_FEW.to_owned());
+        let height = height.filter(|it| *it >= history.tip().changed()).ok_or_else(too_few)?;
+        if height <= self.store.tip().0.height.next() {
+            return Err(NotJoined::Because("the other validators are not ahead".to_owned()));
+        }
+        for peer in having(height) {
+            if let Some(found) = certified_pair(mesh, history, peer, height).await {
                 return Ok(found);
             }
         }
-        let why = "the validators that offer one have no more than a third of the voting power";
-        Err(NotJoined::Because(why.to_owned()))
+        Err(NotJoined::Yet(format!("no validator sends block {height} and the one before it")))
     }
 
     /// Connects to the validators of a history, and serves them nothing.
@@ -241,8 +263,13 @@ async fn are_far_ahead(
     let ask = |peer| async move { (peer, mesh.request(peer, SnapshotRequest::Offer).await) };
     let mut events = mesh.events();
     let mut answers: FuturesUnordered<_> = mesh.connected().into_iter().map(ask).collect();
-    let (mut ahead, mut ends_at) = (BTreeSet::new(), None);
-    while !has_a_correct_one(set, ahead.iter().copied()) {
+    let (mut offers, mut ends_at) = (BTreeMap::new(), None);
+    loop {
+        // All again, because the own ledger may have grown.
+        offers.retain(|_, offer| is_worthwhile(offer));
+        if has_a_correct_one(set, offers.keys().copied()) {
+            return true;
+        }
         tokio::select! {
             event = events.recv() => {
                 if let Ok(PeerEvent::Connected(peer)) = event {
@@ -251,10 +278,8 @@ async fn are_far_ahead(
             }
             Some((peer, answer)) = answers.next() => {
                 ends_at.get_or_insert(Instant::now() + OFFERS_WITHIN);
-                match answer {
-                    Ok(offer) if Offer::decode(&offer).is_ok_and(|it| is_worthwhile(&it)) => {
-                        ahead.insert(peer);
-                    }
+                match answer.map(|offer| Offer::decode(&offer)) {
+                    Ok(Ok(offer)) if is_worthwhile(&offer) => drop(offers.insert(peer, offer)),
                     Err(AskError::Disconnected(_)) => {}
                     _ => drop(may_fetch.send_replace(true)),
                 }
@@ -262,7 +287,6 @@ async fn are_far_ahead(
             () = sleep_until(ends_at.unwrap_or_else(Instant::now)), if ends_at.is_some() => return false,
         }
     }
-    true
 }
 
 /// Verifies the changes of the federation that a peer has, up to a height.

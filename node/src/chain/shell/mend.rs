@@ -63,7 +63,8 @@ impl Repair {
             let store = Arc::clone(&self.store);
             let history = Arc::clone(&self.history);
             let replaced = tokio::task::spawn_blocking(move || {
-                let damaged = store.damaged();
+                let mut damaged = store.damaged();
+                damaged.retain(|it| (height.0..height.0 + blocks.len() as u64).contains(&it.0));
                 let wanted = blocks.iter().filter(|block| damaged.contains(&block.header.height));
                 replace(&*store, wanted, &history)
             });

@@ -52,6 +52,10 @@ pub(in crate::cli) fn export(arguments: &Export) -> Result<Printed, Failure> {
     }
     let store = open_store(&config, &genesis)?;
     let progress = Progress::blocks("exporting", store.tip().0.height.0).alone();
+    if store.embedded().is_some_and(|store| store.absent_count() > 0) {
+        let why = "the validator joined from a snapshot, and lacks earlier blocks";
+        return Err(Failure::general(why).advise("start it, and wait until it is ready"));
+    }
     let interrupt = Interrupt::listen()?;
     let history = History::read(&*store, &genesis, &config.data).map_err(store_failure)?;
     let blocks = LedgerBlocks { store: &*store, genesis: &genesis, history, interrupt, progress };

@@ -29,7 +29,7 @@ use super::{
 };
 use crate::{metrics::Metrics, search::document::Transaction};
 use cairn_base::{clock::Stopwatch, files::is_full};
-use cairn_store::{Located, Store, StoreError};
+use cairn_store::{Located, Store, StoreError, embedded::Embedded};
 
 /// Memory for documents that are not written yet. Creating and merging files has a cost, so this is
 /// enough for what a busy ledger produces between two commits.
@@ -273,6 +273,12 @@ impl Feed {
         let mut waiting = self.shared.waiting.subscribe();
         while *asked.borrow_and_update() == Asked::Follow {
             let tip = *tips.borrow_and_update();
+            // Without the blocks before a snapshot, an answer would lack most of the ledger.
+            let snapshot = self.store.embedded().and_then(Embedded::snapshot_height);
+            if let Some(snapshot) = snapshot.filter(|it| *it > self.goal.max(opened.mark.height)) {
+                self.goal = snapshot;
+                self.shared.hide();
+            }
             while opened.mark.height < tip && self.is_asked_to(Asked::Follow) {
                 let documents = match self.take_next(opened) {
                     // This passes by itself: the block is fetched from a peer, the store is

@@ -12,6 +12,16 @@ impl Embedded {
     pub fn first_absent(&self) -> Option<Height> {
         self.shared.damage.lock().absent.first().copied()
     }
+
+    /// The number of such blocks.
+    pub fn absent_count(&self) -> usize {
+        self.shared.damage.lock().absent.len()
+    }
+
+    /// The height of the snapshot, until the history before it is complete.
+    pub fn snapshot_height(&self) -> Option<Height> {
+        self.shared.partial_to()
+    }
 }
 
 impl Shared {
@@ -22,15 +32,28 @@ impl Shared {
 
     pub(super) fn incomplete_because(&self) -> Option<String> {
         let absent = self.damage.lock().absent.len();
-        let is_partial = self.partial_to().is_some();
+        let partial_to = self.partial_to();
         let work = self.work.lock();
         let what = match (&work.renewal_error, work.renewal) {
             _ if absent > 0 => format!("fetches the {absent} earlier blocks that it still lacks"),
-            _ if !is_partial => return None,
+            _ if partial_to.is_none() => return None,
             (Some((error, _)), _) => format!("cannot index the earlier blocks: {error}"),
-            (None, next) => format!("indexes the earlier blocks, at block {}", next?),
+            (None, next) => format!(
+                "indexes the earlier blocks, at block {} of {}",
+                next?.min(partial_to?),
+                partial_to?
+            ),
         };
         Some(format!("it joined from a snapshot, and {what}"))
+    }
+
+    /// Writes a snapshot, which has the places of all blocks, so that the log need not list those
+    /// that were fetched late.
+    pub(super) fn record_places(&self) {
+        let (mut keeper, moved) = (self.keeper.lock(), self.log.moved());
+        if self.write_snapshot(&mut keeper) {
+            self.log.forget_moved(&moved);
+        }
     }
 
     /// The error of a read that needs more history than there is.

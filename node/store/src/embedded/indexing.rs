@@ -219,7 +219,9 @@ impl Shared {
 
     fn read_rows(&self, from: Height) -> Result<bool, StoreError> {
         let tip = self.state.read().tip.height;
-        let to = Height(from.0 + CHUNK_BLOCKS - 1).min(tip);
+        let absent = self.damage.lock().absent.range(from..).next().copied();
+        let readable = absent.map_or(tip, |absent| Height(absent.0 - 1));
+        let to = Height(from.0 + CHUNK_BLOCKS - 1).min(readable);
         let blocks = Blocks { genesis: &self.genesis, directory: &self.blocks, log: &self.log };
         for (height, parsed) in (from.0..).map(Height).zip(blocks.parse(from, to)) {
             let (header, rows) = match parsed {

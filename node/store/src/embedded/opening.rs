@@ -86,7 +86,7 @@ impl Shared {
         let committed = indexed_block
             .map_or(Height(0), |indexed_block| indexed_block.height)
             .max(opening.kept.end.height);
-        let absent_to = opening.partial_to().unwrap_or_default();
+        let absent_to = Height(opening.partial_to().map_or(0, |last| last.0 - 1));
         let known = Known { spans: mem::take(&mut opening.kept.spans), committed, absent_to };
         let (log, missing) = Log::open(&blocks, &chain, options.segment_bytes, known, damaged)?;
         let (replayed, keeper) = opening.replay(&blocks, &log)?;
@@ -94,7 +94,7 @@ impl Shared {
         let missing = missing.into_iter().filter(|height| *height <= tip.height);
         let partial_to = opening.partial_to();
         let (absent, damaged) =
-            damaged.into_iter().chain(missing).partition(|height| Some(*height) <= partial_to);
+            damaged.into_iter().chain(missing).partition(|height| Some(*height) < partial_to);
         let Opening { genesis, index, .. } = opening;
         Ok(Self {
             genesis,

@@ -87,6 +87,9 @@ impl Shared {
             if next > goal {
                 break;
             }
+            if self.damage.lock().lacks(next) {
+                return Ok(Some(next));
+            }
             // One at a time, because other threads need the cores.
             match blocks.parse(next, next).remove(0) {
                 Ok((header, rows)) => pending.push(header.id(), Arc::new(rows)),
@@ -107,6 +110,9 @@ impl Shared {
             return Ok(Some(pending.end().next()));
         }
         let was_partial = self.partial_to().is_some();
+        if was_partial {
+            self.record_places();
+        }
         *renewal = None;
         self.replace_index(&path)?;
         self.reopen_index()?;

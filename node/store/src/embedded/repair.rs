@@ -92,9 +92,16 @@ impl Shared {
             return Ok(());
         }
         certified::check(block, &self.genesis)?;
-        if let Some(stored) = self.id_of(height)
-            && stored != block.header.id()
-        {
+        let before = Height(height.0 - 1);
+        let parent = self.read_header(before).ok().flatten().map(|header| header.id());
+        let links = [
+            (height, self.id_of(height), block.header.id()),
+            (before, parent, block.header.parent),
+        ];
+        let differs = |(height, stored, named): (_, Option<_>, _)| {
+            Some((height, stored.filter(|stored| *stored != named)?))
+        };
+        if let Some((height, stored)) = links.into_iter().find_map(differs) {
             let alarm = "two blocks of one height are certified";
             tracing::error!(target: "cairn_node::store::embedded", alarm, height = height.0, block = %stored, "a peer has another block than was stored here");
             return Err(StoreError::Foreign(format!("block {height}: {alarm}")));

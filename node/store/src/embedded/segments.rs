@@ -84,7 +84,7 @@ impl Span {
 const MOVED_BYTES: usize = 8 + 3 * 4 + 4;
 
 /// The places of the blocks that were written again.
-type Moved = BTreeMap<Height, Span>;
+pub(super) type Moved = BTreeMap<Height, Span>;
 
 /// What is known about a log before its files are read.
 #[derive(Debug, Default)]
@@ -265,11 +265,27 @@ impl Log {
         if read_moved(&self.directory) == *moved {
             return Ok(None);
         }
+        self.write_moved(&moved).map(Some)
+    }
+
+    /// The content of the file `moved`.
+    pub(super) fn moved(&self) -> Moved {
+        self.moved.lock().clone()
+    }
+
+    /// Removes places from that file, after a snapshot has recorded them.
+    pub(super) fn forget_moved(&self, recorded: &Moved) {
+        let mut moved = self.moved.lock();
+        moved.retain(|height, span| recorded.get(height) != Some(span));
+        // The old file is right, too, and the scrub writes it again.
+        let _ = self.write_moved(&moved);
+    }
+
+    fn write_moved(&self, moved: &Moved) -> Result<PathBuf, StoreError> {
         let path = moved_path(&self.directory);
         let entries = moved.iter().flat_map(|(height, span)| span.encode(*height));
         let entries: Vec<_> = entries.collect();
-        replace(&path, |file| file.write_all(&entries))?;
-        Ok(Some(path))
+        replace(&path, |file| file.write_all(&entries)).map(|()| path)
     }
 
     fn write(&self, height: Height, payload: &[u8]) -> Result<Span, StoreError> {

@@ -108,6 +108,7 @@ fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
         }
         complete(&store, &scenario);
         assert_eq!((store.damage_counts().damaged, store.damage_counts().repaired), (0, 0));
+        assert_eq!(store.shared.log.moved().len(), 0, "the snapshot has their places");
         store.stop();
         drop(store);
         scenario.check(&open(&scratch.0, federation).unwrap());
@@ -161,9 +162,28 @@ fn a_store_that_joined_survives_the_loss_of_its_snapshot_or_index() {
         let copy = Scratch::copy_of(&scratch.0);
         lost.iter().for_each(|name| fs::remove_dir_all(copy.0.join(name)).unwrap());
         let store = open_fetching(&copy.0, &scenario.federation).unwrap();
+        // A validator starts with a damaged last block, but not with an absent one.
+        let last = store.block(store.tip().0.height);
+        assert!(matches!(last, Ok(_) | Err(StoreError::Damaged { .. })), "{lost:?}: {last:?}");
         complete(&store, &scenario);
         store.stop();
         drop(store);
         scenario.check(&open(&copy.0, &scenario.federation).unwrap());
     }
+}
+
+#[test]
+fn an_earlier_block_must_follow_the_one_before_it() {
+    let (source, scenario) = stored_scenario();
+    let federation = &scenario.federation;
+    let last = federation.commit(&open(&source.0, federation).unwrap(), &[]);
+    let shards = snapshot_of(&open(&source.0, federation).unwrap(), 4);
+    let (scratch, fork) = (Scratch::new(), MemoryStore::new(&federation.genesis));
+    let store = open_fetching(&scratch.0, federation).unwrap();
+    store.install(&scenario.blocks[3], last.header.state_root, shards.into_iter()).unwrap();
+    store.repair(&scenario.blocks[0]).unwrap();
+    federation.commit(&fork, &[]);
+    let refused = store.repair(&federation.commit(&fork, &[])).unwrap_err();
+    assert!(refused.to_string().contains("two blocks of one height"), "{refused}");
+    assert_eq!(store.first_absent(), Some(Height(2)));
 }
