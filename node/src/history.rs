@@ -303,3 +303,21 @@ fn corrupt(height: Height, what: &str) -> StoreError {
         what: format!("block {height}, which changed the federation: {what}"),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use cairn_store::memory::MemoryStore;
+
+    use super::*;
+    use crate::testing::Federation;
+
+    #[test]
+    fn a_peer_cannot_pass_another_block_off_as_a_change() {
+        let federation = Federation::new(4);
+        let history = History::founded(&federation.genesis);
+        let mut block = (*federation.commit(&MemoryStore::new(&federation.genesis), &[])).clone();
+        assert!(history.skip_to(&block).unwrap_err().contains("not the next change"));
+        block.certificate.signatures.truncate(2);
+        assert!(history.skip_to(&block).unwrap_err().starts_with("block 1: "));
+    }
+}

@@ -277,12 +277,12 @@ async fn are_far_ahead(
                 }
             }
             Some((peer, answer)) = answers.next() => {
-                ends_at.get_or_insert(Instant::now() + OFFERS_WITHIN);
                 match answer.map(|offer| Offer::decode(&offer)) {
                     Ok(Ok(offer)) if is_worthwhile(&offer) => drop(offers.insert(peer, offer)),
-                    Err(AskError::Disconnected(_)) => {}
+                    Err(AskError::Disconnected(_)) => continue,
                     _ => drop(may_fetch.send_replace(true)),
                 }
+                ends_at.get_or_insert(Instant::now() + OFFERS_WITHIN);
             }
             () = sleep_until(ends_at.unwrap_or_else(Instant::now)), if ends_at.is_some() => return false,
         }

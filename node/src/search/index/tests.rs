@@ -18,7 +18,11 @@ use crate::{
     search::{Filter, Mark, Path, Search, SearchError},
     testing::{Federation, key},
 };
-use cairn_store::{DamagedBlocks, embedded::Embedded, memory::MemoryStore};
+use cairn_store::{
+    DamagedBlocks,
+    embedded::{Embedded, IdRange},
+    memory::MemoryStore,
+};
 
 /// A directory that is removed after the test.
 pub(super) struct Scratch(pub(super) PathBuf);
@@ -714,6 +718,28 @@ fn the_index_waits_at_a_damaged_block_until_it_is_repaired() {
     eventually("it has noticed", || ledger.store.damaged() == [Height(4)]);
     assert!(matches!(search.height(), Err(StoreError::Unreachable(_))));
     ledger.store.repair(&block).unwrap();
+    assert_whole(&ledger, &search);
+}
+
+#[test]
+fn no_search_is_answered_while_the_blocks_before_a_snapshot_are_absent() {
+    let (directories, federation) = ([(); 3].map(|()| Scratch::new()), Federation::new(4));
+    let [source, joined] = [0, 1].map(|at| {
+        let genesis = Arc::clone(&federation.genesis);
+        Arc::new(Embedded::open(&directories[at].0, genesis, DamagedBlocks::Fetch).unwrap())
+    });
+    let (store, unspent, assets) = (source.clone(), Vec::new(), Vec::new());
+    let mut ledger = Ledger { federation, store, unspent, assets };
+    (0..3).for_each(|number| ledger.commit(&[numbered(number)]));
+    ledger.store = joined.clone();
+    let search = ledger.search(&directories[2]);
+    eventually("the empty ledger is searchable", || search.height().is_ok());
+
+    let block = |height| source.block(Height(height)).unwrap().unwrap();
+    let chunk = |shard| Vec::from_iter(source.chunk(Height(3), IdRange::of_shard(shard)).unwrap());
+    joined.install(&block(3), source.tip().0.state_root, (0..=u8::MAX).map(chunk)).unwrap();
+    eventually("searches fail", || search.height().is_err());
+    (1..3).for_each(|height| joined.repair(&block(height)).unwrap());
     assert_whole(&ledger, &search);
 }
 
