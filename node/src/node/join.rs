@@ -87,7 +87,7 @@ pub(super) struct JoinAttempts {
 }
 
 /// The validators that are known so far, and the connections to them.
-struct Federation {
+struct KnownValidators {
     history: Arc<History>,
     mesh: Arc<Mesh>,
 }
@@ -131,9 +131,9 @@ impl EraOpener {
         self.join_attempts.has_joined.store(true, Ordering::Relaxed);
         self.report_joining("looks for one");
         let watch = Stopwatch::start();
-        let mut federation = self.connect(self.query.history())?;
-        let joined = self.fetch_snapshot(&mut federation).await;
-        federation.mesh.stop().await;
+        let mut known = self.connect(self.query.history())?;
+        let joined = self.fetch_snapshot(&mut known).await;
+        known.mesh.stop().await;
         match joined {
             Ok(Height(height)) => {
                 tracing::info!(target: "cairn_node::node", height, seconds = watch.seconds(), "joined from a snapshot");
@@ -151,10 +151,10 @@ impl EraOpener {
         })
     }
 
-    async fn fetch_snapshot(&self, federation: &mut Federation) -> Result<Height, NotJoined> {
+    async fn fetch_snapshot(&self, known: &mut KnownValidators) -> Result<Height, NotJoined> {
         let watch = Stopwatch::start();
         let (last, next) = loop {
-            match self.choose_block(federation).await {
+            match self.choose_block(known).await {
                 Ok(found) => break found,
                 Err(NotJoined::Yet(_)) if watch.elapsed() < PATIENCE => sleep(RETRY_AFTER).await,
                 Err(not_joined) => return Err(not_joined),
@@ -168,7 +168,7 @@ impl EraOpener {
             let store = store.embedded().expect("no other store asks for a snapshot");
             store.install(&last, next.state_root, iter::from_fn(|| receiver.blocking_recv()))
         });
-        let sources = Sources::new(&*federation.mesh, &federation.history.era().set, height);
+        let sources = Sources::new(&*known.mesh, &known.history.era().set, height);
         let shards = stream::iter(0..=u8::MAX).map(|shard| sources.shard(shard));
         let (mut shards, mut fetched) = (shards.buffered(SHARDS_AT_ONCE).enumerate(), Ok(()));
         while let Some((done, chunks)) = shards.next().await {
@@ -194,12 +194,12 @@ impl EraOpener {
     }
 
     /// The block after which the snapshot is taken, and the header that has the hash of its state.
-    /// Brings `federation` up to date.
+    /// Brings `known` up to date.
     async fn choose_block(
         &self,
-        federation: &mut Federation,
+        known: &mut KnownValidators,
     ) -> Result<(Block, Header), NotJoined> {
-        let Federation { history, mesh } = federation;
+        let KnownValidators { history, mesh } = known;
         let ask = |peer| {
             let answer = mesh.request(peer, SnapshotRequest::Offer);
             async move { Some((peer, Offer::decode(&answer.await.ok()?).ok()?)) }
@@ -214,7 +214,7 @@ impl EraOpener {
         }
         if history.era().made != before {
             mesh.stop().await;
-            *federation = self.connect(Arc::clone(history)).map_err(NotJoined::Failed)?;
+            *known = self.connect(Arc::clone(history)).map_err(NotJoined::Failed)?;
             return Err(NotJoined::Yet("the validators keep changing".to_owned()));
         }
         let having = |height| offers.iter().filter(move |it| it.1.height >= height).map(|it| *it.0);
@@ -234,11 +234,11 @@ impl EraOpener {
     }
 
     /// Connects to the validators of a history, and serves them nothing.
-    fn connect(&self, history: Arc<History>) -> Result<Federation, Failure> {
+    fn connect(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
         let peers = Peers::of(&self.config, &self.genesis, &history, &self.member_key)?;
         let mesh = self.connections(peers, &history);
         mesh.start(twin_of(&self.listener)?);
-        Ok(Federation { history, mesh })
+        Ok(KnownValidators { history, mesh })
     }
 
     fn report_joining(&self, progress: &str) {

@@ -740,6 +740,9 @@ fn no_search_is_answered_while_the_blocks_before_a_snapshot_are_absent() {
     joined.install(&block(3), source.tip().0.state_root, (0..=u8::MAX).map(chunk)).unwrap();
     eventually("searches fail", || search.height().is_err());
     (1..3).for_each(|height| joined.repair(&block(height)).unwrap());
+    eventually("the query index is whole", || {
+        joined.last_transaction_of(&ledger.assets[0]).is_ok()
+    });
     assert_whole(&ledger, &search);
 }
 

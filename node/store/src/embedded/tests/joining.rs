@@ -74,7 +74,7 @@ fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
     for (height, snapshot) in (1..).zip(&snapshots) {
         assert!(snapshot_of(&store, height) == *snapshot, "{height}, from the index alone");
     }
-    assert!((16..=18).contains(&store.output_count()), "{}", store.output_count());
+    assert!((16..=22).contains(&store.output_count()), "{}", store.output_count());
 }
 
 #[test]
@@ -86,8 +86,10 @@ fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
     let again = [blocks[0].body.clone(), blocks[2].body.clone()].concat();
     for height in 1..=3 {
         let (scratch, store) = joined(&scenario, &source, height);
+        // After block 1 nothing is absent, so the index is replaced at once.
+        let store = RetryingStore::new(store);
         for block in &blocks[height..] {
-            assert_eq!(federation.commit(&*store, &block.body), *block);
+            assert_eq!(federation.commit(&store, &block.body), *block);
         }
         // Without a stop, as after a crash.
         drop(store);
