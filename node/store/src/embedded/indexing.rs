@@ -219,9 +219,10 @@ impl Shared {
 
     fn read_rows(&self, from: Height) -> Result<bool, StoreError> {
         let tip = self.state.read().tip.height;
-        let absent = self.damage.lock().absent.range(from..).next().copied();
-        let readable = absent.map_or(tip, |absent| Height(absent.0 - 1));
-        let to = Height(from.0 + CHUNK_BLOCKS - 1).min(readable);
+        // A block that arrives while it is read would be reported as damaged afterwards.
+        let heights = (from.0..from.0 + CHUNK_BLOCKS).map(Height);
+        let readable = heights.take_while(|it| *it <= tip && !self.damage.lock().lacks(*it));
+        let Some(to) = readable.last() else { return Ok(true) };
         let blocks = Blocks { genesis: &self.genesis, directory: &self.blocks, log: &self.log };
         for (height, parsed) in (from.0..).map(Height).zip(blocks.parse(from, to)) {
             let (header, rows) = match parsed {
