@@ -194,7 +194,7 @@ mod tests {
             (4, "csc-",    Ok(2 * 34 + 3),     "one is silent"),
             (7, "llcccs-", Ok(3 * 34 + 12),    "two tell the same lie"),
             (4, "lc--",    Err("different"),   "one against one"),
-            (4, "cs--",    Err("not answer"),  "nobody confirms it"),
+            (4, "cs--",    Err("not answer"),  "no second one answers"),
             (3, "c--",     Err("too few"),     "exactly a third"),
             (4, "l---ll",  Err("too few"),     "guests have no power"),
         ];

@@ -248,7 +248,7 @@ impl Shared {
         Ok(self.of_block(height, || blocks.parse(height, height).remove(0))?.1.spent)
     }
 
-    /// Frees the memory for snapshots that nobody fetches any more.
+    /// Frees the memory for heights of which no chunk was requested for [`UNUSED_AFTER`].
     pub(super) fn forget_unused_snapshots(&self) {
         if let Some(mut all) = self.spent_since.try_lock() {
             all.retain(|since| since.used.elapsed() < UNUSED_AFTER);

@@ -74,6 +74,7 @@ fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
     for (height, snapshot) in (1..).zip(&snapshots) {
         assert!(snapshot_of(&store, height) == *snapshot, "{height}, from the index alone");
     }
+    // There are 18. The estimate may count old marks of the index, one for each write.
     assert!((16..=22).contains(&store.output_count()), "{}", store.output_count());
 }
 
