@@ -15,6 +15,7 @@ use cairn_ledger::{
     genesis::Genesis,
     ids::{Height, Position},
     json::Strictness,
+    protocol::Protocol,
     receipt::{Receipt, SetChange},
     recovery::is_recovery,
     transaction::{Parsed, parse_all},
@@ -88,7 +89,9 @@ impl History {
             let header = match store.header(next) {
                 Ok(header) => header.ok_or_else(|| corrupt(next, "it is not there"))?,
                 Err(StoreError::Damaged { .. })
-                    if genesis.protocol() == 1 && next == last && !Self::was_changed(data) =>
+                    if !genesis.rules().changes_validators()
+                        && next == last
+                        && !Self::was_changed(data) =>
                 {
                     return Ok(history);
                 }
@@ -103,7 +106,7 @@ impl History {
         for height in changes.into_iter().rev() {
             history.take(store, height)?;
         }
-        if history.protocol() > 1 {
+        if history.rules().changes_validators() {
             history.check_last(store, last)?;
         }
         Ok(history)
@@ -266,6 +269,11 @@ impl History {
     /// The protocol of the next block.
     pub fn protocol(&self) -> u16 {
         self.tip.read().protocol()
+    }
+
+    /// The rules of the next block.
+    pub fn rules(&self) -> Protocol {
+        self.tip.read().rules()
     }
 
     /// The era of the next block.

@@ -18,24 +18,26 @@
 //! * In protocol 1 only an [`Upgrade`] changes the record. The block with the upgrade is the first
 //!   whose header names records.
 
+mod tip;
+
 use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
 use crate::{
-    block::{FederationLink, Header},
     condition::Condition,
-    election::Electorate,
     encoding::Writer,
     genesis::{Genesis, Validator},
     ids::{Hash, Height, PublicKey, TransactionId},
-    recovery::{self, RecoveryError},
+    protocol::Protocol,
     refusal::Refusal,
     transaction::{Operation, Parsed},
     upgrade::Upgrade,
     validator_set::{self, ValidatorSet},
     vote::is_quorum,
 };
+
+pub use tip::{FederationTip, is_named};
 
 /// Domain tags of the record, and of its two parts.
 const TAG: &[u8] = b"cairn/federation/1";
@@ -93,7 +95,7 @@ pub struct Election {
 /// The record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Federation {
-    protocol: u16,
+    protocol: Protocol,
     set: Arc<ValidatorSet>,
     /// In the order of the set.
     details: Vec<Details>,
@@ -109,12 +111,17 @@ impl Federation {
     pub fn founded(genesis: &Genesis) -> Self {
         let details = vec![Details::default(); genesis.validators().len()];
         let set = Arc::clone(genesis.set());
-        let protocol = genesis.protocol();
+        let protocol = genesis.rules();
         Self { protocol, set, details, elections: Vec::new(), left: None, retired: Vec::new() }
     }
 
     /// The protocol of the next block.
     pub fn protocol(&self) -> u16 {
+        self.protocol.number()
+    }
+
+    /// The rules of the next block.
+    pub fn rules(&self) -> Protocol {
         self.protocol
     }
 
@@ -212,8 +219,8 @@ impl Federation {
         for key in &self.retired {
             writer.raw(&key.0);
         }
-        if self.protocol != 2 {
-            writer.u16(self.protocol);
+        if self.protocol != Protocol::V2 {
+            writer.u16(self.protocol.number());
         }
         writer.finish()
     }
@@ -291,12 +298,12 @@ impl Federation {
     fn take(&mut self, height: Height, transaction: &Parsed, before: &Self) -> Option<Election> {
         if transaction.operation() == Operation::Create
             && let Some(upgrade) = Upgrade::of(transaction)
-            && before.protocol.checked_add(1) == Some(upgrade.protocol)
+            && before.protocol().checked_add(1) == Some(upgrade.protocol)
             && upgrade.check(&self.set).is_ok()
         {
-            self.protocol = upgrade.protocol;
+            self.protocol = Protocol::of(upgrade.protocol);
         }
-        if before.protocol == 1 {
+        if !before.protocol.changes_validators() {
             return None;
         }
         let is_open = self.electorate_is(&before.set);
@@ -459,122 +466,6 @@ impl Federation {
             self.retired.remove(0);
         }
         self.retired.push(key);
-    }
-}
-
-/// The federation at the end of a chain, which votes on the next block.
-#[derive(Clone, Debug)]
-pub struct FederationTip {
-    record: Arc<Federation>,
-    /// The hash of the record.
-    hash: Hash,
-    /// The height of the block that changed it last.
-    changed: Height,
-}
-
-impl FederationTip {
-    /// Before the first block.
-    pub fn founded(genesis: &Genesis) -> Self {
-        Self::of(Federation::founded(genesis), Height(0))
-    }
-
-    fn of(record: Federation, changed: Height) -> Self {
-        Self { hash: record.hash(), record: Arc::new(record), changed }
-    }
-
-    fn link(&self, next: &Self, extension: [u8; 16]) -> FederationLink {
-        FederationLink { current: self.hash, next: next.hash, changed: self.changed, extension }
-    }
-
-    /// The protocol of the next block.
-    pub fn protocol(&self) -> u16 {
-        self.record.protocol
-    }
-
-    /// The record.
-    pub fn record(&self) -> &Arc<Federation> {
-        &self.record
-    }
-
-    /// The validators that vote on the next block.
-    pub fn set(&self) -> &Arc<ValidatorSet> {
-        self.record.set()
-    }
-
-    /// The height of the block that changed the record last; 0 if it is still that of the genesis.
-    pub fn changed(&self) -> Height {
-        self.changed
-    }
-
-    /// The voters in elections.
-    pub fn electorate(&self) -> Electorate {
-        Electorate::new(self.set(), (self.protocol() > 1).then(|| Arc::clone(&self.record)))
-    }
-
-    /// The federation after the block at `height`, in which these transactions were committed; and
-    /// what the header of the block must say.
-    pub fn after<'a>(
-        &self,
-        height: Height,
-        committed: impl IntoIterator<Item = &'a Parsed>,
-    ) -> (Self, Option<FederationLink>) {
-        let record = self.record.after(height, committed);
-        let next = record.map_or_else(|| self.clone(), |record| Self::of(record, height));
-        let link = (next.protocol() > 1).then(|| self.link(&next, [0; 16]));
-        (next, link)
-    }
-
-    /// The same for a [`recovery`] with these registrations.
-    ///
-    /// # Errors
-    /// When the validators that keep their keys are a quorum, and in protocol 1.
-    pub fn recovered<'a>(
-        &self,
-        height: Height,
-        committed: impl IntoIterator<Item = &'a Parsed>,
-    ) -> Result<(Self, FederationLink), RecoveryError> {
-        if self.protocol() == 1 {
-            return Err(RecoveryError::Protocol);
-        }
-        let record = self.record.recovered(height, committed);
-        recovery::check(self.set(), record.set())?;
-        let next = Self::of(record, height);
-        let link = self.link(&next, recovery::MARK);
-        Ok((next, link))
-    }
-
-    /// Whether a block stays in protocol 1, whatever its transactions are. Programs that know only
-    /// protocol 1 take an upgrade for an ordinary asset, and their blocks are valid.
-    pub fn is_kept_by(&self, header: &Header) -> bool {
-        self.protocol() == 1 && header.federation.is_none()
-    }
-
-    /// The federation after a decided block, in which these transactions were committed. `None` if
-    /// its header names another one.
-    pub fn follow<'a>(
-        &self,
-        header: &Header,
-        committed: impl IntoIterator<Item = &'a Parsed>,
-    ) -> Option<Self> {
-        let (next, link) = if self.is_kept_by(header) {
-            (self.clone(), None)
-        } else if recovery::is_recovery(header) {
-            let (next, link) = self.recovered(header.height, committed).ok()?;
-            (next, Some(link))
-        } else {
-            self.after(header.height, committed)
-        };
-        is_named(header, link.as_ref()).then_some(next)
-    }
-}
-
-/// Whether a header says what it must, whatever its extension.
-pub fn is_named(header: &Header, link: Option<&FederationLink>) -> bool {
-    match (&header.federation, link) {
-        (Some(said), Some(link)) => {
-            *said == FederationLink { extension: said.extension, ..link.clone() }
-        }
-        (said, link) => said.as_ref() == link,
     }
 }
 

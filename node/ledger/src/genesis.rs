@@ -8,6 +8,7 @@ use crate::{
     encoding::Writer,
     ids::{ChainId, PublicKey},
     limits::NAME_BYTES_MAX,
+    protocol::Protocol,
     validator_set::{self, ValidatorSet},
 };
 
@@ -16,7 +17,8 @@ const GENESIS_TAG: &[u8] = b"cairn/genesis/1";
 
 /// The protocols that this version knows: the formats of headers, and which changes of the
 /// validators are possible.
-pub const PROTOCOLS: std::ops::RangeInclusive<u16> = 1..=2;
+pub const PROTOCOLS: std::ops::RangeInclusive<u16> =
+    Protocol::V1.number()..=Protocol::NEWEST.number();
 
 /// A validator of the initial set.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -93,7 +95,7 @@ impl Genesis {
         salt: [u8; 16],
         validators: Vec<Validator>,
     ) -> Result<Self, GenesisError> {
-        if !PROTOCOLS.contains(&protocol) {
+        if !Protocol::of(protocol).is_supported() {
             let (first, last) = (PROTOCOLS.start(), PROTOCOLS.end());
             return invalid(format!(
                 "format is {protocol}: this version reads {first} to {last}; run a later one"
@@ -110,6 +112,10 @@ impl Genesis {
     /// The protocol with which the chain begins. It is also the format of the record.
     pub fn protocol(&self) -> u16 {
         self.protocol
+    }
+    /// The rules with which the chain begins.
+    pub fn rules(&self) -> Protocol {
+        Protocol::of(self.protocol)
     }
     /// The validators with which the chain begins.
     pub fn set(&self) -> &Arc<ValidatorSet> {

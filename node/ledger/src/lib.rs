@@ -23,7 +23,8 @@
 //!     hashed.
 //! 11. [`genesis`]: the initial validator set; its hash is the chain's id. [`validator_set`] and
 //!     [`federation`]: the validators that vote on a block, and how they change. [`recovery`]: how a
-//!     chain continues after it lost its quorum for good. [`upgrade`]: how its protocol changes.
+//!     chain continues after it lost its quorum for good. [`protocol`]: the rules in force, and
+//!     [`upgrade`]: how they change.
 //! 12. [`block`] and [`vote`]: headers, blocks, votes and certificates.
 //! 13. [`receipt`]: an offline proof that a transaction was decided. The crate `cairn-verifier`
 //!     verifies it.
@@ -44,6 +45,7 @@ pub mod ids;
 pub mod json;
 pub mod limits;
 pub mod merkle;
+pub mod protocol;
 pub mod receipt;
 pub mod recovery;
 pub mod refusal;

@@ -12,8 +12,9 @@ use std::{
 
 use cairn_ledger::{
     federation::Member,
-    genesis::{Genesis, PROTOCOLS},
+    genesis::Genesis,
     ids::{Height, PublicKey},
+    protocol::Protocol,
     signature::SigningKey,
     transaction::build,
 };
@@ -145,9 +146,9 @@ impl EraOpener {
         signing: Option<Signing>,
     ) -> Result<Era, Failure> {
         let Self { config, genesis, store, metrics, mempool, .. } = self;
-        let protocol = history.protocol();
-        if !PROTOCOLS.contains(&protocol) {
-            let (from, newest) = (history.era().made.next(), PROTOCOLS.end());
+        let protocol = history.rules();
+        if !protocol.is_supported() {
+            let (from, newest) = (history.era().made.next(), Protocol::NEWEST);
             let why = format!(
                 "the chain has protocol {protocol} from block {from} on, and this program supports up to {newest}: install a later version"
             );
@@ -168,7 +169,7 @@ impl EraOpener {
             set: Arc::clone(&set),
             me,
         });
-        let recovers = config.recovers && protocol > 1;
+        let recovers = config.recovers && protocol.changes_validators();
         if recovers {
             mesh.serve(Channel::Recovery, Arc::clone(&recovery) as Arc<dyn Service>);
         }
@@ -255,7 +256,8 @@ impl EraOpener {
             tasks.push(tokio::spawn(recovery.run()).abort_handle());
         }
         let registered = set.validators().get(usize::from(me));
-        let registered = registered.filter(|it| protocol > 1 && it.consensus_key != shown);
+        let registered =
+            registered.filter(|it| protocol.changes_validators() && it.consensus_key != shown);
         if let Some(validator) = registered {
             if history.tip().record().is_retired(&shown) {
                 tracing::warn!(target: "cairn_node::node", consensus_key = %shown, "the consensus key was replaced by another one: restart the validator, so that it makes a new one");
@@ -268,7 +270,7 @@ impl EraOpener {
         *problem.lock() = None;
         if usize::from(me) < set.validators().len() {
             let (mempool, mesh) = (Arc::clone(mempool), Arc::clone(&mesh));
-            if protocol == 1 {
+            if !protocol.changes_validators() {
                 let desired = desired.filter(|_| config.approves);
                 let upgrader =
                     Upgrader { protocol: 2, desired, me, signer, mempool, mesh, problem };
@@ -306,7 +308,7 @@ impl EraOpener {
             peers: peers.contacts,
             me: peers.me,
             is_guest: peers.is_guest,
-            has_fixed_indexes: history.protocol() == 1 && !peers.is_guest,
+            has_fixed_indexes: !history.rules().changes_validators() && !peers.is_guest,
             member_key: SigningKey::from_seed(self.member_key.seed()),
             incarnation: self.incarnation,
         });

@@ -329,7 +329,7 @@ fn is_new(config: &Config, genesis: &Genesis) -> bool {
 /// Whether the validators may be others than those of the genesis. A genesis of protocol 1 does not say
 /// whether its chain was upgraded, so a file of desired members stands for that on an empty volume.
 pub(super) fn may_have_changed(config: &Config, genesis: &Genesis) -> bool {
-    genesis.protocol() > 1
+    genesis.rules().changes_validators()
         || config.desired_members.is_some()
         || super::History::was_changed(&config.data)
 }

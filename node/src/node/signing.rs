@@ -116,7 +116,7 @@ pub(super) fn open_signing(
     }
     let journal_path = data.join("journal");
     // A key that was registered later begins with a journal of its own.
-    let is_registered = history.protocol() > 1 && keys::is_unused(&path)?;
+    let is_registered = history.rules().changes_validators() && keys::is_unused(&path)?;
     let chain = set.chain();
     let is_of_another = || {
         let opened = Journal::open(&journal_path, chain, key.public(), tip);

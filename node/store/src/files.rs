@@ -200,7 +200,8 @@ impl Directory {
     /// protocol 1 then refuse the directory, and do not take the block for damage.
     pub(super) fn prepare_for(&self, header: &Header, genesis: &Genesis) -> Result<(), StoreError> {
         let mut format = self.format.lock();
-        if genesis.protocol() == 1 && header.federation.is_some() && *format < FORMAT {
+        if !genesis.rules().changes_validators() && header.federation.is_some() && *format < FORMAT
+        {
             self.write_label(FORMAT, header.chain)?;
             *format = FORMAT;
         }

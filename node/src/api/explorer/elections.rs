@@ -50,7 +50,7 @@ pub(super) fn result(query: &Query, id: &TransactionId) -> Markup {
             }
             None => {
                 dt { "Election" }
-                @if tip.protocol() == 1 { dd { "without effect: the validators of protocol 1 do not change" } }
+                @if !tip.rules().changes_validators() { dd { "without effect: the validators of protocol 1 do not change" } }
                 @else { dd { "ended without a change of the validators" } }
             }
         }

@@ -1,0 +1,141 @@
+//! The federation at the end of a chain, and what the header of the next block says about it.
+
+use std::sync::Arc;
+
+use super::Federation;
+use crate::{
+    block::{FederationLink, Header},
+    election::Electorate,
+    genesis::Genesis,
+    ids::{Hash, Height},
+    protocol::Protocol,
+    recovery::{self, RecoveryError},
+    transaction::Parsed,
+    validator_set::ValidatorSet,
+};
+
+/// The federation at the end of a chain, which votes on the next block.
+#[derive(Clone, Debug)]
+pub struct FederationTip {
+    record: Arc<Federation>,
+    /// The hash of the record.
+    hash: Hash,
+    /// The height of the block that changed it last.
+    changed: Height,
+}
+
+impl FederationTip {
+    /// Before the first block.
+    pub fn founded(genesis: &Genesis) -> Self {
+        Self::of(Federation::founded(genesis), Height(0))
+    }
+
+    fn of(record: Federation, changed: Height) -> Self {
+        Self { hash: record.hash(), record: Arc::new(record), changed }
+    }
+
+    fn link(&self, next: &Self, extension: [u8; 16]) -> FederationLink {
+        FederationLink { current: self.hash, next: next.hash, changed: self.changed, extension }
+    }
+
+    /// The protocol of the next block.
+    pub fn protocol(&self) -> u16 {
+        self.rules().number()
+    }
+
+    /// The rules of the next block.
+    pub fn rules(&self) -> Protocol {
+        self.record.rules()
+    }
+
+    /// The record.
+    pub fn record(&self) -> &Arc<Federation> {
+        &self.record
+    }
+
+    /// The validators that vote on the next block.
+    pub fn set(&self) -> &Arc<ValidatorSet> {
+        self.record.set()
+    }
+
+    /// The height of the block that changed the record last; 0 if it is still that of the genesis.
+    pub fn changed(&self) -> Height {
+        self.changed
+    }
+
+    /// The voters in elections.
+    pub fn electorate(&self) -> Electorate {
+        Electorate::new(
+            self.set(),
+            self.rules().changes_validators().then(|| Arc::clone(&self.record)),
+        )
+    }
+
+    /// The federation after the block at `height`, in which these transactions were committed; and
+    /// what the header of the block must say.
+    pub fn after<'a>(
+        &self,
+        height: Height,
+        committed: impl IntoIterator<Item = &'a Parsed>,
+    ) -> (Self, Option<FederationLink>) {
+        let record = self.record.after(height, committed);
+        let next = record.map_or_else(|| self.clone(), |record| Self::of(record, height));
+        let link = next.rules().changes_validators().then(|| self.link(&next, [0; 16]));
+        (next, link)
+    }
+
+    /// The same for a [`recovery`] with these registrations.
+    ///
+    /// # Errors
+    /// In protocol 1; in protocol 2 when the validators that keep their keys are a quorum.
+    pub fn recovered<'a>(
+        &self,
+        height: Height,
+        committed: impl IntoIterator<Item = &'a Parsed>,
+    ) -> Result<(Self, FederationLink), RecoveryError> {
+        if !self.rules().changes_validators() {
+            return Err(RecoveryError::Protocol);
+        }
+        let record = self.record.recovered(height, committed);
+        if !self.rules().recovers_with_kept_keys() {
+            recovery::check(self.set(), record.set())?;
+        }
+        let next = Self::of(record, height);
+        let link = self.link(&next, recovery::MARK);
+        Ok((next, link))
+    }
+
+    /// Whether a block stays in protocol 1, whatever its transactions are. Programs that know only
+    /// protocol 1 take an upgrade for an ordinary asset, and their blocks are valid.
+    pub fn is_kept_by(&self, header: &Header) -> bool {
+        !self.rules().changes_validators() && header.federation.is_none()
+    }
+
+    /// The federation after a decided block, in which these transactions were committed. `None` if
+    /// its header names another one.
+    pub fn follow<'a>(
+        &self,
+        header: &Header,
+        committed: impl IntoIterator<Item = &'a Parsed>,
+    ) -> Option<Self> {
+        let (next, link) = if self.is_kept_by(header) {
+            (self.clone(), None)
+        } else if recovery::is_recovery(header) {
+            let (next, link) = self.recovered(header.height, committed).ok()?;
+            (next, Some(link))
+        } else {
+            self.after(header.height, committed)
+        };
+        is_named(header, link.as_ref()).then_some(next)
+    }
+}
+
+/// Whether a header says what it must, whatever its extension.
+pub fn is_named(header: &Header, link: Option<&FederationLink>) -> bool {
+    match (&header.federation, link) {
+        (Some(said), Some(link)) => {
+            *said == FederationLink { extension: said.extension, ..link.clone() }
+        }
+        (said, link) => said.as_ref() == link,
+    }
+}

@@ -1,0 +1,57 @@
+//! The protocol of a chain: the rules that are in force. Code asks for a capability by its name, and
+//! never compares numbers.
+
+use std::fmt;
+
+/// A version of the rules. Each has the capabilities of those before it. A chain can have a protocol
+/// that this program does not know: see [`Protocol::is_supported`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Protocol(u16);
+
+impl Protocol {
+    /// The validators of the genesis vote for ever.
+    pub const V1: Self = Self(1);
+    /// Validators and keys change, and a chain can be recovered.
+    pub const V2: Self = Self(2);
+    /// Governance names its chain and has a rate, and headers commit to all recoveries.
+    pub const V3: Self = Self(3);
+    /// The protocol of new chains, and the last one that this program supports.
+    pub const NEWEST: Self = Self::V3;
+
+    /// The protocol with this number, supported or not.
+    pub const fn of(number: u16) -> Self {
+        Self(number)
+    }
+
+    /// The number in genesis, status and configuration.
+    pub const fn number(self) -> u16 {
+        self.0
+    }
+
+    /// Whether this program knows the rules.
+    pub fn is_supported(self) -> bool {
+        (Self::V1..=Self::NEWEST).contains(&self)
+    }
+
+    /// The protocol to which this program can upgrade a chain of this one.
+    pub fn next(self) -> Option<Self> {
+        (self < Self::NEWEST).then(|| Self(self.0 + 1))
+    }
+
+    /// Elections and registrations change the validators, headers name them, and members can recover
+    /// the chain.
+    pub fn changes_validators(self) -> bool {
+        self >= Self::V2
+    }
+
+    /// A recovery need not replace any consensus key.
+    pub fn recovers_with_kept_keys(self) -> bool {
+        self >= Self::V3
+    }
+}
+
+impl fmt::Display for Protocol {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
