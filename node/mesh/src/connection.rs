@@ -7,12 +7,13 @@ use std::{
     net::IpAddr,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
 
 use bytes::{Bytes, BytesMut};
+use cairn_ledger::ids::PublicKey;
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufWriter},
@@ -56,6 +57,8 @@ type Reply = Result<Bytes, AskError>;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Remote {
     pub(super) hello: Hello,
+    /// The consensus key that it has proved.
+    pub(super) key: Option<PublicKey>,
     pub(super) address: IpAddr,
     /// Since the handshake began: the process certainly ran after that.
     pub(super) began: Stopwatch,
@@ -69,8 +72,8 @@ pub(super) struct Connection {
     pub(super) address: IpAddr,
     /// Since the peer's hello had come.
     pub(super) since: Stopwatch,
-    /// Whether the peer's process was sent the notice that there are two of it.
-    notified: AtomicBool,
+    /// The consensus key that the peer's process has proved.
+    pub(super) key: Option<PublicKey>,
     outbox: Outbox,
     asked: Mutex<HashMap<u64, oneshot::Sender<Reply>>>,
     next_id: AtomicU64,
@@ -109,7 +112,7 @@ impl Connection {
             incarnation: remote.hello.incarnation,
             address: remote.address,
             since: Stopwatch::start(),
-            notified: AtomicBool::new(false),
+            key: remote.key,
             outbox: Outbox::new(),
             asked: Mutex::new(HashMap::new()),
             next_id: AtomicU64::new(1),
@@ -177,16 +180,19 @@ impl Connection {
         matches!(reply, Ok(_) | Err(AskError::Declined { .. }))
     }
 
-    /// Sends the notice that another process runs as the same validator, once.
+    /// Sends the notice that another process runs as the same validator.
     pub(super) fn notify(&self, notice: Notice) {
-        if !self.notified.swap(true, Relaxed) {
-            let _ = self.push(notice.frame());
-        }
+        let _ = self.push(notice.frame());
     }
 
     /// Closes the connection.
     pub(super) fn close(&self) {
         self.outbox.close();
+    }
+
+    /// Returns when the connection is closed.
+    pub(super) async fn closed(&self) {
+        self.outbox.closed().await;
     }
 
     /// Reads and writes until the connection ends.
@@ -264,7 +270,7 @@ impl Connection {
         match frame.kind {
             Kind::Ping => {}
             Kind::OneWay => match (Notice::read(&frame), self.services.of(frame.channel)) {
-                (Some(notice), _) => self.services.reported(self.peer, notice),
+                (Some(notice), _) => self.services.notices.add(self.peer, notice),
                 (None, Some(service)) => service.notify(self.peer, frame.payload),
                 (None, None) => count(&self.tally.dropped),
             },

@@ -3,6 +3,7 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 use cairn_ledger::limits::FRAME_BYTES_MAX;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::Channel;
 
@@ -81,6 +82,28 @@ impl Frame {
         head[6..].copy_from_slice(&self.id.to_be_bytes());
         head
     }
+
+    /// Writes it as the only frame of a stream.
+    pub(super) async fn write(
+        &self,
+        stream: &mut (impl AsyncWrite + Unpin),
+    ) -> std::io::Result<()> {
+        stream.write_all(&self.head()).await?;
+        stream.write_all(&self.payload).await?;
+        stream.flush().await
+    }
+}
+
+/// Reads the first frame of a stream. `None` if the stream ends before, the frame is malformed, or
+/// `most` bytes do not complete it.
+pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), most: usize) -> Option<Frame> {
+    let mut arrived = BytesMut::new();
+    while arrived.len() < most && stream.read_buf(&mut arrived).await.ok()? > 0 {
+        if let Some(frame) = take(&mut arrived).ok()? {
+            return Some(frame);
+        }
+    }
+    None
 }
 
 /// Takes the first frame out of the received bytes; `None` while it is not complete.

@@ -3,7 +3,7 @@
 
 use cairn_ledger::{
     encoding::{Reader, Writer},
-    ids::ChainId,
+    ids::{ChainId, PublicKey},
 };
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -45,6 +45,8 @@ pub(super) enum HelloError {
     Chain { theirs: ChainId, ours: ChainId },
     #[error("it says to be validator {said}, its key is that of {known}")]
     Index { said: Peer, known: Peer },
+    #[error("its proof of the consensus key {0} does not hold")]
+    Key(PublicKey),
 }
 
 impl HelloError {
@@ -56,6 +58,7 @@ impl HelloError {
             Self::Version(_) => "HELLO_VERSION",
             Self::Chain { .. } => "HELLO_CHAIN_ID",
             Self::Index { .. } => "HELLO_INDEX",
+            Self::Key(_) => "HELLO_KEY",
         }
     }
 }

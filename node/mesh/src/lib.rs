@@ -6,15 +6,37 @@
 //! Delivery is not guaranteed: a message is queued or dropped, a request is answered or not, and a caller
 //! that needs an answer retries.
 //!
-//! Read in this order: `tls` (authentication), `hello` (chain and version), `frame` (wire format),
-//! `outbox` (send queues), `connection` (one connection), `duplicate` (two processes as one validator),
-//! `links` (connections to all peers).
+//! Read in this order: `tls` (authentication), `hello` (chain and version), `key_proof` (consensus keys),
+//! `frame` (wire format), `outbox` (send queues), `connection` (one connection), `duplicate` (two processes
+//! as one validator), `guests`, `links` (connections to all peers), `inquiry` (a request without a
+//! connection).
+//!
+//! # What one liar gains
+//!
+//! A stranger fails the TLS handshake, and occupies a place for handshakes until 64 newer ones arrive.
+//! A validator or a guest gains this:
+//!
+//! | message | gain |
+//! |---|---|
+//! | hello | None: its key decides its index. A new incarnation replaces only its own connection. |
+//! | proof of a key | None: a false one ends the handshake, and none ranks below the chain's key. |
+//! | ping | It counts as reachable while it does nothing else. |
+//! | one-way message, request | What the channel's service grants. At most 128 requests and 64 MiB wait. |
+//! | answer, declined request | It is matched only with requests to the same connection. Callers verify it. |
+//! | malformed frame | It loses its connection. |
+//! | notice of a duplicate | None: the receiver needs more than a third of the power. Guests have none. |
+//! | notice of a preferred process | The same; and the receiver asks it for blocks, which it verifies. |
+//! | inquiry | The answers of [`Channel::Blocks`], one at a time. |
+//! | answer to an inquiry | None, although anybody may give it: it counts by its certificates. |
 
 mod connection;
 mod counters;
 mod duplicate;
 mod frame;
+mod guests;
 mod hello;
+mod inquiry;
+mod key_proof;
 mod links;
 mod outbox;
 #[cfg(test)]
@@ -36,10 +58,16 @@ use cairn_ledger::{
 };
 use tokio::sync::{broadcast, watch};
 
-pub use self::{counters::Counters, duplicate::DuplicateReports, frame::PAYLOAD_BYTES_MAX};
+pub use self::{
+    counters::Counters,
+    duplicate::DuplicateReports,
+    frame::PAYLOAD_BYTES_MAX,
+    inquiry::{FORMER_MEMBER, InquiryAnswer},
+    key_proof::ConsensusKeys,
+};
 use self::{
     counters::count,
-    duplicate::Notice,
+    duplicate::{Notices, Other},
     hello::Hello,
     links::{Links, Tasks},
     tls::Identity,
@@ -145,7 +173,7 @@ const EVENTS: usize = 1024;
 #[derive(Default)]
 struct Services {
     channels: [OnceLock<Arc<dyn Service>>; 4],
-    duplicate_reports: duplicate::ReportSender,
+    notices: Notices,
 }
 
 impl Services {
@@ -160,12 +188,6 @@ impl Services {
 
     fn of(&self, channel: Channel) -> Option<&Arc<dyn Service>> {
         self.slot(channel).get()
-    }
-
-    /// A peer reports another process of this validator.
-    fn reported(&self, by: Peer, Notice(address): Notice) {
-        self.duplicate_reports
-            .send_if_modified(|reports| reports.insert(by, address) != Some(address));
     }
 }
 
@@ -239,12 +261,23 @@ impl Mesh {
         assert!(free, "{channel:?} is served once");
     }
 
+    /// Sets the consensus keys: before `start`, once. Without them no process is preferred to another.
+    pub fn set_consensus_keys(&self, keys: ConsensusKeys) {
+        assert!(self.links.consensus_keys.set(keys).is_ok(), "the keys are set once");
+    }
+
+    /// Answers the inquiries of these keys too, besides those of peers. The service gets them from
+    /// [`FORMER_MEMBER`].
+    pub fn allow_inquiries(&self, former_members: Vec<PublicKey>) {
+        *self.links.former_members.lock() = former_members;
+    }
+
     /// Listens and connects, until [`Mesh::stop`].
     pub fn start(self: &Arc<Self>, listener: tokio::net::TcpListener) {
         links::start(&self.links, &self.tasks, listener);
     }
 
-    /// Lets these members connect as guests from now on, and no others.
+    /// Lets these members connect as guests from now on, and no others: their connections end.
     pub fn admit(&self, guests: Vec<Contact>) {
         self.links.admit(guests);
     }
@@ -278,6 +311,28 @@ impl Mesh {
         connection.ask(channel, request, within).await
     }
 
+    /// Sends a request to the service for [`Channel::Blocks`] of whoever listens at an address, without
+    /// a connection. `None` if there is no answer in time. The caller must verify the answer.
+    pub async fn inquire(
+        &self,
+        address: &str,
+        request: Bytes,
+        within: Duration,
+    ) -> Option<InquiryAnswer> {
+        let answer = inquiry::ask(&self.links.identity, self.links.hello, address, request);
+        tokio::time::timeout(within, answer).await.ok()?.ok()
+    }
+
+    /// Where a peer listens, if that is known.
+    pub fn address(&self, peer: Peer) -> Option<&str> {
+        self.links.addresses.get(&peer).map(String::as_str)
+    }
+
+    /// Whether there is a connection to that peer.
+    pub fn is_connected(&self, peer: Peer) -> bool {
+        self.links.to(peer).is_some()
+    }
+
     /// The connected peers.
     pub fn connected(&self) -> Vec<Peer> {
         self.links.all().iter().map(|connection| connection.peer).collect()
@@ -296,10 +351,16 @@ impl Mesh {
         self.links.events.subscribe()
     }
 
-    /// Peers that report that another process runs as this validator. A report stays for the life of
-    /// this process.
+    /// Peers that report that another process runs as this validator, with the same consensus key as far
+    /// as they know. A report expires some seconds after one of the two processes has ended.
     pub fn duplicate_reports(&self) -> watch::Receiver<DuplicateReports> {
-        self.links.services.duplicate_reports.subscribe()
+        self.links.services.notices.of(Other::Duplicate).subscribe()
+    }
+
+    /// Peers that have lately refused this process, because they are connected to a process of this
+    /// validator with another consensus key.
+    pub fn refusals(&self) -> DuplicateReports {
+        self.links.services.notices.of(Other::Preferred).borrow().clone()
     }
 
     /// Bytes queued for all peers together.

@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     io,
     net::SocketAddr,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -18,15 +18,19 @@ use tokio::{
     task::{AbortHandle, JoinSet},
     time::{sleep, timeout},
 };
-use tokio_rustls::{TlsAcceptor, TlsConnector, client::TlsStream};
+use tokio_rustls::{TlsAcceptor, TlsConnector, client::TlsStream, server};
 
 use super::{
-    Contact, EVENTS, Hello, Identity, Members, Peer, PeerEvent, Services,
+    Channel, ConsensusKeys, Contact, EVENTS, FORMER_MEMBER, Hello, Identity, Members, Peer,
+    PeerEvent, Services,
     connection::{Connection, Remote},
     count,
     counters::Tally,
-    duplicate::Notice,
+    duplicate::{Notice, Other, REFUSED_MS},
+    guests::Guests,
     hello::{self, HelloError},
+    inquiry,
+    key_proof::{Rank, Session},
     tls,
 };
 use cairn_base::clock::{self, Stopwatch};
@@ -40,9 +44,6 @@ const HANDSHAKES_MAX: usize = 64;
 
 /// Backoff between two attempts to connect, in milliseconds: first and longest, with jitter.
 const BACKOFF_MS: std::ops::RangeInclusive<u64> = 50..=2000;
-
-/// The same after a peer has refused this process because another one runs as this validator.
-const REFUSED_MS: u64 = 15_000;
 
 /// A connection that lasted this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(5);
@@ -59,13 +60,16 @@ pub(super) struct Links {
     pub(super) services: Arc<Services>,
     pub(super) tally: Arc<Tally>,
     pub(super) events: broadcast::Sender<PeerEvent>,
+    pub(super) identity: Identity,
+    pub(super) hello: Hello,
+    pub(super) addresses: BTreeMap<Peer, String>,
+    pub(super) consensus_keys: OnceLock<ConsensusKeys>,
+    /// Keys that may send inquiries, and nothing else.
+    pub(super) former_members: Mutex<Vec<PublicKey>>,
     members: Members,
-    identity: Identity,
-    hello: Hello,
-    addresses: BTreeMap<Peer, String>,
-    /// Members that connected as guests or may do so. Their indexes follow those of the members, and
-    /// stay the same.
-    guests: Mutex<Vec<Guest>>,
+    guests: Mutex<Guests>,
+    /// The last inquiry of each member key. The next one ends it.
+    inquiries: Mutex<BTreeMap<PublicKey, AbortHandle>>,
     current: Mutex<BTreeMap<Peer, Arc<Connection>>>,
     /// Makes the task that dials the peer of this index try at once.
     dial_now: Vec<Notify>,
@@ -73,11 +77,14 @@ pub(super) struct Links {
     duplicates: Mutex<BTreeMap<Peer, [u64; 2]>>,
 }
 
-/// A member that is no validator.
-struct Guest {
-    key: PublicKey,
-    name: String,
-    may_connect: bool,
+/// Whether a process gets the connection of its validator.
+enum Contest {
+    /// No other process of the validator runs.
+    Free,
+    /// It has a greater rank than the process that is connected.
+    Won,
+    /// Another process keeps the connection.
+    Lost(Option<Notice>),
 }
 
 impl Links {
@@ -100,7 +107,10 @@ impl Links {
             dial_now: members.keys.iter().map(|_| Notify::new()).collect(),
             members,
             addresses,
+            consensus_keys: OnceLock::new(),
+            former_members: Mutex::default(),
             guests: Mutex::default(),
+            inquiries: Mutex::default(),
             current: Mutex::default(),
             duplicates: Mutex::default(),
         })
@@ -140,11 +150,7 @@ impl Links {
 
     pub(super) fn name(&self, peer: Peer) -> String {
         let known = self.members.names.get(usize::from(peer)).cloned();
-        let guest = || {
-            let at = usize::from(peer).checked_sub(self.members.names.len())?;
-            Some(self.guests.lock().get(at)?.name.clone())
-        };
-        known.or_else(guest).unwrap_or_else(|| "?".to_owned())
+        known.or_else(|| self.guests.lock().name(peer)).unwrap_or_else(|| "?".to_owned())
     }
 
     /// Whether this side dials that peer, and the peer accepts.
@@ -155,27 +161,23 @@ impl Links {
     }
 
     pub(super) fn admit(&self, admitted: Vec<Contact>) {
-        let mut guests = self.guests.lock();
-        for guest in guests.iter_mut() {
-            guest.may_connect = admitted.iter().any(|it| it.member_key == guest.key);
-        }
-        for Contact { name, member_key: key, .. } in admitted {
-            let is_known =
-                self.members.keys.contains(&key) || guests.iter().any(|it| it.key == key);
-            if !is_known {
-                guests.push(Guest { key, name, may_connect: true });
-            }
+        let gone = self.guests.lock().admit(admitted, &self.members.keys);
+        for connection in gone.into_iter().filter_map(|guest| self.to(guest)) {
+            self.disconnected(&connection);
         }
     }
 
-    /// The keys of all that may connect, and their indexes.
+    /// The keys of all that may connect or inquire, and their indexes. The first index of a key counts.
     fn expected(&self) -> Vec<(Peer, PublicKey)> {
-        let guests = self.guests.lock();
-        let guests = guests.iter().map(|guest| (guest.key, guest.may_connect));
-        let all = self.members.keys.iter().map(|key| (*key, true)).chain(guests);
-        let all =
-            (0..).zip(all).filter(|(peer, (_, may_connect))| *peer != self.me && *may_connect);
-        all.map(|(peer, (key, _))| (peer, key)).collect()
+        let mut all: Vec<_> = (0..).zip(self.members.keys.iter().copied()).collect();
+        all.extend(self.guests.lock().keys());
+        all.extend(self.former_members.lock().iter().map(|key| (FORMER_MEMBER, *key)));
+        all.retain(|(_, key)| *key != self.member_key(self.me));
+        all
+    }
+
+    fn member_key(&self, peer: Peer) -> PublicKey {
+        self.members.keys[usize::from(peer)]
     }
 
     /// Serves an authenticated connection until it ends.
@@ -204,7 +206,7 @@ impl Links {
 
     /// Whether that peer has reported another process of this validator.
     fn is_reported_by(&self, peer: Peer) -> bool {
-        self.services.duplicate_reports.borrow().contains_key(&peer)
+        self.services.notices.has_one_of(peer)
     }
 
     /// A peer's process has connected to this side: takes the connection if this side is the one to be
@@ -214,26 +216,45 @@ impl Links {
         remote: Remote,
         stream: impl AsyncRead + AsyncWrite + Send + Unpin,
     ) {
-        let Hello { index, incarnation, .. } = remote.hello;
-        if let Some(earlier) = self.to(index).filter(|it| it.incarnation != incarnation)
-            && earlier.answers().await
-        {
-            // Of two handshakes at the same time nobody can say which process was there first: one that
-            // lives tries again.
-            if earlier.since.until(&remote.began) > Duration::ZERO {
-                self.found_duplicate(&earlier, &remote);
-                Notice(earlier.address).refuse(stream).await;
+        match self.contest(&remote).await {
+            Contest::Lost(Some(notice)) => notice.refuse(stream).await,
+            Contest::Lost(None) => {}
+            Contest::Free if self.dials(remote.hello.index) && !self.members.is_guest => {
+                self.redial(remote.hello);
             }
-        } else if self.dials(index) && !self.members.is_guest {
-            self.redial(remote.hello);
-        } else {
-            self.serve(remote, stream).await;
+            // The loser may be the process at the validator's address, so the winner is not dialled.
+            Contest::Free | Contest::Won => self.serve(remote, stream).await,
         }
     }
 
-    /// Two processes run as one peer.
-    fn found_duplicate(&self, earlier: &Connection, newer: &Remote) {
-        earlier.notify(Notice(newer.address));
+    /// Decides between a process and another one of the same validator that is connected.
+    async fn contest(&self, newer: &Remote) -> Contest {
+        let Hello { index, incarnation, .. } = newer.hello;
+        let Some(earlier) = self.to(index).filter(|it| it.incarnation != incarnation) else {
+            return Contest::Free;
+        };
+        let rank = |proven| Rank::of(self.consensus_keys.get(), index, proven);
+        if rank(newer.key) > rank(earlier.key) {
+            return Contest::Won;
+        }
+        if !earlier.answers().await {
+            return Contest::Free;
+        }
+        // Of two handshakes at the same time nobody can say which process was there first: one that
+        // lives tries again.
+        if earlier.since.until(&newer.began) == Duration::ZERO {
+            return Contest::Lost(None);
+        }
+        self.log_two_processes(&earlier, newer);
+        if earlier.key == newer.key {
+            earlier.notify(Notice(Other::Duplicate, newer.address));
+        }
+        let has_another_key = newer.key.is_some() && newer.key != earlier.key;
+        let other = if has_another_key { Other::Preferred } else { Other::Duplicate };
+        Contest::Lost(Some(Notice(other, earlier.address)))
+    }
+
+    fn log_two_processes(&self, earlier: &Connection, newer: &Remote) {
         let pair = [earlier.incarnation, newer.hello.incarnation];
         if self.duplicates.lock().insert(earlier.peer, pair) != Some(pair) {
             let why = format!("one is at {}, one at {}", earlier.address, newer.address);
@@ -251,17 +272,41 @@ impl Links {
         let (began, address) = (Stopwatch::start(), stream.peer_addr()?.ip());
         stream.set_nodelay(true)?;
         let mut stream = connector.connect(tls::any_name(), stream).await?;
-        let hello = self.exchange_hello(&mut stream, peer).await?;
-        Ok((Remote { hello, address, began }, stream))
+        let secret = tls::secret(stream.get_ref().1);
+        let (hello, key) = self.greet(&mut stream, (peer, self.member_key(peer)), secret).await?;
+        Ok((Remote { hello, key, address, began }, stream))
     }
 
-    async fn exchange_hello(
+    /// Exchanges hellos with the peer that has proved its member key, and proofs of consensus keys if
+    /// the session has a secret for them.
+    async fn greet(
         &self,
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-        known: Peer,
-    ) -> Result<Hello, HandshakeError> {
-        let theirs = hello::exchange(stream, &self.hello, known).await?;
-        Ok(theirs)
+        (peer, their_member_key): (Peer, PublicKey),
+        secret: Option<[u8; 32]>,
+    ) -> Result<(Hello, Option<PublicKey>), HandshakeError> {
+        let theirs = hello::exchange(stream, &self.hello, peer).await?;
+        let Some(secret) = secret else { return Ok((theirs, None)) };
+        let (chain, own_member_key) = (self.members.chain, self.member_key(self.me));
+        let session = Session { chain, secret, own_member_key, their_member_key };
+        let own = self.consensus_keys.get().map(|keys| &keys.own);
+        Ok((theirs, session.exchange(stream, own).await?))
+    }
+
+    /// Answers an inquiry in a task of its own.
+    fn answer_inquiry(
+        &self,
+        tasks: &Tasks,
+        (from, key): (Peer, PublicKey),
+        stream: server::TlsStream<TcpStream>,
+    ) {
+        let Some(service) = self.services.of(Channel::Blocks).map(Arc::clone) else { return };
+        let hello = self.hello;
+        let task =
+            tasks.spawn(async move { inquiry::answer(stream, hello, from, &*service).await });
+        if let Some(earlier) = task.and_then(|task| self.inquiries.lock().insert(key, task)) {
+            earlier.abort();
+        }
     }
 
     /// A peer without a connection asks to be dialled. A connection to an earlier process of it is broken.
@@ -320,6 +365,8 @@ impl HandshakeError {
 /// Starts the tasks that accept connections, dial, and ask to be dialled.
 pub(super) fn start(links: &Arc<Links>, tasks: &Tasks, listener: TcpListener) {
     tasks.spawn(accept(Arc::clone(links), tasks.clone(), listener));
+    let services = Arc::clone(&links.services);
+    tasks.spawn(async move { services.notices.expire().await });
     for (peer, key) in (0..).zip(&links.members.keys) {
         if peer == links.me {
             continue;
@@ -333,7 +380,7 @@ pub(super) fn start(links: &Arc<Links>, tasks: &Tasks, listener: TcpListener) {
             }
             continue;
         };
-        let connector = TlsConnector::from(links.identity.client(*key));
+        let connector = TlsConnector::from(links.identity.client(Some(*key), Some(tls::KEY_PROOF)));
         if links.dials(peer) {
             tasks.spawn(dial(Arc::clone(links), peer, address, connector));
         } else {
@@ -369,23 +416,34 @@ async fn accept(links: Arc<Links>, tasks: Tasks, listener: TcpListener) {
 /// longer counts as an unfinished handshake.
 async fn finish_handshake(links: Arc<Links>, tasks: Tasks, stream: TcpStream, from: SocketAddr) {
     let began = Stopwatch::start();
-    let (peers, keys): (Vec<_>, Vec<_>) = links.expected().into_iter().unzip();
-    let acceptor = TlsAcceptor::from(links.identity.server(keys.clone()));
+    let keys = links.expected().into_iter().map(|(_, key)| key).collect();
+    let acceptor = TlsAcceptor::from(links.identity.server(keys));
     let shake = async {
         stream.set_nodelay(true)?;
         let mut stream = acceptor.accept(stream).await?;
-        let known = tls::peer_of(stream.get_ref().1, &keys)
-            .map(|at| peers[usize::from(at)])
-            .ok_or_else(|| io::Error::other("the handshake ended without a member's key"))?;
-        let theirs = links.exchange_hello(&mut stream, known).await?;
-        Ok((theirs, stream))
+        let session = stream.get_ref().1;
+        // Looked up again, because the index of a guest may be another guest's by now.
+        let known = links.expected().into_iter().find(|it| Some(it.1) == tls::key_of(session));
+        let (peer, member_key) =
+            known.ok_or_else(|| io::Error::other("the handshake ended without a member's key"))?;
+        if tls::is_inquiry(session) {
+            links.answer_inquiry(&tasks, (peer, member_key), stream);
+            return Ok(None);
+        }
+        if peer == FORMER_MEMBER {
+            links.tally.unauthenticated(&member_key.to_string());
+            return Ok(None);
+        }
+        let secret = tls::secret(session);
+        let (hello, key) = links.greet(&mut stream, (peer, member_key), secret).await?;
+        Ok(Some((Remote { hello, key, address: from.ip(), began }, stream)))
     };
     let shaken = timeout(HANDSHAKE, shake).await.unwrap_or(Err(HandshakeError::Slow));
     match shaken {
-        Ok((hello, stream)) => {
-            let remote = Remote { hello, address: from.ip(), began };
+        Ok(Some((remote, stream))) => {
             tasks.spawn(async move { links.accepted(remote, stream).await });
         }
+        Ok(None) => {}
         // Without the port, which differs each time.
         Err(error) => links.failed(&from.ip().to_string(), &error),
     }
@@ -395,6 +453,10 @@ async fn dial(links: Arc<Links>, peer: Peer, address: String, connector: TlsConn
     let dial_now = &links.dial_now[usize::from(peer)];
     let mut backoff = *BACKOFF_MS.start();
     loop {
+        // A process that has won against the one at this address has a connection of its own.
+        if let Some(connection) = links.to(peer) {
+            connection.closed().await;
+        }
         let shaken = match look_up(&address).await {
             Ok(found) => {
                 let shake = async {
@@ -412,7 +474,11 @@ async fn dial(links: Arc<Links>, peer: Peer, address: String, connector: TlsConn
         match shaken {
             Ok(Some((remote, stream))) => {
                 let lasted = Stopwatch::start();
-                links.serve(remote, stream).await;
+                match links.contest(&remote).await {
+                    Contest::Free | Contest::Won => links.serve(remote, stream).await,
+                    Contest::Lost(Some(notice)) => notice.refuse(stream).await,
+                    Contest::Lost(None) => {}
+                }
                 if lasted.elapsed() >= STABLE_AFTER {
                     backoff = *BACKOFF_MS.start();
                 } else if links.is_reported_by(peer) {
@@ -454,7 +520,7 @@ async fn ask_to_be_dialled(
                     return Ok(Some((remote, stream)));
                 }
                 if let Some(notice) = Notice::await_from(stream).await {
-                    links.services.reported(peer, notice);
+                    links.services.notices.add(peer, notice);
                 }
                 Ok::<_, HandshakeError>(None)
             };
@@ -464,6 +530,9 @@ async fn ask_to_be_dialled(
             {
                 links.serve(remote, stream).await;
             }
+        }
+        if links.is_reported_by(peer) {
+            backoff = REFUSED_MS;
         }
         sleep(with_jitter(backoff)).await;
         if links.to(peer).is_none() {

@@ -78,6 +78,12 @@ fn node(
     listener: TcpListener,
     at: &[String],
 ) -> Node {
+    let node = unstarted(members, me, key, at);
+    node.mesh.start(listener);
+    node
+}
+
+fn unstarted(members: Members, me: Peer, key: &SigningKey, at: &[String]) -> Node {
     let others = at.iter().cloned().enumerate().map(|(n, at)| (n as Peer, at));
     let mesh = Mesh::among(
         members,
@@ -89,7 +95,6 @@ fn node(
     let echo = Arc::new(Echo::default());
     mesh.serve(Channel::Chain, echo.clone());
     mesh.serve(Channel::Blocks, echo.clone());
-    mesh.start(listener);
     Node { mesh, echo }
 }
 
@@ -251,7 +256,7 @@ async fn cut_off_after(bytes: &[u8]) -> Counters {
     let (mut listeners, at) = listeners(2).await;
     let honest = node(members(2, 1), 1, &key(1), listeners.pop().unwrap(), &at);
     let identity = Identity::new(&key(0), Arc::new(counters::Tally::new()));
-    let connector = tokio_rustls::TlsConnector::from(identity.client(key(1).public()));
+    let connector = tokio_rustls::TlsConnector::from(identity.client(Some(key(1).public()), None));
     let stream = TcpStream::connect(&at[1]).await.unwrap();
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
     let mine = Hello { chain: ChainId([1; 32]), index: 0, incarnation: 1 };
@@ -360,7 +365,7 @@ async fn of_two_processes_of_a_validator_the_earlier_stays_connected_and_both_ar
 /// A member's connection without answers, like that of a paused process.
 async fn paused_process(at: &str, incarnation: u64) -> impl tokio::io::AsyncRead + Unpin {
     let identity = Identity::new(&key(0), Arc::new(counters::Tally::new()));
-    let connector = tokio_rustls::TlsConnector::from(identity.client(key(1).public()));
+    let connector = tokio_rustls::TlsConnector::from(identity.client(Some(key(1).public()), None));
     let stream = TcpStream::connect(at).await.unwrap();
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
     let mine = Hello { chain: ChainId([1; 32]), index: 0, incarnation };
@@ -383,7 +388,7 @@ async fn a_process_that_returns_after_another_took_its_place_is_a_duplicate() {
 
     let returned = paused_process(&at[1], 7).await;
     let notice = duplicate::Notice::await_from(returned).await;
-    assert_eq!(notice, Some(duplicate::Notice("127.0.0.1".parse().unwrap())));
+    assert_eq!(notice, Some(duplicate::Notice(Other::Duplicate, "127.0.0.1".parse().unwrap())));
     eventually("the second is notified", || reporters(&second) == [1]).await;
 }
 
@@ -396,7 +401,7 @@ async fn a_handshake_from_before_the_other_process_connected_proves_nothing() {
     let links = &nodes[1].mesh.links;
     for (began, proves) in [(began, false), (Stopwatch::start(), true)] {
         let (here, there) = tokio::io::duplex(1024);
-        let remote = connection::Remote { hello, address, began };
+        let remote = connection::Remote { hello, key: None, address, began };
         let ((), notice) =
             tokio::join!(links.accepted(remote, here), duplicate::Notice::await_from(there));
         assert_eq!(notice.is_some(), proves);
@@ -466,4 +471,50 @@ async fn a_member_that_does_not_know_that_it_is_a_guest_is_connected() {
     eventually("it is connected", || returning.mesh.connected().contains(&0)).await;
     let answer = returning.mesh.ask(0, Channel::Chain, Bytes::from_static(b"ab"), DEADLINE).await;
     assert_eq!(answer.unwrap(), "ba");
+}
+
+/// A process of one of three validators. The chain knows the consensus keys 100, 101 and 102.
+fn with_key(me: u8, consensus: u8, listener: TcpListener, at: &[String]) -> Node {
+    let node = unstarted(members(3, 1), me.into(), &key(me), at);
+    let registered = (100..103).map(|n| key(n).public()).collect();
+    node.mesh.set_consensus_keys(ConsensusKeys { own: key(consensus), registered });
+    node.mesh.start(listener);
+    node
+}
+
+#[tokio::test]
+async fn the_process_with_the_registered_key_wins_and_is_no_duplicate() {
+    let (mut listeners, at) = listeners(4).await;
+    let elsewhere = listeners.pop().unwrap();
+    // The process with another key is there first, and has the validator's address.
+    let start = |((me, consensus), listener)| with_key(me, consensus, listener, &at[..3]);
+    let nodes: Vec<_> =
+        [(0, 100), (1, 66), (2, 102)].into_iter().zip(listeners).map(start).collect();
+    eventually("connected", || nodes[1].mesh.connected() == [0, 2]).await;
+    let holder = start(((1, 101), elsewhere));
+    eventually("both peers refuse the other process", || nodes[1].mesh.refusals().len() == 2).await;
+    for peer in [0, 2] {
+        assert_eq!(nodes[peer].mesh.links.to(1).unwrap().key, Some(key(101).public()));
+    }
+    assert!(reporters(&holder).is_empty() && reporters(&nodes[1]).is_empty());
+    assert!(holder.mesh.refusals().is_empty());
+
+    let answer = nodes[1].mesh.inquire(&at[0], Bytes::from_static(b"ab"), DEADLINE).await;
+    assert_eq!(answer, Some(InquiryAnswer { member_key: key(0).public(), bytes: "ba".into() }));
+    assert_eq!(holder.mesh.counters().disconnects, 0);
+}
+
+#[tokio::test]
+async fn a_former_member_may_inquire_and_a_stranger_may_not() {
+    let (nodes, at) = connected(2).await;
+    let (mut listeners, _) = listeners(1).await;
+    let former = node(members(3, 1), 2, &key(2), listeners.remove(0), &at);
+    let inquire = || former.mesh.inquire(&at[0], Bytes::from_static(b"ab"), DEADLINE);
+    assert_eq!(inquire().await, None);
+    nodes[0].mesh.allow_inquiries(vec![key(2).public()]);
+    assert_eq!(inquire().await.unwrap().bytes, "ba");
+    let refused = nodes[0].mesh.counters().unauthenticated;
+    eventually("it gets no connection", || nodes[0].mesh.counters().unauthenticated > refused)
+        .await;
+    assert_eq!(nodes[0].mesh.connected(), [1]);
 }

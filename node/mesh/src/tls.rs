@@ -1,7 +1,10 @@
 //! Authentication of both sides of a connection: TLS 1.3 with raw ed25519 public keys (RFC 7250).
 //!
-//! There are no certificates, and so no authority, name or expiry: a key is accepted if the genesis record
+//! There are no certificates, and so no authority, name or expiry: a key is accepted if the chain
 //! names it.
+//!
+//! What follows the handshake is negotiated with ALPN (RFC 7301). Programs that know neither
+//! [`KEY_PROOF`] nor [`INQUIRY`] negotiate nothing, and get a connection without proofs.
 
 use std::sync::Arc;
 
@@ -27,7 +30,16 @@ use rustls::{
     version::TLS13,
 };
 
-use super::{Peer, counters::Tally};
+use super::counters::Tally;
+
+/// A connection whose hellos are followed by proofs of consensus keys.
+pub(super) const KEY_PROOF: &[u8] = b"cairn-mesh/2";
+
+/// A connection for one request.
+pub(super) const INQUIRY: &[u8] = b"cairn-inquiry/1";
+
+/// The label of [`secret`].
+const EXPORTER_LABEL: &[u8] = b"EXPORTER-cairn-key-proof";
 
 /// The DER of an ed25519 SubjectPublicKeyInfo, up to the 32 bytes of the key (RFC 8410, 4).
 const SPKI_PREFIX: [u8; 12] =
@@ -62,32 +74,38 @@ impl Identity {
         let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&TLS13])
             .expect("ring speaks TLS 1.3")
-            .with_client_cert_verifier(self.pins(expected))
+            .with_client_cert_verifier(self.pins(Some(expected)))
             .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(Arc::clone(
                 &self.certified,
             ))));
         // A connection lasts for days, so resumption would save nothing, and each handshake proves the key.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
+        config.alpn_protocols = vec![KEY_PROOF.to_vec(), INQUIRY.to_vec()];
         Arc::new(config)
     }
 
-    /// For connecting to the validator with the key `expected`.
-    pub(super) fn client(&self, expected: PublicKey) -> Arc<ClientConfig> {
+    /// For connecting to the validator with the key `expected`; without one, to anybody.
+    pub(super) fn client(
+        &self,
+        expected: Option<PublicKey>,
+        protocol: Option<&[u8]>,
+    ) -> Arc<ClientConfig> {
         let mut config = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&TLS13])
             .expect("ring speaks TLS 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(self.pins(vec![expected]))
+            .with_custom_certificate_verifier(self.pins(expected.map(|key| vec![key])))
             .with_client_cert_resolver(Arc::new(AlwaysResolvesClientRawPublicKeys::new(
                 Arc::clone(&self.certified),
             )));
         config.resumption = Resumption::disabled();
         config.enable_sni = false;
+        config.alpn_protocols.extend(protocol.map(<[u8]>::to_vec));
         Arc::new(config)
     }
 
-    fn pins(&self, expected: Vec<PublicKey>) -> Arc<Pins> {
+    fn pins(&self, expected: Option<Vec<PublicKey>>) -> Arc<Pins> {
         Arc::new(Pins {
             expected,
             algorithms: self.provider.signature_verification_algorithms,
@@ -101,11 +119,21 @@ pub(super) fn any_name() -> ServerName<'static> {
     ServerName::try_from("validator").expect("one label is a name")
 }
 
-/// The member whose key the peer proved to hold.
-pub(super) fn peer_of(connection: &rustls::CommonState, members: &[PublicKey]) -> Option<Peer> {
+/// The key that the peer proved to hold.
+pub(super) fn key_of(connection: &rustls::CommonState) -> Option<PublicKey> {
     let [spki] = connection.peer_certificates()? else { return None };
-    let key = key_in(spki)?;
-    Peer::try_from(members.iter().position(|member| *member == key)?).ok()
+    key_in(spki)
+}
+
+pub(super) fn is_inquiry(connection: &rustls::CommonState) -> bool {
+    connection.alpn_protocol() == Some(INQUIRY)
+}
+
+/// A value that only the two ends of this session know (RFC 8446, 7.5); `None` unless they have
+/// negotiated [`KEY_PROOF`].
+pub(super) fn secret<Side>(connection: &rustls::ConnectionCommon<Side>) -> Option<[u8; 32]> {
+    let secret = connection.export_keying_material([0; 32], EXPORTER_LABEL, None);
+    secret.ok().filter(|_| connection.alpn_protocol() == Some(KEY_PROOF))
 }
 
 fn key_in(spki: &[u8]) -> Option<PublicKey> {
@@ -116,7 +144,8 @@ fn key_in(spki: &[u8]) -> Option<PublicKey> {
 /// Accepts the pinned keys only.
 #[derive(Debug)]
 struct Pins {
-    expected: Vec<PublicKey>,
+    /// `None` accepts every key.
+    expected: Option<Vec<PublicKey>>,
     algorithms: WebPkiSupportedAlgorithms,
     tally: Arc<Tally>,
 }
@@ -124,7 +153,7 @@ struct Pins {
 impl Pins {
     fn check(&self, spki: &CertificateDer<'_>) -> Result<(), Error> {
         match key_in(spki) {
-            Some(key) if self.expected.contains(&key) => Ok(()),
+            Some(key) if self.expected.as_ref().is_none_or(|it| it.contains(&key)) => Ok(()),
             Some(key) => {
                 self.tally.unauthenticated(&key.to_string());
                 Err(Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure))
