@@ -26,6 +26,11 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Sends a message to all connected peers, without a guarantee of delivery.
     fn send_to_all(&self, message: Bytes);
+
+    /// Whether a peer may be connected. A transport without connections does not know better.
+    fn may_reach(&self, _peer: Peer) -> bool {
+        true
+    }
 }
 
 #[async_trait::async_trait]
@@ -36,6 +41,10 @@ impl Transport for Mesh {
 
     fn send_to_all(&self, message: Bytes) {
         self.broadcast(Channel::Order, message);
+    }
+
+    fn may_reach(&self, peer: Peer) -> bool {
+        self.is_connected(peer)
     }
 }
 
@@ -92,6 +101,15 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
+    /// Whether this member is a validator, and not cut off from all others. A member that was removed
+    /// while it was down takes itself for a validator, and gets no connection.
+    #[cfg(feature = "tikv")]
+    pub(crate) fn may_lead(&self) -> bool {
+        let mut others = (0..self.validators).filter(|peer| *peer != self.me);
+        self.me < self.validators
+            && (self.validators == 1 || others.any(|peer| self.transport.may_reach(peer)))
+    }
+
     /// Appends a batch on the leader. `here` tries it on this validator; without it, this validator
     /// is never the leader.
     pub(crate) async fn append<F>(
@@ -103,6 +121,9 @@ impl Forwarder {
         F: Future<Output = Forwarded> + Send,
     {
         let encoded = Bytes::from(check_size(batch)?);
+        if self.me >= self.validators {
+            return Err(AppendError::Unavailable("this member is not a validator".to_owned()));
+        }
         let deadline = tokio::time::Instant::now() + APPEND_WITHIN;
         match self.append_until(&encoded, here, deadline).await {
             Forwarded::In(index) => Ok(Position(index)),

@@ -17,6 +17,19 @@
 //!
 //! TiKV is trusted to keep what it acknowledged; its administrator is not trusted. Changed slots
 //! are detected and reported by key, and blocks are decided by votes in any case.
+//!
+//! # What one liar gains
+//!
+//! A guest's messages are ignored, and its batches are declined. A validator gains this:
+//!
+//! | message | gain |
+//! |---|---|
+//! | hint | Reads from TiKV. With a higher epoch, the writer seems to be alive, and slots are read later. |
+//! | slot | None, unless it is the writer: that can show members different slots, which delays blocks. |
+//! | batch | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
+//! | answer to a batch | A false position or writer delays a batch. The mempool appends what blocks lack again. |
+//!
+//! Whoever has access to TiKV can take the lease and drop batches. Withdraw the access of a removed member.
 
 use std::{sync::Arc, time::Duration};
 
@@ -433,6 +446,9 @@ impl Receiver {
 impl Service for Receiver {
     /// A hint only causes a read. Its content is not trusted.
     fn notify(&self, from: Peer, message: Bytes) {
+        if from >= self.0.forwarder.validators {
+            return;
+        }
         match self.receive(from, &message) {
             Ok(hint) => {
                 let known = *self.0.known.lock();
@@ -449,7 +465,10 @@ impl Service for Receiver {
         }
     }
 
-    async fn answer(&self, _from: Peer, request: Bytes) -> Result<Bytes, String> {
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
+        if from >= self.0.forwarder.validators {
+            return Err("only validators append to the log".to_owned());
+        }
         let batch = self.batch(&request).map_err(|error| error.to_string())?;
         Ok(self.0.append_here(batch, super::forward::APPEND_WITHIN).await.encode())
     }

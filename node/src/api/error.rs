@@ -69,6 +69,11 @@ pub(super) enum ApiError {
     )]
     StorageFull,
     #[error(
+        "this member is not a validator of the chain: it was removed or is not admitted yet, and \
+         takes no transactions; send this one to a validator"
+    )]
+    NotAValidator,
+    #[error(
         "block {0} is damaged on this validator, which fetches it from another one; try again in \
          {RETRY_DAMAGED_S} s, or ask another validator"
     )]
@@ -229,6 +234,7 @@ impl ApiError {
             Self::Stopping => "STOPPING",
             Self::Trouble(_) => "TROUBLE",
             Self::StorageFull => "STORAGE_FULL",
+            Self::NotAValidator => "NOT_A_VALIDATOR",
             Self::BlockDamaged(_) => "BLOCK_DAMAGED",
             Self::StoreUnavailable(_) => "STORE_UNAVAILABLE",
             Self::InputPending { .. } => "INPUT_PENDING",

@@ -27,7 +27,8 @@ pub(super) enum Wait {
 /// [`SubmitOutcome::Unknown`] means that there was no decision in time.
 ///
 /// # Errors
-/// [`ApiError::Busy`] when the mempool is full, [`ApiError::StorageFull`] when the disk almost is.
+/// [`ApiError::Busy`] when the mempool is full, [`ApiError::StorageFull`] when the disk almost is,
+/// [`ApiError::NotAValidator`] at a guest.
 pub(super) async fn submit(
     api: &Api,
     admitted: Vec<Arc<Admitted>>,
@@ -38,6 +39,9 @@ pub(super) async fn submit(
         submission.rejected();
         return Ok(Vec::new());
     };
+    if is_excluded(&api.status.borrow()) {
+        return Err(ApiError::NotAValidator);
+    }
     if api.mempool.admission_mode() != AdmissionMode::Open {
         return Err(ApiError::StorageFull);
     }
@@ -80,19 +84,17 @@ pub(super) async fn submit(
     Ok(outcomes)
 }
 
-/// How long a write waits at a node that is excluded. Connections begin anew after each change of the
-/// validators, so a follower is without them for a moment.
+/// How long a write still waits after its validator was voted out. The last block may have it.
 const EXCLUDED_PATIENCE: Duration = Duration::from_millis(500);
 
 fn lacks_quorum(status: &NodeStatus) -> bool {
     status.no_quorum_because.is_some()
 }
 
-/// Whether it is no validator and has no connection, as after it was voted out. The federation goes on,
-/// so the client should ask another validator soon.
+/// Whether it is no validator, as after it was voted out. The log takes nothing from it.
 fn is_excluded(status: &NodeStatus) -> bool {
-    let NodeStatus { voting_power, validator, peers, .. } = status;
-    !voting_power.is_empty() && !voting_power.contains_key(validator) && peers.is_empty()
+    let NodeStatus { voting_power, validator, .. } = status;
+    !voting_power.is_empty() && !voting_power.contains_key(validator)
 }
 
 /// Returns once a condition has held for this time.

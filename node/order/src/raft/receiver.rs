@@ -1,5 +1,21 @@
 //! Answers requests of the other members. Checks whether the sender may send them, and whether this
 //! member may act on them.
+//!
+//! # What one liar gains
+//!
+//! A guest gains nothing: all its requests are declined. No lie changes a block, because the validators
+//! check every entry and vote on the result. A validator can delay or stop the log:
+//!
+//! | message | gain |
+//! |---|---|
+//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election. A leader can drop batches, or give members different entries. |
+//! | `Vote` | A higher term deposes the leader. One request raises the term by at most [`TERM_JUMP_MAX`]. |
+//! | `WouldVote`, `Recover` | None: they change nothing. |
+//! | `Forward` | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
+//! | answer to `Append` | Entries count as replicated that it has not stored. They are lost only with other disks. |
+//! | answer to `Vote`, `WouldVote` | One vote, also twice in a term; a higher term deposes the asking member. |
+//! | answer to `Recover` | It can keep a restarted member waiting for entries that nobody has. |
+//! | answer to `Forward` | A false position or leader delays a batch. The mempool appends what blocks lack again. |
 
 use std::{
     sync::{Arc, OnceLock},
@@ -102,7 +118,7 @@ impl Service for Receiver {
         let text = |error: &dyn std::fmt::Display| error.to_string();
         let request = Request::decode(&self.chain, &request).map_err(|error| text(&error))?;
         // Guests of the mesh have greater indexes than the members of the log.
-        if from >= self.validators && !matches!(request, Request::Forward(_)) {
+        if from >= self.validators {
             return Err("not a raft member".to_owned());
         }
         let Some(member) = self.member.get() else {

@@ -323,6 +323,7 @@ async fn strangers_and_nonsense_are_refused() {
         ("for another", 1, vote(2, 1).encode(&CHAIN)),
         ("the last term", 1, vote(u64::MAX, 2).encode(&CHAIN)),
         ("a term too far", 1, vote(1 << 40, 2).encode(&CHAIN)),
+        ("a batch of a guest", 9, Request::Forward(Bytes::new()).encode(&CHAIN)),
         ("nothing", 1, Bytes::new()),
         ("a tag alone", 1, Bytes::copy_from_slice(CHAIN.as_bytes())),
     ];

@@ -108,9 +108,9 @@ impl Follower<'_> {
         }
         let tuning = &self.inner.tuning;
         let expires_after = tuning.lease + tuning.poll.stagger * u32::from(self.inner.me() % 8);
-        // The validators forward nothing to a member that only follows the chain.
-        let is_validator = self.inner.me() < self.inner.forwarder.validators;
-        if is_validator && self.observed.is_free(self.inner.me(), expires_after, Instant::now()) {
+        if self.inner.forwarder.may_lead()
+            && self.observed.is_free(self.inner.me(), expires_after, Instant::now())
+        {
             return self.acquire_lease().await;
         }
         Ok(None)

@@ -352,11 +352,12 @@ async fn positions_in_blocks_are_not_reused_after_a_rollback() {
 }
 
 #[test]
-fn messages_of_another_chain_are_rejected() {
+fn messages_of_another_chain_and_of_guests_are_rejected() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let fake_keys = FakeKeys::new(8);
-        let nodes = over(&fake_keys, 1);
+        let mut nodes = Nodes::new(2, FAST);
+        nodes.start(0, fake_keys.line(0), 0);
         let service = nodes.router.services.lock()[&0].clone();
         let foreign = super::super::forward::request(&ChainId([8; 32]), &batch(1, 1, 1).encode());
         assert!(service.answer(1, foreign.clone()).await.is_err());
@@ -364,6 +365,11 @@ fn messages_of_another_chain_are_rejected() {
         for length in 0..ours.len() {
             assert!(service.answer(1, ours.slice(..length)).await.is_err(), "{length} bytes");
         }
+        assert!(service.answer(1, ours.clone()).await.is_ok());
+        assert!(service.answer(2, ours).await.is_err(), "a guest");
+        let mut hint = Writer::tagged(CHAIN.as_bytes());
+        hint.u8(HINT).u64(9).u64(9);
+        service.notify(2, hint.finish().into());
         service.notify(1, foreign);
         assert!(nodes.nodes[&0].inner.hint.lock().at.is_none());
     });

@@ -47,6 +47,7 @@ async fn a_node_that_was_voted_out_does_not_keep_its_clients_waiting() {
     let before_an_outage = ApiSettings::default().outage_patience / 2;
     let reply = tokio::time::timeout(before_an_outage, reply).await.expect("it answers early");
     assert_eq!(reply.status, StatusCode::SERVICE_UNAVAILABLE, "{}", reply.text);
+    assert_eq!(reply.json()["code"], "NOT_A_VALIDATOR");
 }
 
 /// The official drivers give up after 20 s, and the JavaScript one fails for good afterwards.
