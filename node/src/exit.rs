@@ -103,14 +103,14 @@ impl ExitCode {
                 "A write or fsync failed, or TiKV did not answer at the start",
                 "Check the disk or TiKV, then start again; the start determines what is on disk"),
             Self::Key => (
-                "A key file is missing, unreadable, or not the key that the genesis names",
-                "Restore the original key; never generate a new one in its place"),
+                "A key file is missing, damaged, or not the key that the genesis names",
+                "Restore a member key from its copy. Remove a damaged `consensus.key`: the validator makes and registers a new one (in protocol 1 it only follows the chain then)"),
             Self::SignStateLocked => (
                 "Another process uses the signing state",
                 "Stop that process: two validators must never sign with one key"),
             Self::SafetyViolated => (
-                "A safety guarantee is violated, for example by two decided blocks at one height",
-                "Do not restart it; follow the runbook `CairnDoubleSign`"),
+                "A safety guarantee is violated, for example by two decided blocks at one height; or a recovery has abandoned blocks of this validator",
+                "Do not restart it. On an abandoned branch, see [Old machines](../guides/federation.md#old-machines); otherwise follow the runbook `CairnDoubleSign`"),
             Self::Interrupted => (
                 "Ctrl-C or SIGTERM ended the command before it was done",
                 "Run it again"),

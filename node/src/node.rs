@@ -32,11 +32,13 @@ use cairn_base::{clock, files::advise, text};
 use cairn_mesh::Peer;
 use cairn_store::{DamagedBlocks, Located, Store, StoreError, embedded::Embedded};
 
+mod branch_check;
 mod desired;
 mod elections;
 mod era;
 mod examination;
 mod failures;
+mod fork;
 mod founding;
 mod join;
 mod known_height;
@@ -45,6 +47,7 @@ mod log;
 mod peer_recovery;
 mod quorum;
 mod recovery;
+mod registration;
 mod signed_recovery;
 mod signing;
 mod status_reporter;
@@ -53,6 +56,7 @@ mod tikv;
 #[cfg(not(feature = "tikv"))]
 #[path = "node/without_tikv.rs"]
 mod tikv;
+mod unconnected;
 mod upgrade;
 mod volume;
 mod voting;
@@ -167,6 +171,7 @@ struct OpenedNode {
 
 impl OpenedNode {
     fn open(config: &Config, http: Option<HttpServices>) -> Result<Self, Failure> {
+        fork::check_none_recorded(&config.data)?;
         let genesis = Arc::new(genesis_of(config)?);
         if config.create_keys {
             founding::check_there(config, &genesis)?;
@@ -343,6 +348,8 @@ impl Running {
             election_problem: ElectionProblem::default(),
             incarnation: u64::from_be_bytes(clock::random()),
             join_attempts: Arc::default(),
+            fork: Arc::default(),
+            unconnected_because: watch::Sender::default(),
             config,
         };
         let era = eras.begin(history, Some(signing)).await?;
@@ -420,6 +427,7 @@ impl Running {
                     }
                 }
                 Ok(End::ValidatorsChanged) => eras.next().await,
+                Ok(End::DuplicateGone) => eras.without_duplicate().await,
                 Ok(End::Stopped) => eras.again().await,
                 Err(fatal) => break (Err(fatal_failure(fatal)), None),
             };
@@ -459,6 +467,9 @@ async fn reason_to_end(era: &Era, shutdown: &mut ShutdownSignal) -> Option<Resul
             () = shutdown.requested() => return Some(Ok(())),
             () = era.shell.ended() => return None,
             _ = look.tick() => {
+                if let Some(failure) = era.fork.get() {
+                    return Some(Err(failure.clone()));
+                }
                 if era.wants_snapshot.load(Ordering::Relaxed) {
                     return None;
                 }

@@ -54,6 +54,8 @@ mod lost_log;
 mod machines;
 #[path = "processes/members.rs"]
 mod members;
+#[path = "processes/old_machines.rs"]
+mod old_machines;
 #[path = "processes/recovery.rs"]
 mod recovery;
 #[path = "processes/released.rs"]

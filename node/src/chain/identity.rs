@@ -27,12 +27,14 @@
 //!
 //! # 2. Two processes at the same time
 //!
-//! Peers detect two processes that run as one validator, keep the connection of the earlier one, and send
+//! Peers detect two processes with one consensus key, keep the connection of the earlier one, and send
 //! a notice to both (`cairn_mesh::duplicate`). So the newer process gets no answers to its question, and
-//! signs nothing. A process that peers with at least a third of the voting power have notified signs
-//! nothing more (`duplicate`): one of these peers is honest, because faulty validators have less than a
-//! third; and a third of the power could stop every decision without a lie. Which of the two processes has
-//! the newer data is for people to decide, who then stop one and restart the other.
+//! signs nothing. A process that peers with more than a third of the voting power have notified stops
+//! signing (`duplicate`): one of these peers is honest.
+//!
+//! When the notices have expired, the process begins its era again, with the journal read from the disk
+//! and with rule 1. That is as safe as a restart: a peer answers only the process that has its connection,
+//! and two quorums share an honest peer. For the same reason a new era need not know of earlier notices.
 
 mod ask;
 mod duplicate;
@@ -41,8 +43,9 @@ mod signature_check;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::duplicate::is_more_than_a_third;
 pub(super) use self::{
     ask::{answer, ask_peers},
-    duplicate::await_duplicate,
+    duplicate::{await_duplicate, await_no_duplicate},
 };
 pub use self::{newest::NewestSignatures, signature_check::SignatureCheck};

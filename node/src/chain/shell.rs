@@ -44,6 +44,7 @@ use cairn_mesh::{Channel, Contact, Mesh, Peer, PeerEvent};
 use cairn_order::Order;
 use cairn_store::{Store, StoreError, retrying::RetryingStore};
 
+mod certified;
 mod effects;
 mod mend;
 mod pace;
@@ -60,8 +61,9 @@ pub use peer_reports::PeerReports;
 pub use quorum_height::QuorumHeightReader;
 
 pub(crate) use self::{
+    certified::CertifiedHeader,
     effects::guests,
-    peers::{Request, ask_blocks, ask_consent},
+    peers::{Request, ask_blocks, ask_consent, decode_blocks},
     snapshots::{Offer, SnapshotRequest},
 };
 use self::{pace::ProposalPace, proposed::Proposals, signing::SignHold, timers::Timers};
@@ -90,6 +92,8 @@ enum Event {
     /// Peers report another process of this validator. Contains the reason why this one must not
     /// sign.
     Duplicate(String),
+    /// These reports have expired.
+    DuplicateGone,
     /// Stop.
     Stop,
 }
@@ -205,6 +209,8 @@ pub enum End {
     Stopped,
     /// Other validators vote on the next block.
     ValidatorsChanged,
+    /// Another process ran as this validator, and is gone. The next chain may sign.
+    DuplicateGone,
 }
 
 impl Parts {

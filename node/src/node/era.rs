@@ -5,10 +5,7 @@
 //! mempool and API go on meanwhile. So no part of an era has to handle another set of validators,
 //! and no message, vote or log entry of one era counts in another.
 
-use std::{
-    sync::{Arc, atomic::AtomicBool},
-    time::Duration,
-};
+use std::sync::{Arc, OnceLock, atomic::AtomicBool};
 
 use cairn_ledger::{
     federation::Member,
@@ -16,9 +13,8 @@ use cairn_ledger::{
     ids::{Height, PublicKey},
     protocol::Protocol,
     signature::SigningKey,
-    transaction::build,
 };
-use cairn_mesh::{Channel, Contact, Mesh, MeshConfig, Peer, Service};
+use cairn_mesh::{Channel, ConsensusKeys, Contact, Mesh, MeshConfig, Peer, Service};
 use cairn_order::Order;
 use cairn_store::Store;
 use parking_lot::RwLock;
@@ -29,7 +25,8 @@ use tokio::{
 };
 
 use super::{
-    elections::{ElectionProblem, Elections, submit},
+    branch_check::BranchCheck,
+    elections::{ElectionProblem, Elections},
     founding::may_have_changed,
     join::JoinAttempts,
     known_height::KnownHeight,
@@ -37,10 +34,12 @@ use super::{
     log::{LogEnd, LogOpener},
     peer_recovery::PeerRecovery,
     recovery::ChainRecovery,
+    registration::Registration,
     signing::{Signing, open_signing},
     status_reporter::StatusReporter,
     store_failure,
     tikv::Tikv,
+    unconnected::UnconnectedCatchUp,
     upgrade::{ConsentSigner, Upgrader},
 };
 use crate::{
@@ -49,18 +48,12 @@ use crate::{
     config::Config,
     exit::{ExitCode, Failure},
     history::History,
+    keys,
     mempool::Mempool,
     metrics::{Metrics, value_of},
     query::Query,
 };
 use cairn_base::clock::Stopwatch;
-
-/// The interval between two registrations of a consensus key, as long as no block has it.
-const REGISTER_EVERY: Duration = Duration::from_secs(10);
-
-/// Why a validator signs nothing after peers have reported another process of it.
-const DUPLICATE: &str =
-    "another process runs as this validator; stop the other process, then restart this one";
 
 /// Begins eras, with what outlives them.
 pub(super) struct EraOpener {
@@ -80,6 +73,9 @@ pub(super) struct EraOpener {
     /// Random for each start of the process.
     pub(super) incarnation: u64,
     pub(super) join_attempts: Arc<JoinAttempts>,
+    /// Set when the blocks here must not be served any more.
+    pub(super) fork: Arc<OnceLock<Failure>>,
+    pub(super) unconnected_because: watch::Sender<Option<&'static str>>,
 }
 
 /// A running era.
@@ -89,6 +85,8 @@ pub(super) struct Era {
     pub(super) log_ended: watch::Receiver<Option<LogEnd>>,
     /// Set when a snapshot should replace the blocks that this validator lacks.
     pub(super) wants_snapshot: Arc<AtomicBool>,
+    /// See [`EraOpener::fork`].
+    pub(super) fork: Arc<OnceLock<Failure>>,
     mesh: Arc<Mesh>,
     tasks: Vec<AbortHandle>,
 }
@@ -163,6 +161,9 @@ impl EraOpener {
             None => block_in_place(|| open_signing(&config.data, &history, me, tip.height))?,
         };
         let mesh = self.connections(peers, &history);
+        let own = block_in_place(|| keys::read(&config.data.join("consensus.key")))?;
+        let registered = set.validators().iter().map(|it| it.consensus_key).collect();
+        mesh.set_consensus_keys(ConsensusKeys { own, registered });
         let recovery = Arc::new(PeerRecovery {
             recovery: Arc::clone(&self.recovery),
             mesh: Arc::clone(&mesh),
@@ -192,10 +193,7 @@ impl EraOpener {
             replay,
             not_because,
         } = signing;
-        // A duplicate that one era has noticed still runs in the next one.
-        let is_duplicate = metrics.duplicate_identity.get() == 1;
-        let key = key.filter(|_| !is_duplicate);
-        let not_because = not_because.or_else(|| is_duplicate.then(|| DUPLICATE.to_owned()));
+        let not_voting_because = watch::Sender::new(not_because);
         self.query.set_history(Arc::clone(&history));
         let member = SigningKey::from_seed(self.member_key.seed());
         let signer = Arc::new(ConsentSigner { member, query: Arc::clone(&self.query) });
@@ -235,7 +233,8 @@ impl EraOpener {
             election_problem: Arc::clone(&self.election_problem),
             name: config.name.clone(),
             me,
-            has_no_key: not_because,
+            has_no_key: not_voting_because.subscribe(),
+            unconnected_because: self.unconnected_because.subscribe(),
             highest_stored_height,
             known_height: KnownHeight::open(&config.data),
             reports: shell.reports(),
@@ -255,15 +254,23 @@ impl EraOpener {
         if recovers {
             tasks.push(tokio::spawn(recovery.run()).abort_handle());
         }
-        let registered = set.validators().get(usize::from(me));
-        let registered =
-            registered.filter(|it| protocol.changes_validators() && it.consensus_key != shown);
-        if let Some(validator) = registered {
-            if history.tip().record().is_retired(&shown) {
-                tracing::warn!(target: "cairn_node::node", consensus_key = %shown, "the consensus key was replaced by another one: restart the validator, so that it makes a new one");
-            } else {
-                tasks.push(self.keep_registering(validator.name.clone(), shown));
-            }
+        tasks.extend(self.compare_blocks(&history, &mesh, &shell, (me, shown)));
+        let is_new =
+            set.validators().get(usize::from(me)).is_some_and(|it| it.consensus_key != shown)
+                && !history.tip().record().is_retired(&shown);
+        if is_new && protocol.changes_validators() {
+            let registration = Registration {
+                history: Arc::clone(&history),
+                me,
+                key: shown,
+                member: SigningKey::from_seed(self.member_key.seed()),
+                query: Arc::clone(&self.query),
+                mempool: Arc::clone(mempool),
+                mesh: Arc::clone(&mesh),
+                status: self.status.subscribe(),
+                not_voting_because,
+            };
+            tasks.push(tokio::spawn(registration.run()).abort_handle());
         }
         let (problem, desired) =
             (Arc::clone(&self.election_problem), config.desired_members.clone());
@@ -291,7 +298,15 @@ impl EraOpener {
                 tasks.push(tokio::spawn(elections.run()).abort_handle());
             }
         }
-        Ok(Era { shell, order, log_ended, wants_snapshot, mesh, tasks })
+        Ok(Era {
+            shell,
+            order,
+            log_ended,
+            wants_snapshot,
+            fork: Arc::clone(&self.fork),
+            mesh,
+            tasks,
+        })
     }
 
     /// Connects nothing before it is started.
@@ -313,23 +328,41 @@ impl EraOpener {
             incarnation: self.incarnation,
         });
         mesh.admit(guests(&history.tip()));
+        // Each of them may be on a branch that the recovery has abandoned.
+        let recovered = history.recoveries().iter().flat_map(|at| history.at(*at).validators());
+        mesh.allow_inquiries(recovered.map(|it| it.member_key).collect());
         mesh
     }
 
-    /// Submits the registration of the consensus key of this machine, until the era ends: then the
-    /// chain knows it.
-    fn keep_registering(&self, name: String, key: PublicKey) -> AbortHandle {
-        let (store, mempool) = (Arc::clone(&self.store), Arc::clone(&self.mempool));
-        let member = SigningKey::from_seed(self.member_key.seed());
-        let register = async move {
-            loop {
-                tracing::info!(target: "cairn_node::node", consensus_key = %key, "registers its new consensus key");
-                let bytes = build::registration(&name, &key, store.tip().0.height, &member);
-                submit(bytes.expect("a registration is always a transaction"), &mempool);
-                tokio::time::sleep(REGISTER_EVERY).await;
-            }
+    /// Starts the tasks that find another branch, and blocks that no connection provides.
+    fn compare_blocks(
+        &self,
+        history: &Arc<History>,
+        mesh: &Arc<Mesh>,
+        shell: &Shell,
+        (me, consensus_key): (Peer, PublicKey),
+    ) -> [AbortHandle; 2] {
+        let branches = BranchCheck {
+            history: Arc::clone(history),
+            store: Arc::clone(&self.store),
+            mesh: Arc::clone(mesh),
+            reports: shell.reports(),
+            me,
+            data: self.config.data.clone(),
         };
-        tokio::spawn(register).abort_handle()
+        let catch_up = UnconnectedCatchUp {
+            history: Arc::clone(history),
+            query: Arc::clone(&self.query),
+            mesh: Arc::clone(mesh),
+            reports: shell.reports(),
+            chain: shell.block_inbox(),
+            status: self.status.subscribe(),
+            configured: self.config.peers.values().cloned().collect(),
+            has_registered_key: history.era().set.index_of(&consensus_key) == Some(me),
+            not_ready_because: self.unconnected_because.clone(),
+        };
+        let branches = tokio::spawn(branches.run(Arc::clone(&self.fork)));
+        [branches.abort_handle(), tokio::spawn(catch_up.run()).abort_handle()]
     }
 
     /// Begins the next era, after the last one has ended.
@@ -341,6 +374,12 @@ impl EraOpener {
         let Height(from) = self.store.tip().0.height.next();
         tracing::info!(target: "cairn_node::node", from, protocol = history.protocol(), validators = names.join(", "), "the federation has changed");
         self.begin(history, None).await
+    }
+
+    /// Begins the same era again, after another process of this validator has ended.
+    pub(super) async fn without_duplicate(&self) -> Result<Era, Failure> {
+        tracing::info!(target: "cairn_node::node", "no other process runs as this validator any more: it signs again once its peers have said what it signed last");
+        self.begin(self.query.history(), None).await
     }
 
     /// Begins the same era again, after a file of its log was damaged.

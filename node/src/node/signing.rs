@@ -103,15 +103,15 @@ pub(super) fn open_signing(
         return Ok(Signing::never(false, key.public(), why.to_owned()));
     };
     if key.public() != *named {
-        let mut why = format!(
-            "its consensus key is {}, the chain knows {named}; the old key is gone with its volume, and a new one must be registered",
-            key.public()
-        );
-        let from = history.tip().record().registers_from(me.into());
-        if from > tip.next() {
-            why +=
-                &format!(": the validator does that by itself, and has to wait until block {from}");
-        }
+        let own = key.public();
+        let why = match history.tip().record().is_retired(&own) {
+            true => format!(
+                "the chain has replaced its consensus key {own} by {named}; stop it if another process runs as this validator, otherwise restart it, so that it makes a new key"
+            ),
+            false => format!(
+                "its consensus key is {own}, the chain knows {named}; the old key is gone with its volume, and a new one must be registered"
+            ),
+        };
         return Ok(Signing::never(false, key.public(), why));
     }
     let journal_path = data.join("journal");

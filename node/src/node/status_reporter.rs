@@ -63,7 +63,9 @@ pub(super) struct StatusReporter {
     pub(super) name: String,
     pub(super) me: Peer,
     /// Why it has no key to sign with.
-    pub(super) has_no_key: Option<String>,
+    pub(super) has_no_key: watch::Receiver<Option<String>>,
+    /// Why it cannot follow the chain through connections.
+    pub(super) unconnected_because: watch::Receiver<Option<&'static str>>,
     /// The ledger was so high here once.
     pub(super) highest_stored_height: Height,
     pub(super) known_height: KnownHeight,
@@ -327,8 +329,9 @@ impl StatusReporter {
         } else {
             self.log_behind = None;
         }
+        let has_no_key = self.has_no_key.borrow().clone();
         let facts = VotingFacts {
-            has_no_key: self.has_no_key.as_deref(),
+            has_no_key: has_no_key.as_deref(),
             signs_from: chain.signs_from,
             behind,
             log_is_behind: self.log_behind.is_some_and(|since| since.elapsed() >= LOG_WITHIN),
@@ -353,6 +356,8 @@ impl StatusReporter {
             Some(format!("{behind} blocks behind the best peer"))
         } else if let Some(why) = self.store.incomplete_because() {
             Some(why)
+        } else if let Some(why) = *self.unconnected_because.borrow() {
+            Some(why.to_owned())
         } else if self.is_unknown_to_all() {
             Some("no validator has connected: an election has to propose this one".to_owned())
         } else if !is_alone

@@ -34,7 +34,7 @@ fn no_evidence(nodes: &[Node]) {
 }
 
 #[test]
-fn a_copied_validator_stops_both_from_signing() {
+fn a_copied_validator_stops_both_from_signing_until_one_is_gone() {
     let mut federation = Federation::start("copy", 4);
     // Two of the others dial the first victim and one is dialled by it; all dial the second.
     for victim in [1, 3] {
@@ -55,7 +55,7 @@ fn a_copied_validator_stops_both_from_signing() {
                 not_voting_because(process).contains("another process runs").then_some(())
             });
             let why = not_voting_because(process);
-            assert!(why.contains("127.0.0.1") && why.contains("restart this one"), "{why}");
+            assert!(why.contains("127.0.0.1") && why.contains("signs again"), "{why}");
             assert_eq!(metric(process, "cairn_duplicate_identity"), "1");
             let errors = process.logged().matches("ERROR").count();
             assert_eq!(errors, 1, "{}", process.logged());
@@ -70,8 +70,7 @@ fn a_copied_validator_stops_both_from_signing() {
         assert_eq!(connections(), before);
 
         assert!(copy.stop().success());
-        assert!(federation.nodes[victim].stop().success());
-        federation.nodes[victim].start_and_serve();
+        // Without a restart.
         votes(&federation.nodes[victim]);
         assert_eq!(metric(&federation.nodes[victim], "cairn_duplicate_identity"), "0");
         let mut acknowledged = load.stop();

@@ -11,7 +11,7 @@ use cairn_ledger::{
     vote::{VoteKind, vote_sign_bytes},
 };
 
-use super::{duplicate::is_believed, *};
+use super::*;
 use crate::{
     chain::{
         journal::SignKind,
@@ -154,14 +154,14 @@ fn the_newest_signature_is_found_in_messages_certificates_and_blocks() {
 }
 
 #[test]
-fn duplicates_need_reports_of_a_third_of_the_power() {
+fn duplicates_need_reports_of_more_than_a_third_of_the_power() {
     #[rustfmt::skip]
     let table: [(&[u64], &[Peer], bool, &str); 10] = [
         // powers, peers that report a duplicate of validator 0, whether they are enough
         (&[1],          &[],     false, "a single validator has no peers"),
         (&[1, 1],       &[],     false, "no report"),
-        (&[1, 1],       &[1],    true,  "of two, either can stop all decisions anyway"),
-        (&[1, 1, 1],    &[2],    true,  "of three likewise"),
+        (&[1, 1],       &[1],    true,  "half"),
+        (&[1, 1, 1],    &[2],    false, "exactly a third"),
         (&[1, 1, 1, 1], &[3],    false, "of four, one may lie"),
         (&[1, 1, 1, 1], &[1, 3], true,  "one of two is honest"),
         (&[1; 7],       &[1, 2], false, "of seven, two may lie"),
@@ -170,6 +170,10 @@ fn duplicates_need_reports_of_a_third_of_the_power() {
         (&[1, 1, 5, 1], &[1, 3], false, "heads, not power"),
     ];
     for (powers, reporters, believed, why) in table {
-        assert_eq!(is_believed(&genesis(powers), reporters.iter().copied()), believed, "{why}");
+        assert_eq!(
+            is_more_than_a_third(&genesis(powers), reporters.iter().copied()),
+            believed,
+            "{why}"
+        );
     }
 }

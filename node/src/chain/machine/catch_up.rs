@@ -4,6 +4,7 @@
 use cairn_ledger::{
     block::{Header, follows},
     ids::Height,
+    recovery::is_recovery,
     vote::{Certificate, CertificateError},
 };
 
@@ -122,7 +123,8 @@ impl Machine {
     }
 
     /// Two certificates for different blocks of one height mean that more than a third of the power
-    /// signed twice. The validator stops.
+    /// signed twice. The validator stops. Recoveries, and heights below the tip, need the validators of
+    /// earlier heights: `node::branch_check` compares them.
     fn check_fork(
         &mut self,
         from: Peer,
@@ -132,6 +134,7 @@ impl Machine {
     ) {
         let block = header.id();
         if block == self.tip.block
+            || is_recovery(header)
             || certificate.height != header.height
             || certificate.block != block
             || self.verify(header, certificate).is_err()

@@ -35,6 +35,7 @@ impl Chain {
                     self.sync()?;
                     return Ok(End::Stopped);
                 }
+                Ok(Event::DuplicateGone) => return self.sync().map(|()| End::DuplicateGone),
                 Ok(event) => {
                     self.take(event)?;
                     self.drain()?;
@@ -77,7 +78,7 @@ impl Chain {
                 self.found_duplicate(why);
                 Ok(())
             }
-            Event::Stop => Ok(()),
+            Event::Stop | Event::DuplicateGone => Ok(()),
         }
     }
 
@@ -459,6 +460,10 @@ impl Chain {
                         why,
                         "a recovery was refused"
                     );
+                    break;
+                }
+                // A recovery counts against an ordinary block of its height.
+                if !is_next && self.history.recoveries().contains(&height) {
                     break;
                 }
                 let (header, certificate) = (block.header.clone(), block.certificate.clone());

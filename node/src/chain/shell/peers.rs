@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
-    ChainStatus, Event, Inbox, PeerReports, SignConsent, quorum_height,
+    ChainStatus, Event, Inbox, PeerReports, SignConsent, certified, quorum_height,
     snapshots::{SnapshotRequest, SnapshotServer},
 };
 use crate::{
@@ -38,7 +38,7 @@ use crate::{
     metrics::Metrics,
 };
 use cairn_base::clock::Stopwatch;
-use cairn_mesh::{AskError, Channel, Mesh, Peer, Service};
+use cairn_mesh::{AskError, Channel, FORMER_MEMBER, Mesh, Peer, Service};
 use cairn_store::Store;
 
 /// The maximum number of queued messages from peers. Only validators can fill the queue, because
@@ -108,6 +108,8 @@ pub(crate) enum Request {
     Consent(u16),
     /// A request of a validator that joins.
     Snapshot(SnapshotRequest),
+    /// The header at a height with its certificate, or the last one if that is lower.
+    CertifiedHeader(Height),
 }
 
 impl Request {
@@ -121,6 +123,7 @@ impl Request {
             Self::OwnSignature => writer.u8(4),
             Self::Consent(protocol) => writer.u8(5).u16(protocol),
             Self::Snapshot(request) => request.write(writer.u8(6)),
+            Self::CertifiedHeader(height) => writer.u8(7).u64(height.0),
         };
         writer.finish().into()
     }
@@ -135,6 +138,7 @@ impl Request {
             4 => Self::OwnSignature,
             5 => Self::Consent(reader.u16()?),
             6 => Self::Snapshot(SnapshotRequest::read(&mut reader)?),
+            7 => Self::CertifiedHeader(Height(reader.u64()?)),
             _ => return Err(reader.malformed()),
         };
         reader.finish()?;
@@ -187,6 +191,13 @@ impl Service for Blocks {
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
         match Request::decode(&request).map_err(|error| error.to_string())? {
+            Request::CertifiedHeader(height) => {
+                let (store, history) = (self.store.clone(), self.history.clone());
+                let read = move || certified::answer(store.as_ref(), &history, from, height);
+                let read = tokio::task::spawn_blocking(read).await;
+                read.map_err(|_| "reading blocks failed".to_owned())?
+            }
+            _ if from == FORMER_MEMBER => Err("a former member gets only headers".to_owned()),
             Request::BlocksFrom(height) => {
                 let (store, founders) = (self.store.clone(), self.history.era().set.founders());
                 let read = move || blocks_from(store.as_ref(), height, founders, READ_WITHIN);
@@ -250,7 +261,8 @@ fn blocks_from(
     }
 }
 
-fn decode_blocks(bytes: &[u8], founders: usize) -> Result<Vec<Block>, DecodeError> {
+/// The blocks in the response to [`Request::BlocksFrom`].
+pub(crate) fn decode_blocks(bytes: &[u8], founders: usize) -> Result<Vec<Block>, DecodeError> {
     let mut reader = Reader::new("blocks", bytes);
     let mut blocks = Vec::new();
     while !reader.is_done() {
@@ -347,6 +359,7 @@ mod tests {
             Request::Report,
             Request::OwnSignature,
             Request::Consent(2),
+            Request::CertifiedHeader(Height(7)),
             Request::Snapshot(SnapshotRequest::Offer),
             Request::Snapshot(SnapshotRequest::ChangeAfter(Height(7))),
             Request::Snapshot(SnapshotRequest::Chunk(Height(7), IdRange::of_shard(9))),

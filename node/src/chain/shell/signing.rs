@@ -13,7 +13,7 @@ const NOT_CHECKED: &str = "it waits until a quorum of its peers has said what it
 pub(super) struct SignHold {
     /// Whether peers have reported the signatures of this validator that they have seen.
     checked: bool,
-    /// Whether another process runs as this validator. This never changes back.
+    /// Whether another process runs as this validator. When it is gone, the chain ends and begins again.
     duplicate: bool,
     /// Why it does not sign, in one sentence; `None` if it signs, has no key, or waits for a
     /// height.
@@ -29,6 +29,7 @@ impl SignHold {
         let own = set.validators().get(usize::from(*me)).map_or(0, |it| it.power);
         let checked = is_quorum(own, set.total_power());
         let because = (signer.is_some() && !checked).then(|| NOT_CHECKED.to_owned());
+        parts.metrics.duplicate_identity.set(0);
         let waited = *sign_from > store.tip().0.height.next();
         Self { checked, duplicate: false, because, waited }
     }
@@ -45,7 +46,11 @@ pub(super) fn watch_peers(
     let (mesh, set, me) = (parts.mesh.clone(), parts.set().clone(), parts.me);
     let duplicate = {
         let (mesh, set, inbox) = (mesh.clone(), set.clone(), inbox.clone());
-        async move { inbox.put(Event::Duplicate(identity::await_duplicate(mesh, set).await)) }
+        async move {
+            inbox.put(Event::Duplicate(identity::await_duplicate(&mesh, &set).await));
+            identity::await_no_duplicate(&mesh, &set).await;
+            inbox.put(Event::DuplicateGone);
+        }
     };
     let mut tasks = vec![runtime.spawn(duplicate)];
     if !hold.checked {
