@@ -153,7 +153,11 @@ impl Query {
         transactions: impl IntoIterator<Item = &'a Parsed> + Clone,
     ) -> Result<Vec<Result<(), Refusal>>, StoreError> {
         let (view, electorate) = self.view(transactions.clone())?;
-        let check = |transaction| rules::check(&view, transaction, &electorate);
+        let (federation, next) = (self.history().tip(), self.height().next());
+        let check = |transaction| {
+            rules::check(&view, transaction, &electorate)?;
+            federation.record().admits(next, transaction)
+        };
         Ok(transactions.into_iter().map(check).collect())
     }
 

@@ -17,6 +17,7 @@ use crate::{
     federation::FederationTip,
     genesis::Genesis,
     ids::{OutputReference, TransactionId},
+    protocol::Protocol,
     rules::{OutputState, Reads, View},
     state::{Changes, StateHash},
     vote::CertificateError,
@@ -97,6 +98,11 @@ impl Audit {
     /// Counts of what was verified so far.
     pub fn totals(&self) -> Totals {
         self.totals
+    }
+
+    /// The rules of the next block.
+    pub fn rules(&self) -> Protocol {
+        self.federation.rules()
     }
 
     /// Verifies the next block, given in its binary form. Returns the block and its state changes.

@@ -38,10 +38,43 @@ impl Protocol {
         (self < Self::NEWEST).then(|| Self(self.0 + 1))
     }
 
+    /// Whether this protocol has all capabilities of the other one, so that no upgrade leads there.
+    pub fn includes(self, other: Self) -> bool {
+        self >= other
+    }
+
     /// Elections and registrations change the validators, headers name them, and members can recover
     /// the chain.
     pub fn changes_validators(self) -> bool {
         self >= Self::V2
+    }
+
+    /// Elections and registrations count only if they name this chain, and a registration also the key
+    /// that it replaces.
+    pub fn binds_governance_to_chain(self) -> bool {
+        self >= Self::V3
+    }
+
+    /// The proposals of each member have a rate.
+    pub fn limits_proposals(self) -> bool {
+        self >= Self::V3
+    }
+
+    /// Votes count for a change: in every open election that proposes it, and also after its validator
+    /// has registered another key.
+    pub fn counts_votes_by_change(self) -> bool {
+        self >= Self::V3
+    }
+
+    /// An election may always concern a voting power of 1, also where that is a third of all or more.
+    pub fn allows_smallest_change(self) -> bool {
+        self >= Self::V3
+    }
+
+    /// The record names the block of its last change beside elections. So a validator that joins can
+    /// skip proposals and votes, and no peer can leave anything else out.
+    pub fn skips_ended_elections(self) -> bool {
+        self >= Self::V3
     }
 
     /// A recovery need not replace any consensus key.

@@ -1,7 +1,7 @@
 //! The reasons for which a transaction is refused. They are the same on every validator.
 
 use crate::{
-    ids::{PublicKey, TransactionId},
+    ids::{ChainId, Height, PublicKey, TransactionId},
     json::{JsonError, truncated},
     limits::{INPUTS_MAX, OUTPUTS_MAX, REFUSAL_BYTES_MAX, TRANSACTION_BYTES_MAX},
 };
@@ -222,6 +222,14 @@ pub enum Refusal {
     /// An election proposes a change that the federation cannot make.
     #[error("the proposed change is not possible: {0}")]
     ElectionChange(String),
+    /// An election or a registration does not name this chain.
+    #[error("an election or a registration of a key must name this chain: `chain_id` {0}")]
+    ChainMismatch(ChainId),
+    /// A member proposes too often. Only the admission refuses this.
+    #[error(
+        "this member has made too many proposals: its next one counts from block {0} on, or when an election has concluded; another member can propose the change"
+    )]
+    ProposalRate(Height),
 }
 
 /// The number and code of every refusal that a block may record. Numbers are never reused and codes
@@ -273,6 +281,8 @@ const CODES: &[(u16, &str)] = &[
     (44, "ELECTION_KEY"),
     (45, "ELECTION_CONCLUSION_UNSUPPORTED"),
     (46, "ELECTION_CHANGE"),
+    (47, "CHAIN_MISMATCH"),
+    (48, "ELECTION_RATE"),
 ];
 
 fn code_of(number: u16) -> &'static str {
@@ -320,7 +330,9 @@ impl Refusal {
             | Self::OutputOwners { .. }
             | Self::InputOwners { .. }
             | Self::ConclusionUnsupported { .. }
-            | Self::ElectionChange(_) => "ValidationError",
+            | Self::ElectionChange(_)
+            | Self::ChainMismatch(_)
+            | Self::ProposalRate(_) => "ValidationError",
         }
     }
 
@@ -377,6 +389,8 @@ impl Refusal {
             Self::ProposedKeySize => 44,
             Self::ConclusionUnsupported { .. } => 45,
             Self::ElectionChange(_) => 46,
+            Self::ChainMismatch(_) => 47,
+            Self::ProposalRate(_) => 48,
         }
     }
 

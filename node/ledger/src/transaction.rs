@@ -31,6 +31,7 @@ use crate::{
 use canonical::{Canonical, SigningHash};
 pub use operation::Operation;
 pub use proposal::Proposal;
+pub(crate) use proposal::Registration;
 pub(crate) use protocol_1::refusal_in_protocol_1;
 pub use spelling::{RespelledNumber, respelled_number, written_output_index};
 

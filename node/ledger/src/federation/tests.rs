@@ -5,7 +5,7 @@ use crate::{
         tests::{Ledger, candidate},
     },
     genesis::tests::founders_of,
-    ids::OutputReference,
+    ids::{OutputReference, TransactionId},
     signature::SigningKey,
     transaction::build::{self, Share, Spend},
     upgrade::Consent,
@@ -37,7 +37,11 @@ fn founder(at: u8, power: u64) -> Member {
 
 impl Chain {
     fn new(powers: &[u64]) -> Self {
-        let genesis = founders_of(2, powers).0;
+        Self::of(2, powers)
+    }
+
+    fn of(protocol: u16, powers: &[u64]) -> Self {
+        let genesis = founders_of(protocol, powers).0;
         let federation = FederationTip::founded(&genesis);
         let ledger = Ledger::of(federation.electorate());
         Self { federation, ledger, height: Height(0) }
@@ -63,7 +67,8 @@ impl Chain {
 
     fn propose(&mut self, by: u8, change: &Member) -> Result<TransactionId, String> {
         let (voters, seed) = (self.federation.set().validators(), self.height.to_string());
-        let bytes = build::validator_election(change, &seed, voters, &member(by)).unwrap();
+        let voters = (self.federation.set().chain(), voters);
+        let bytes = build::proposal(change, &seed, voters, &member(by)).unwrap();
         let id = crate::transaction::claimed_id(&bytes).unwrap();
         match self.block(bytes) {
             refusal if refusal.is_empty() => Ok(id),
@@ -92,6 +97,15 @@ impl Chain {
     fn register(&mut self, by: u8, name: &str, key: u8) {
         let bytes = build::registration(name, &consensus(key), self.height, &member(by)).unwrap();
         assert_eq!(self.block(bytes), "");
+    }
+
+    /// The registration of a key in the form of the protocol.
+    fn registration(&self, by: u8, key: u8) -> Vec<u8> {
+        self.federation.record().registration(&consensus(key), self.height, &member(by)).unwrap()
+    }
+
+    fn votes(&self) -> Vec<u64> {
+        self.federation.record().elections().iter().map(|it| it.votes).collect()
     }
 
     fn powers(&self) -> Vec<(&str, u64)> {
@@ -262,7 +276,7 @@ fn an_upgrade_needs_the_support_of_all_and_the_approval_of_a_quorum() {
         (1, 2, "aaaa", 9, 1, "sent by a stranger"),
         (1, 3, "aaaa", 0, 1, "a protocol is skipped"),
         (2, 1, "aaaa", 0, 2, "there is no way back"),
-        (2, 3, "aaaa", 0, 3, "to a protocol of a later version"),
+        (2, 3, "aaaa", 0, 3, "to the newest protocol"),
     ];
     for (from, protocol, letters, sender, expected, why) in table {
         let genesis = founders_of(from, &[1, 1, 1, 3]).0;
@@ -283,4 +297,118 @@ fn an_upgrade_needs_the_support_of_all_and_the_approval_of_a_quorum() {
         assert_eq!(link.is_some_and(|it| it.current != it.next), expected > 1, "{why}");
         assert_eq!(after.set() == before.set(), from == 1, "{why}: new rules apply a block later");
     }
+}
+
+#[test]
+fn votes_count_once_for_a_change_in_all_of_its_elections() {
+    let mut chain = Chain::of(3, &[1; 4]);
+    let first = chain.propose(3, &founder(3, 0)).unwrap();
+    chain.vote(first, 0);
+    let elsewhere = Member { address: "other:1".to_owned(), ..founder(3, 0) };
+    let second = chain.propose(1, &elsewhere).unwrap();
+    assert_eq!(chain.votes(), [1, 1], "an equal proposal has the votes so far");
+    chain.vote(second, 0);
+    assert_eq!(chain.votes(), [1, 1], "a member counts once");
+    chain.vote(first, 1);
+    chain.propose(3, &founder(4, 1)).unwrap();
+    assert_eq!(chain.votes(), [2, 0], "a proposer takes no votes with it");
+    chain.block(chain.registration(3, 10));
+    let again = chain.propose(2, &founder(3, 0)).unwrap();
+    assert_eq!(chain.votes(), [2, 0, 2], "another key makes no other removal");
+    chain.vote(again, 2);
+    assert_eq!(chain.powers().len(), 3);
+}
+
+#[test]
+fn an_election_keeps_a_key_that_was_registered_meanwhile() {
+    let mut chain = Chain::of(3, &[1; 4]);
+    let election = chain.propose(0, &founder(3, 2)).unwrap();
+    chain.block(chain.registration(3, 10));
+    (0..3).for_each(|voter| drop(chain.vote(election, voter)));
+    let changed = &chain.federation.set().validators()[3];
+    assert_eq!((changed.power, changed.consensus_key), (2, consensus(10)));
+}
+
+#[test]
+fn a_registration_counts_only_on_its_chain_and_for_the_key_that_it_replaces() {
+    let key_of = |chain: &Chain| chain.federation.set().validators()[1].consensus_key;
+    let (mut second, mut third) = (Chain::of(2, &[1; 4]), Chain::of(3, &[1; 4]));
+    let stale = third.registration(1, 11);
+    for foreign in [Chain::of(3, &[2; 4]).registration(1, 10), second.registration(1, 10)] {
+        third.block(foreign);
+    }
+    third.register(1, "v1", 10);
+    second.block(third.registration(1, 10));
+    assert_eq!([key_of(&second), key_of(&third)], [consensus(1); 2]);
+    for chain in [&mut second, &mut third] {
+        chain.block(chain.registration(1, 10));
+        assert_eq!(key_of(chain), consensus(10));
+    }
+    third.height.0 += REGISTRATION_BLOCKS;
+    third.block(stale);
+    assert_eq!(key_of(&third), consensus(10), "it replaces an earlier key");
+}
+
+#[test]
+fn an_election_names_its_chain_from_protocol_3_on() {
+    for (protocol, expected) in [(2, ""), (3, "CHAIN_MISMATCH")] {
+        let mut chain = Chain::of(protocol, &[1; 4]);
+        let (voters, change) = (chain.federation.set().validators().to_vec(), founder(4, 1));
+        let unnamed = build::validator_election(&change, "1", &voters, &member(0));
+        let foreign = build::proposal(&change, "1", (ChainId([1; 32]), &voters), &member(0));
+        for election in [unnamed, foreign] {
+            assert_eq!(chain.block(election.unwrap()).split(' ').next(), Some(expected));
+        }
+    }
+}
+
+#[test]
+fn a_proposal_beyond_the_rate_changes_nothing() {
+    let mut chain = Chain::of(3, &[1; 4]);
+    let opens = |chain: &mut Chain, by| {
+        chain.propose(by, &founder(5, 1)).unwrap();
+        chain.federation.changed() == chain.height
+    };
+    assert!((0..PROPOSALS_AT_ONCE).all(|_| opens(&mut chain, 0)));
+    assert!(!opens(&mut chain, 0));
+    assert!(opens(&mut chain, 1), "each member has its own rate");
+    assert_eq!(chain.federation.record().proposes_from(&member(0).public()).0, 1 + PROPOSAL_BLOCKS);
+    chain.height = Height(PROPOSAL_BLOCKS);
+    assert!(opens(&mut chain, 0) && !opens(&mut chain, 0));
+    chain.elect(&founder(4, 1), &[1, 2, 3]);
+    assert!(opens(&mut chain, 0), "an election has concluded");
+}
+
+#[test]
+fn protocol_3_always_allows_a_change_of_one_vote() {
+    #[rustfmt::skip]
+    let table = [
+        (&[1_u64][..], founder(1, 1), true,  "one admits a second"),
+        (&[1; 2],      founder(2, 1), true,  "two admit a third"),
+        (&[1; 3],      founder(2, 0), true,  "one of three leaves"),
+        (&[1; 2],      founder(2, 2), false, "a smaller step exists"),
+        (&[1],         founder(0, 0), false, "the last one"),
+    ];
+    for (powers, change, is_allowed, why) in table {
+        assert_eq!(Chain::of(3, powers).propose(0, &change).is_ok(), is_allowed, "{why}");
+    }
+}
+
+#[test]
+fn encoded_elections_replace_proposals_and_votes_and_no_other_change() {
+    let mut chain = Chain::of(3, &[1; 4]);
+    let is_reached = |from: &FederationTip, to: &FederationTip| {
+        let skipped = from.with_elections(&to.record().encode_elections(), to.changed()).unwrap();
+        skipped.record().hash() == to.record().hash()
+    };
+    chain.elect(&founder(3, 2), &[0, 1, 2]);
+    let earlier = chain.federation.clone();
+    let election = chain.propose(0, &founder(4, 1)).unwrap();
+    chain.vote(election, 1);
+    assert!(is_reached(&earlier, &chain.federation));
+    assert!(earlier.record().differs_only_in_elections(chain.federation.record()));
+    chain.elect(&founder(3, 1), &[0, 1, 3]);
+    chain.elect(&founder(3, 2), &[0, 1, 2]);
+    assert!(earlier.record().has_members_of(chain.federation.record()));
+    assert!(!is_reached(&earlier, &chain.federation), "two changes that cancel out are left out");
 }

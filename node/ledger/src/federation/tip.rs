@@ -6,6 +6,7 @@ use super::Federation;
 use crate::{
     block::{FederationLink, Header},
     election::Electorate,
+    encoding::DecodeError,
     genesis::Genesis,
     ids::{Hash, Height},
     protocol::Protocol,
@@ -61,6 +62,15 @@ impl FederationTip {
     /// The height of the block that changed the record last; 0 if it is still that of the genesis.
     pub fn changed(&self) -> Height {
         self.changed
+    }
+
+    /// The federation after the block at `changed`, if only proposals and votes came since this one.
+    /// `elections` is of [`Federation::encode_elections`]. The caller checks the result against a header.
+    ///
+    /// # Errors
+    /// When the bytes are malformed.
+    pub fn with_elections(&self, elections: &[u8], changed: Height) -> Result<Self, DecodeError> {
+        Ok(Self::of(self.record.with_elections(elections)?, changed))
     }
 
     /// The voters in elections.

@@ -12,7 +12,7 @@ use crate::{
     election::Electorate,
     federation::Member,
     genesis::Validator,
-    ids::{Height, OutputReference, PublicKey, TransactionId},
+    ids::{ChainId, Height, OutputReference, PublicKey, TransactionId},
     json::{self, JsonError, Spelling, Strictness, Value},
     signature::SigningKey,
 };
@@ -99,12 +99,31 @@ pub fn election(
     create_asset(operation, data, "null", &votes, &[proposer])
 }
 
-/// Builds and signs the election of a validator: as it will be, or of power 0 to remove it.
+/// Builds and signs the election of a validator of a chain: as it will be, or of power 0 to remove it.
 /// An empty address stays as it is. `seed` makes the id unique.
+pub fn proposal(
+    change: &Member,
+    seed: &str,
+    (chain, voters): (ChainId, &[Validator]),
+    proposer: &SigningKey,
+) -> Result<Vec<u8>, BuildError> {
+    election_of(change, seed, (Some(chain), voters), proposer)
+}
+
+/// The same as [`proposal`] without a chain. Only protocol 2 accepts it.
 pub fn validator_election(
     change: &Member,
     seed: &str,
     voters: &[Validator],
+    proposer: &SigningKey,
+) -> Result<Vec<u8>, BuildError> {
+    election_of(change, seed, (None, voters), proposer)
+}
+
+fn election_of(
+    change: &Member,
+    seed: &str,
+    (chain, voters): (Option<ChainId>, &[Validator]),
     proposer: &SigningKey,
 ) -> Result<Vec<u8>, BuildError> {
     let Member { validator: Validator { name, consensus_key, member_key, power }, address } =
@@ -118,14 +137,17 @@ pub fn validator_election(
     if !address.is_empty() {
         metadata["address"] = address.as_str().into();
     }
+    if let Some(chain) = chain {
+        metadata["chain_id"] = chain.to_string().into();
+    }
     let metadata = metadata.to_string();
     let votes: Vec<Share> =
         voters.iter().map(|voter| Share::to(voter.member_key, voter.power)).collect();
     create_asset(Operation::ValidatorElection, &data, &metadata, &votes, &[proposer])
 }
 
-/// Builds and signs the registration of a new consensus key by a member. Each attempt needs another
-/// `height`: one that came too early is committed without an effect, and its id is used then.
+/// Builds and signs a registration of a consensus key that names no chain. It counts only in a block of
+/// protocol 2, and the API refuses it: use [`crate::federation::Federation::registration`].
 pub fn registration(
     validator: &str,
     consensus_key: &PublicKey,

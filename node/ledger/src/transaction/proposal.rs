@@ -3,7 +3,7 @@
 
 use super::{Parsed, operation::proposed_key};
 use crate::{
-    ids::PublicKey,
+    ids::{ChainId, PublicKey},
     json::{self, Strictness, Value},
 };
 
@@ -21,6 +21,34 @@ pub struct Proposal {
     pub member_key: Option<PublicKey>,
     /// `metadata.address`.
     pub address: Option<String>,
+}
+
+/// The content of a transaction that registers a consensus key.
+pub(crate) struct Registration {
+    pub(crate) validator: String,
+    pub(crate) key: PublicKey,
+    pub(crate) chain: Option<ChainId>,
+    /// The consensus key that it replaces.
+    pub(crate) replaces: Option<PublicKey>,
+    /// Whether the last two are in `asset.data`, as from protocol 3 on, or in the metadata.
+    pub(crate) is_bound_in_data: bool,
+}
+
+impl Registration {
+    pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
+        let transaction = transaction.value();
+        let data = transaction.get("asset")?.get("data")?;
+        let (is_bound_in_data, binding) = match data.as_object()?.len() {
+            2 => (false, transaction.get("metadata")),
+            4 => (true, Some(data)),
+            _ => return None,
+        };
+        let chain = binding.and_then(|binding| field(binding, "chain_id"));
+        let replaces = binding.and_then(|binding| field(binding, "replaces"));
+        let (validator, key) = (field(data, "validator")?, field(data, "consensus_key")?);
+        let is_complete = !is_bound_in_data || chain.is_some() && replaces.is_some();
+        is_complete.then_some(Self { validator, key, chain, replaces, is_bound_in_data })
+    }
 }
 
 impl Parsed {
@@ -53,17 +81,23 @@ impl Parsed {
         })
     }
 
+    /// The chain that `metadata.chain_id` names.
+    pub(crate) fn named_chain(&self) -> Option<ChainId> {
+        field(self.value().get("metadata")?, "chain_id")
+    }
+
     /// The validator and the consensus key, when the transaction registers one: its `asset.data` is
-    /// `{"validator": NAME, "consensus_key": KEY}`. Who signed it is not checked here.
+    /// `{"validator": NAME, "consensus_key": KEY}`, from protocol 3 on with `chain_id` and `replaces`.
+    /// Who signed it, and for which chain, is not checked here.
     pub fn registration(&self) -> Option<(String, PublicKey)> {
-        let transaction = self.value();
-        let data = transaction.get("asset")?.get("data")?;
-        let text = |name| data.get(name).and_then(Value::as_str);
-        let (name, key) = (text("validator")?, text("consensus_key")?);
-        (data.as_object()?.len() == 2).then_some((name.to_owned(), key.parse().ok()?))
+        Registration::of(self).map(|it| (it.validator, it.key))
     }
 
     fn value(&self) -> Value<'_> {
         json::parse(self.bytes(), Strictness::Lenient).expect("it was parsed before")
     }
+}
+
+fn field<T: std::str::FromStr>(object: &Value<'_>, name: &str) -> Option<T> {
+    object.get(name)?.as_str()?.parse().ok()
 }

@@ -1,0 +1,100 @@
+//! Registrations: a member replaces the consensus key of its own validator.
+//!
+//! A registration is a CREATE by the member key. It names its chain and the key that it replaces, so it
+//! takes effect once, and on one chain. In protocol 2 these two are in the metadata, and only the
+//! admission checks them. From protocol 3 on they are in `asset.data`, and a rule.
+
+use super::{Details, Federation};
+use crate::{
+    ids::{Height, PublicKey},
+    protocol::Protocol,
+    refusal::Refusal,
+    signature::SigningKey,
+    transaction::{
+        Parsed, Registration,
+        build::{self, Share},
+    },
+};
+
+/// After its first registration of a consensus key, a member waits for so many blocks before the next,
+/// and each time for twice as many: every registration interrupts the others for a moment.
+pub const REGISTRATION_BLOCKS: u64 = 16;
+
+/// How often the number of blocks is doubled at most.
+const REGISTRATION_DOUBLED_MAX: u32 = 10;
+
+impl Federation {
+    /// The signed registration of a consensus key, in the form of the protocol in force. `None` if the
+    /// member has no validator. Each attempt needs another `height`: one that came too early is committed
+    /// without an effect, and its id is used then.
+    pub fn registration(
+        &self,
+        key: &PublicKey,
+        height: Height,
+        member: &SigningKey,
+    ) -> Option<Vec<u8>> {
+        let known = self.set.validators().iter().find(|it| it.member_key == member.public())?;
+        let (name, chain, old) = (&known.name, self.set.chain(), known.consensus_key);
+        let new = format!(r#""consensus_key":"{key}","validator":"{name}""#);
+        let binding = format!(r#""chain_id":"{chain}","replaces":"{old}""#);
+        let (data, metadata) = match self.protocol.binds_governance_to_chain() {
+            true => (format!("{{{new},{binding}}}"), format!(r#"{{"height":{height}}}"#)),
+            false => (format!("{{{new}}}"), format!(r#"{{"height":{height},{binding}}}"#)),
+        };
+        let built = build::create(&data, &metadata, &[Share::to(member.public(), 1)], member);
+        Some(built.expect("names and keys need no escapes in JSON"))
+    }
+
+    /// The first block in which the validator at an index can register another consensus key.
+    pub fn registers_from(&self, index: usize) -> Height {
+        let earlier = self.details.get(index).filter(|details| details.registrations > 0);
+        earlier.map_or(Height(0), |Details { registered, registrations, .. }| {
+            let doubled = (registrations - 1).min(REGISTRATION_DOUBLED_MAX);
+            Height(registered.0 + (REGISTRATION_BLOCKS << doubled))
+        })
+    }
+
+    /// Replaces the consensus key of the member that signed the transaction, if it says so. `rules` are
+    /// those of its block.
+    pub(super) fn register(&mut self, height: Height, transaction: &Parsed, rules: Protocol) {
+        let Some((at, registration)) = self.own_registration(transaction) else { return };
+        let (key, old) = (registration.key, self.set.validators()[at].consensus_key);
+        let is_bound = registration.chain == Some(self.set.chain());
+        #[cfg(feature = "planted-bugs")]
+        let is_bound = is_bound || super::plants::Plant::RegistrationOfAnyChain.is_planted();
+        let is_valid = match rules.binds_governance_to_chain() {
+            true => registration.is_bound_in_data && is_bound && registration.replaces == Some(old),
+            false => !registration.is_bound_in_data,
+        };
+        let is_early = height < self.registers_from(at);
+        if !is_valid || key == old || is_early || self.retired.contains(&key) {
+            return;
+        }
+        let mut validators = self.set.validators().to_vec();
+        validators[at].consensus_key = key;
+        let Ok(set) = self.set_of(validators) else { return };
+        self.set = set;
+        self.details[at].registered = height;
+        self.details[at].registrations = self.details[at].registrations.saturating_add(1);
+        self.retire(old);
+        if rules.counts_votes_by_change() {
+            // An election that left the key as it was goes on with the new one.
+            let proposed = self.elections.iter_mut().map(|it| &mut it.change.validator);
+            for validator in proposed.filter(|it| it.consensus_key == old) {
+                validator.consensus_key = key;
+            }
+        }
+    }
+
+    pub(super) fn admits_registration(&self, transaction: &Parsed) -> Result<(), Refusal> {
+        let registration = self.own_registration(transaction);
+        registration.map_or(Ok(()), |(_, registration)| self.check_chain(registration.chain))
+    }
+
+    /// The registration in a transaction and the index of its validator, if its member has signed it.
+    fn own_registration(&self, transaction: &Parsed) -> Option<(usize, Registration)> {
+        let at = self.issuer(transaction)?;
+        let registration = Registration::of(transaction)?;
+        (registration.validator == self.set.validators()[at].name).then_some((at, registration))
+    }
+}
