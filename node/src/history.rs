@@ -1,12 +1,10 @@
 //! Who votes at each height: the validators of the genesis, and those after each block that changed
 //! them.
 
-use std::{
-    fs,
-    io::Write,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+mod copies;
+mod steps;
+
+use std::{path::Path, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Header},
@@ -23,11 +21,13 @@ use cairn_ledger::{
     vote::CertificateError,
 };
 
-use cairn_store::{Store, StoreError, replace};
+use cairn_store::{Store, StoreError};
 use parking_lot::RwLock;
 
-/// The directory of [`History::keep`] in a data directory.
-const COPIES: &str = "federation";
+use self::{
+    copies::{COPIES, Copies},
+    steps::{Checkpoint, Step, Steps},
+};
 
 /// Validators, and since when they vote.
 #[derive(Clone, Debug)]
@@ -50,13 +50,18 @@ pub struct History {
     /// Oldest first; at least one.
     eras: Vec<Era>,
     tip: RwLock<FederationTip>,
-    /// The directory with copies of the blocks that changed the federation: a damaged or absent
-    /// block is fetched from a peer, and who the peers are follows from these. `None` without a data
-    /// directory.
-    copies: Option<PathBuf>,
-    founders: usize,
+    steps: RwLock<Steps>,
+    /// Copies of the steps: a damaged or absent block is fetched from a peer, and who the peers are
+    /// follows from these. `None` without a data directory.
+    copies: Option<Copies>,
     /// The blocks with which the chain continued after the loss of a quorum.
     recoveries: Vec<Height>,
+}
+
+/// A part of the way from the genesis to the last block.
+enum Replay {
+    Block(Height),
+    Elections(Checkpoint),
 }
 
 impl History {
@@ -66,8 +71,8 @@ impl History {
         let set = Arc::clone(tip.set());
         let (made, order_to) = (Height(0), Position(0));
         let eras = vec![Era { made, order_to, set, proof: None, elections: Vec::new() }];
-        let founders = genesis.validators().len();
-        Self { eras, tip: RwLock::new(tip), copies: None, founders, recoveries: Vec::new() }
+        let (tip, steps) = (RwLock::new(tip), RwLock::default());
+        Self { eras, tip, steps, copies: None, recoveries: Vec::new() }
     }
 
     /// Whether a block has changed the federation of the chain in this data directory.
@@ -75,41 +80,84 @@ impl History {
         data.join(COPIES).exists()
     }
 
-    /// Reads the blocks that changed the federation. Their headers lead from the last one to the
-    /// first.
+    /// Reads the blocks that changed the federation, apart from those that a checkpoint replaces.
     ///
     /// # Errors
     /// When one of them cannot be read, or does not lead to the next.
     pub fn read(store: &dyn Store, genesis: &Genesis, data: &Path) -> Result<Self, StoreError> {
-        let mut history = Self { copies: Some(data.join(COPIES)), ..Self::founded(genesis) };
+        let copies = Copies::of(data, genesis.validators().len());
+        let founded = Self { copies: Some(copies.clone()), ..Self::founded(genesis) };
         let last = store.tip().0.height;
-        let mut changes = Vec::new();
-        let mut next = last;
+        if last == Height(0) {
+            return Ok(founded);
+        }
+        let last = match store.header(last) {
+            Err(StoreError::Damaged { .. })
+                if !genesis.rules().changes_validators() && !Self::was_changed(data) =>
+            {
+                return Ok(founded);
+            }
+            _ => founded.header(store, last)?,
+        };
+        // A checkpoint may be of other blocks than the store has now.
+        let replayed = founded.replay(store, &last, |height| copies.checkpoint(height));
+        replayed.or_else(|_| founded.replay(store, &last, |_| None))
+    }
+
+    /// Headers and checkpoints lead from the last block to the first change.
+    fn replay(
+        &self,
+        store: &dyn Store,
+        last: &Header,
+        checkpoint_at: impl Fn(Height) -> Option<Checkpoint>,
+    ) -> Result<Self, StoreError> {
+        let (mut way, mut next) = (Vec::new(), last.height);
         while next > Height(0) {
-            let header = match store.header(next) {
-                Ok(header) => header.ok_or_else(|| corrupt(next, "it is not there"))?,
-                Err(StoreError::Damaged { .. })
-                    if !genesis.rules().changes_validators()
-                        && next == last
-                        && !Self::was_changed(data) =>
-                {
-                    return Ok(history);
-                }
-                Err(error) => history.copy_instead(store, next, error)?.header.clone(),
-            };
-            let Some(link) = header.federation else { break };
+            if let Some(checkpoint) = checkpoint_at(next) {
+                next = checkpoint.base;
+                way.push(Replay::Elections(checkpoint));
+                continue;
+            }
+            let Some(link) = self.header(store, next)?.federation else { break };
             if link.current != link.next {
-                changes.push(next);
+                way.push(Replay::Block(next));
             }
             next = link.changed;
         }
-        for height in changes.into_iter().rev() {
-            history.take(store, height)?;
+        let (mut history, mut blocks) = (self.fork(), 0);
+        for part in way.into_iter().rev() {
+            match part {
+                Replay::Block(height) => {
+                    history.take(store, height)?;
+                    blocks += 1;
+                }
+                Replay::Elections(it) => history.set_elections(&it.elections, it.height)?,
+            }
         }
-        if history.rules().changes_validators() {
-            history.check_last(store, last)?;
+        if let Some(link) = &last.federation {
+            if history.tip().record().hash() != link.next {
+                return Err(corrupt(last.height, "its header names another federation"));
+            }
+            history.check_last(store, last.height)?;
+        }
+        if blocks > 0 {
+            tracing::info!(target: "cairn_node::node", blocks, "read the changes of the federation");
         }
         Ok(history)
+    }
+
+    fn header(&self, store: &dyn Store, height: Height) -> Result<Header, StoreError> {
+        match store.header(height) {
+            Ok(header) => header.ok_or_else(|| corrupt(height, "it is not there")),
+            Err(error) => Ok(self.copy_instead(store, height, error)?.header.clone()),
+        }
+    }
+
+    /// Skips to the block at `changed`. The next header shows whether the elections are right.
+    fn set_elections(&mut self, elections: &[u8], changed: Height) -> Result<(), StoreError> {
+        let tip = self.tip.get_mut().with_elections(elections, changed);
+        *self.tip.get_mut() = tip.map_err(|error| corrupt(changed, &error.to_string()))?;
+        Ok(())
     }
 
     /// Takes a stored block that changed the federation.
@@ -118,11 +166,11 @@ impl History {
             Ok(block) => block.ok_or_else(|| corrupt(height, "it is not there"))?,
             Err(error) => self.copy_instead(store, height, error)?,
         };
-        self.execute(&block)
+        self.execute(&block).map(drop)
     }
 
-    /// Executes the elections, votes and registrations of a block.
-    fn execute(&mut self, block: &Block) -> Result<(), StoreError> {
+    /// Executes the elections, votes and registrations of a block. Returns the step that it replaces.
+    fn execute(&mut self, block: &Block) -> Result<Option<Step>, StoreError> {
         let Header { height, order_to, .. } = block.header;
         let body = block.body.iter().zip(&block.outcomes);
         let committed = body.filter(|(_, outcome)| **outcome == Outcome::Committed);
@@ -141,8 +189,9 @@ impl History {
             let set = Arc::clone(tip.set());
             self.eras.push(Era { made: height, order_to, set, proof, elections });
         }
+        let replaced = self.steps.get_mut().add(&block.header, self.tip.get_mut(), &tip);
         *self.tip.get_mut() = tip;
-        Ok(())
+        Ok(replaced)
     }
 
     /// The history after one more block, which changed the validators.
@@ -155,57 +204,80 @@ impl History {
         Ok(next)
     }
 
-    /// The history after the next block that changed the federation, which comes from a peer and is
-    /// not in the store. A copy of it is kept.
+    /// The height of the first step after a height, and the open elections before it. These are empty if
+    /// no other block lies between the steps.
+    pub(crate) fn step_after(&self, height: Height) -> Option<(Height, Vec<u8>)> {
+        let Step { height, before, .. } = self.steps.read().after(height)?.clone();
+        Some((height, before.map(|it| it.elections).unwrap_or_default()))
+    }
+
+    /// The history after a later block that changed the federation, which comes from a peer and is not in
+    /// the store. `elections` are those of [`Self::step_after`]. A copy of both is kept.
     ///
     /// # Errors
-    /// A sentence that says why it is not that block.
-    pub(crate) fn skip_to(&self, change: &Block) -> Result<Self, String> {
+    /// A sentence that says why it is not the next step.
+    pub(crate) fn skip_to(&self, change: &Block, elections: &[u8]) -> Result<Self, String> {
         let (height, mut next) = (change.header.height, self.fork());
         self.verify(change).map_err(|error| format!("block {height}: {error}"))?;
-        // Its header names the federation before it, so no change can be left out.
-        if next.execute(change).is_err() || next.tip().changed() <= self.tip().changed() {
-            return Err(format!("block {height} is not the next change of the federation"));
+        let not_next = || format!("block {height} is not the next change of the federation");
+        let before = change.header.federation.as_ref().ok_or_else(not_next)?.changed;
+        if before > self.tip().changed() && self.rules().skips_ended_elections() {
+            next.set_elections(elections, before).map_err(|_| not_next())?;
+        }
+        // Its header names the federation before it, so nothing but elections can be left out.
+        let replaced = next.execute(change).map_err(|_| not_next())?;
+        if next.tip().changed() != height || height <= self.tip().changed() {
+            return Err(not_next());
         }
         let unkept = || format!("no copy of block {height} can be written");
-        self.keep(change).then_some(next).ok_or_else(unkept)
+        next.write_last_step(change, replaced).then_some(next).ok_or_else(unkept)
     }
 
     fn fork(&self) -> Self {
         let (eras, tip) = (self.eras.clone(), RwLock::new(self.tip()));
-        let (copies, recoveries) = (self.copies.clone(), self.recoveries.clone());
-        Self { eras, tip, copies, founders: self.founders, recoveries }
+        let steps = RwLock::new(self.steps.read().clone());
+        Self { eras, tip, steps, copies: self.copies.clone(), recoveries: self.recoveries.clone() }
     }
 
-    /// Keeps a copy of a block that changed the federation. Returns false if that fails.
-    pub(crate) fn keep(&self, block: &Block) -> bool {
+    /// Keeps a copy of the stored block that led from the tip to the federation `after`.
+    pub(crate) fn keep(&self, block: &Block, after: &FederationTip) {
+        let replaced = self.steps.write().add(&block.header, &self.tip(), after);
+        self.write_last_step(block, replaced);
+    }
+
+    /// Returns false if that fails.
+    fn write_last_step(&self, block: &Block, replaced: Option<Step>) -> bool {
         let Some(copies) = &self.copies else { return true };
-        let path = copies.join(block.header.height.to_string());
-        let bytes = block.encode(self.founders);
-        let kept = fs::create_dir_all(copies).is_ok()
-            && replace(&path, |file| file.write_all(&bytes)).is_ok();
-        if !kept {
-            tracing::warn!(target: "cairn_node::node", path = %path.display(), "no copy of a block that changed the federation was kept");
-        }
-        kept
+        let before = self.steps.read().all().last().and_then(|step| step.before.clone());
+        let is_kept =
+            before.is_none_or(|it| copies.write_checkpoint(&it)) && copies.write_block(block);
+        replaced.iter().filter(|_| is_kept).for_each(|step| copies.remove(step));
+        is_kept
     }
 
-    /// Keeps the copies that a crash or an import has left out. A store that began with a snapshot
-    /// gets the blocks of the copies, so that each exists twice.
+    /// Keeps the copies that a crash or an import has left out, and removes those that are no steps. A
+    /// store that began with a snapshot gets the blocks of the copies, so that each exists twice.
     pub(crate) fn keep_missing(&self, store: &dyn Store) {
-        let copies = self.copies.iter().filter(|_| store.incomplete_because().is_some());
-        for file in copies.flat_map(fs::read_dir).flatten().flatten() {
-            let height = file.file_name().to_str().and_then(|name| name.parse().ok());
-            let copy = height.and_then(|height| self.copy(Height(height)));
-            if let Some(block) = copy.filter(|block| self.verify(block).is_ok()) {
+        let Some(copies) = &self.copies else { return };
+        if store.incomplete_because().is_some() {
+            let blocks = copies.heights().into_iter().filter_map(|height| copies.block(height));
+            for block in blocks.filter(|block| self.verify(block).is_ok()) {
                 // If it cannot be stored now, it comes from a peer like the others.
                 let _ = store.repair(&block);
             }
         }
-        for era in self.eras[1..].iter().filter(|era| self.copy(era.made).is_none()) {
-            if let Ok(Some(block)) = store.block(era.made) {
-                self.keep(&block);
+        let (steps, mut is_complete) = (self.steps.read().clone(), true);
+        for Step { height, before, .. } in steps.all() {
+            let lost = before.iter().find(|it| copies.checkpoint(it.height).as_ref() != Some(it));
+            is_complete &= lost.is_none_or(|it| copies.write_checkpoint(it));
+            if copies.block(*height).is_none()
+                && let Ok(Some(block)) = store.block(*height)
+            {
+                copies.write_block(&block);
             }
+        }
+        if is_complete {
+            copies.retain(steps.all(), self.tip().changed());
         }
     }
 
@@ -216,7 +288,8 @@ impl History {
         height: Height,
         error: StoreError,
     ) -> Result<Arc<Block>, StoreError> {
-        self.copy(height).ok_or_else(|| match error {
+        let copy = self.copies.as_ref().and_then(|copies| copies.block(height));
+        copy.ok_or_else(|| match error {
             StoreError::Unreachable(_) if store.incomplete_because().is_some() => {
                 let why =
                     format!("{COPIES}/{height} is lost, and the validator joined from a snapshot");
@@ -224,12 +297,6 @@ impl History {
             }
             other => other,
         })
-    }
-
-    fn copy(&self, height: Height) -> Option<Arc<Block>> {
-        let bytes = fs::read(self.copies.as_ref()?.join(height.to_string())).ok()?;
-        let block = Block::decode(&bytes, self.founders).ok()?;
-        (block.header.height == height).then(|| Arc::new(block))
     }
 
     /// The store checks the certificate of its last block only in protocol 1.
@@ -324,8 +391,8 @@ mod tests {
         let federation = Federation::new(4);
         let history = History::founded(&federation.genesis);
         let mut block = (*federation.commit(&MemoryStore::new(&federation.genesis), &[])).clone();
-        assert!(history.skip_to(&block).unwrap_err().contains("not the next change"));
+        assert!(history.skip_to(&block, &[]).unwrap_err().contains("not the next change"));
         block.certificate.signatures.truncate(2);
-        assert!(history.skip_to(&block).unwrap_err().starts_with("block 1: "));
+        assert!(history.skip_to(&block, &[]).unwrap_err().starts_with("block 1: "));
     }
 }

@@ -25,6 +25,7 @@ use std::{
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     block::{Block, Header},
+    encoding::Reader,
     ids::Height,
     validator_set::ValidatorSet,
 };
@@ -296,14 +297,31 @@ async fn follow_changes(
     peer: Peer,
     to: Height,
 ) -> Result<(), String> {
-    while history.tip().changed() < to {
-        let request = SnapshotRequest::ChangeAfter(history.tip().changed());
-        let bytes = mesh.request(peer, request).await.map_err(|error| error.to_string())?;
-        let change = Block::decode(&bytes, history.era().set.founders());
-        let change = change.map_err(|error| error.to_string())?;
-        *history = Arc::new(block_in_place(|| history.skip_to(&change))?);
+    let (mut blocks, mut followed) = (0, Ok(()));
+    while history.tip().changed() < to && followed.is_ok() {
+        followed = next_change(mesh, history, peer).await.map(|next| *history = Arc::new(next));
+        blocks += u64::from(followed.is_ok());
     }
-    Ok(())
+    if blocks > 0 {
+        tracing::info!(target: "cairn_node::node", blocks, "fetched the changes of the federation");
+    }
+    followed
+}
+
+/// The history after the next change that a peer has. From protocol 3 on, it skips ended elections.
+async fn next_change(mesh: &Mesh, history: &History, peer: Peer) -> Result<History, String> {
+    let (after, skips) = (history.tip().changed(), history.rules().skips_ended_elections());
+    let request = match skips {
+        true => SnapshotRequest::StepAfter(after),
+        false => SnapshotRequest::ChangeAfter(after),
+    };
+    let bytes = mesh.request(peer, request).await.map_err(|error| error.to_string())?;
+    let mut reader = Reader::new("change of the federation", &bytes);
+    let elections = if skips { reader.bytes(bytes.len()) } else { Ok(&[][..]) };
+    let elections = elections.map_err(|error| error.to_string())?;
+    let change = Block::decode(reader.rest(), history.era().set.founders());
+    let change = change.map_err(|error| error.to_string())?;
+    block_in_place(|| history.skip_to(&change, elections))
 }
 
 /// Fetches and verifies the block before a height, and the header at it.

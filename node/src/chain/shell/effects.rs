@@ -345,7 +345,7 @@ impl Chain {
         self.runtime.spawn(async move { order.release(position).await });
         let federation = &stored.federation;
         if federation.changed() == height {
-            self.history.keep(&stored.block);
+            self.history.keep(&stored.block, federation);
             let members = Arc::clone(self.history.tip().record());
             self.is_over = !federation.record().has_members_of(&members);
         }

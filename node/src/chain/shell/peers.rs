@@ -362,6 +362,7 @@ mod tests {
             Request::CertifiedHeader(Height(7)),
             Request::Snapshot(SnapshotRequest::Offer),
             Request::Snapshot(SnapshotRequest::ChangeAfter(Height(7))),
+            Request::Snapshot(SnapshotRequest::StepAfter(Height(7))),
             Request::Snapshot(SnapshotRequest::Chunk(Height(7), IdRange::of_shard(9))),
             Request::Snapshot(SnapshotRequest::ChunkHash(Height(7), IdRange::of_shard(255))),
         ] {

@@ -23,6 +23,9 @@ pub(crate) enum SnapshotRequest {
     Offer,
     /// The first block after this height that changed the federation.
     ChangeAfter(Height),
+    /// The first block after this height that changed more than elections, or else the last change: the
+    /// open elections before it with their length, then the block. From protocol 3 on.
+    StepAfter(Height),
     /// A chunk of the snapshot after a block; no bytes if it would be too large.
     Chunk(Height, IdRange),
     /// The SHA-256 of that.
@@ -34,6 +37,7 @@ impl SnapshotRequest {
         match self {
             Self::Offer => writer.u8(0),
             Self::ChangeAfter(height) => writer.u8(1).u64(height.0),
+            Self::StepAfter(height) => writer.u8(4).u64(height.0),
             Self::Chunk(height, range) => range.write(writer.u8(2).u64(height.0)),
             Self::ChunkHash(height, range) => range.write(writer.u8(3).u64(height.0)),
         }
@@ -45,6 +49,7 @@ impl SnapshotRequest {
             1 => Self::ChangeAfter(Height(reader.u64()?)),
             2 => Self::Chunk(Height(reader.u64()?), IdRange::read(reader)?),
             3 => Self::ChunkHash(Height(reader.u64()?), IdRange::read(reader)?),
+            4 => Self::StepAfter(Height(reader.u64()?)),
             _ => return Err(reader.malformed()),
         })
     }
@@ -112,26 +117,45 @@ fn answer(
     let store =
         store.ok_or_else(|| StoreError::Foreign("its store has no snapshots".to_owned()))?;
     let chunk = |height, range| store.chunk(height, range).map(Option::unwrap_or_default);
-    let changed = history.tip().changed();
+    let (changed, founders) = (history.tip().changed(), history.era().set.founders());
+    let block = |height| -> Result<_, StoreError> {
+        Ok(store.block(height)?.map(|block| block.encode(founders)).unwrap_or_default())
+    };
     match request {
         SnapshotRequest::Offer => {
             let (height, outputs) = (store.tip().0.height, store.output_count());
             Ok(Offer { height, changed, outputs }.encode())
         }
-        SnapshotRequest::ChangeAfter(after) => {
-            // Each header names the change before it.
-            let mut first = changed;
-            while let Some(link) = store.header(first)?.and_then(|header| header.federation)
-                && link.changed > after
-            {
-                first = link.changed;
-            }
-            let founders = history.era().set.founders();
-            Ok(store.block(first)?.map(|block| block.encode(founders)).unwrap_or_default())
+        SnapshotRequest::ChangeAfter(after) => block(first_change(store, after, changed)?),
+        SnapshotRequest::StepAfter(after) => {
+            let Some((height, elections)) = history.step_after(after) else {
+                return Ok(Vec::new());
+            };
+            let mut writer = Writer::default();
+            writer.bytes(&elections).raw(&block(height)?);
+            Ok(writer.finish())
         }
         SnapshotRequest::Chunk(height, range) => chunk(height, range),
         SnapshotRequest::ChunkHash(height, range) => {
             Ok(Sha256::digest(chunk(height, range)?).to_vec())
         }
     }
+}
+
+/// The first block after a height that changed the federation, by bisection. `last` is the last one.
+fn first_change(store: &dyn Store, after: Height, last: Height) -> Result<Height, StoreError> {
+    // No change lies after `after` and up to `unchanged`.
+    let (mut unchanged, mut first) = (after, last);
+    while unchanged.0.saturating_add(1) < first.0 {
+        let middle = Height(unchanged.0.midpoint(first.0));
+        // Each header names the change before it.
+        let link = store.header(middle)?.and_then(|header| header.federation);
+        let changed =
+            link.map(|link| if link.current == link.next { link.changed } else { middle });
+        match changed.filter(|changed| *changed > after) {
+            Some(changed) => first = changed,
+            None => unchanged = middle,
+        }
+    }
+    Ok(first)
 }
