@@ -6,8 +6,9 @@ use std::{collections::BTreeMap, path::Path};
 use cairn_base::text;
 use cairn_ledger::{
     federation::{Federation, Member},
-    genesis::{PROTOCOLS, Validator},
+    genesis::Validator,
     ids::PublicKey,
+    protocol::Protocol,
 };
 use serde::{
     Deserialize, Deserializer,
@@ -20,14 +21,14 @@ use crate::api::access::parse_toml;
 #[derive(Debug, Default)]
 pub(super) struct DesiredMembers {
     /// The protocol to which the chain should be upgraded.
-    pub(super) protocol: Option<u16>,
+    protocol: Option<Protocol>,
     /// The validators by name. Whoever is not in it has to leave, unless it is empty.
     members: BTreeMap<String, DesiredMember>,
 }
 
 /// The value of `protocol`, which is also a valid name of a validator.
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "`protocol` is a number, as in `protocol = 2`")]
+#[serde(untagged, expecting = "`protocol` is a number, as in `protocol = 3`")]
 enum ProtocolEntry {
     Number(u16),
     Member(DesiredMember),
@@ -54,7 +55,7 @@ impl<'de> Visitor<'de> for DesiredMembers {
                 _ => ProtocolEntry::Member(map.next_value()?),
             };
             match entry {
-                ProtocolEntry::Number(protocol) => self.protocol = Some(protocol),
+                ProtocolEntry::Number(protocol) => self.protocol = Some(Protocol::of(protocol)),
                 ProtocolEntry::Member(member) => _ = self.members.insert(name, member),
             }
         }
@@ -84,14 +85,19 @@ impl DesiredMembers {
     fn parse(text: &str) -> Result<Self, String> {
         let read: Self = parse_toml(text)?;
         match read.protocol {
-            Some(protocol) if !PROTOCOLS.contains(&protocol) => Err(format!(
+            Some(protocol) if !protocol.is_supported() => Err(format!(
                 "protocol is {protocol}: this version supports 1 to {}",
-                PROTOCOLS.end()
+                Protocol::NEWEST
             )),
             // An empty file is one that is being written.
             None if read.members.is_empty() => Err("it has no validators".to_owned()),
             _ => Ok(read),
         }
+    }
+
+    /// Whether an upgrade to this protocol leads to the desired one.
+    pub(super) fn approves(&self, next: Protocol) -> bool {
+        self.protocol.is_some_and(|desired| desired.includes(next))
     }
 
     /// Each change that leads from the current validators to the desired ones. Removals come last, so

@@ -3,7 +3,7 @@
 //! have it in their files.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::{TcpStream, ToSocketAddrs},
     path::PathBuf,
     sync::Arc,
@@ -11,23 +11,21 @@ use std::{
 };
 
 use cairn_ledger::{
-    federation::{Federation, Member},
+    federation::{Election, Federation, Member},
     genesis::Validator,
     ids::{Height, PublicKey, TransactionId},
     json::Strictness,
+    protocol::Protocol,
+    refusal::Refusal,
     signature::SigningKey,
     transaction::{self, Parsed, build},
     vote::is_quorum,
 };
 use cairn_mesh::{Mesh, Peer};
-use parking_lot::Mutex;
-use tokio::{sync::watch, task::block_in_place};
+use tokio::sync::watch;
 
-use super::desired::DesiredMembers;
+use super::{desired::DesiredMembers, governance::submit};
 use crate::{api::NodeStatus, chain::shell::PeerReports, mempool::Mempool, query::Query};
-
-/// The interval at which file and federation are compared.
-const COMPARE_EVERY: Duration = Duration::from_secs(1);
 
 /// A new validator that is fewer blocks behind has them within a second.
 const LEVEL_WITHIN_BLOCKS: u64 = 100;
@@ -47,7 +45,32 @@ pub(super) struct Elections {
     pub(super) mesh: Arc<Mesh>,
     pub(super) reports: Arc<PeerReports>,
     pub(super) status: watch::Receiver<NodeStatus>,
-    pub(super) problem: ElectionProblem,
+}
+
+/// What one comparison leaves to the next.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// The number of comparisons since there is something to propose.
+    waited: i32,
+    /// The open elections that lead to the desired members.
+    open: Vec<Election>,
+    /// The validators whose change a proposer has withdrawn. It may do so again before each last vote, so
+    /// its elections do not replace an own one.
+    withdrawn: BTreeSet<String>,
+}
+
+impl Progress {
+    /// Of the desired changes, those that need a proposal, the most urgent first.
+    fn unproposed(&mut self, mut changes: Vec<Member>, open: Vec<Election>) -> Vec<Member> {
+        let ended = self.open.iter().filter(|it| open.iter().all(|open| open.id != it.id));
+        self.withdrawn.extend(ended.map(|it| it.change.validator.name.clone()));
+        self.withdrawn.retain(|name| changes.iter().any(|it| it.validator.name == *name));
+        self.open = open;
+        let is_withdrawn = |change: &Member| self.withdrawn.contains(&change.validator.name);
+        changes.retain(|it| is_withdrawn(it) || self.open.iter().all(|open| open.change != *it));
+        changes.sort_by_key(|it| !is_withdrawn(it));
+        changes
+    }
 }
 
 /// The members that run, as one validator sees them.
@@ -111,51 +134,54 @@ fn answers(address: &str) -> bool {
     addresses.any(|it| TcpStream::connect_timeout(&it, Duration::from_secs(1)).is_ok())
 }
 
-/// Why the desired members cannot be reached, for the status. It outlives an era.
-pub(super) type ElectionProblem = Arc<Mutex<Option<String>>>;
+/// What to do about a change that concerns too much of the `total` voting power. One election may concern
+/// less than a third of the total before or after it, whichever is larger.
+pub(crate) fn power_advice(rules: Protocol, total: u64) -> String {
+    let least = u64::from(rules.allows_smallest_change());
+    let [added, removed] = [2, 3].map(|part| least.max(total.saturating_sub(1) / part));
+    match added {
+        0 => format!(
+            "the validators have {total} voting power, so no election can change it in protocol {rules}: upgrade the chain with `cairn federation upgrade`"
+        ),
+        _ => format!(
+            "the validators have {total} voting power, so one election can add at most {added}, and remove or give new keys to at most {removed}: change the power in steps"
+        ),
+    }
+}
 
 impl Elections {
-    pub(super) async fn run(self) {
-        let mut waited = 0;
-        loop {
-            tokio::time::sleep(COMPARE_EVERY).await;
-            report(&self.problem, block_in_place(|| self.compare(&mut waited)).err());
-        }
-    }
-
-    /// `waited` counts the comparisons since there is something to propose.
-    fn compare(&self, waited: &mut i32) -> Result<(), String> {
+    /// Compares file and federation, votes and proposes.
+    ///
+    /// # Errors
+    /// Why the desired members cannot be reached now.
+    pub(super) fn compare(&self, progress: &mut Progress) -> Result<(), String> {
         let record = Arc::clone(self.query.history().tip().record());
-        let mut changes = DesiredMembers::read(&self.desired)?.changes(&record)?;
-        let (mut is_open, mut withheld) = (false, Ok(()));
-        for election in record.elections().iter().filter(|it| changes.contains(&it.change)) {
-            is_open = true;
-            if self.approves && self.is_here(&election.change, &record) {
-                match self.check_quorum(&election.change, &record) {
-                    Ok(()) => self.vote(election.id)?,
-                    Err(why) => withheld = Err(why),
-                }
-            }
+        let changes = DesiredMembers::read(&self.desired)?.changes(&record)?;
+        let open = record.elections().iter().filter(|it| changes.contains(&it.change));
+        let (open, mut withheld): (Vec<_>, _) = (open.cloned().collect(), Ok(()));
+        for election in open.iter().filter(|it| self.approves && self.is_here(&it.change, &record))
+        {
+            let voted = self.check_quorum(&election.change, &record);
+            withheld = withheld.and(voted.and_then(|()| self.vote(election.id)));
         }
-        // A proposal ends an earlier one of the same member, with its votes.
-        let own = self.member.public();
-        let mut wanted = record.elections().iter().filter(|it| changes.contains(&it.change));
-        let has_proposed = wanted.any(|it| it.proposer == own);
-        changes.retain(|change| record.elections().iter().all(|it| it.change != *change));
+        // A proposal ends an earlier one of the same member.
+        let has_proposed = open.iter().any(|it| it.proposer == self.member.public());
+        let changes = progress.unproposed(changes, open);
         if changes.is_empty() || has_proposed {
-            *waited = 0;
+            progress.waited = 0;
             return withheld;
         }
         // Validators that want the same wait for each other, so that one of them proposes it. Another
         // one proposes a second change while the first does not conclude.
-        let turn = i32::from(self.me) + if is_open { DECIDED_WITHIN } else { 0 };
-        *waited += 1;
-        if *waited <= turn {
+        let is_held_up = !progress.open.is_empty() && progress.withdrawn.is_empty();
+        let turn = i32::from(self.me) + if is_held_up { DECIDED_WITHIN } else { 0 };
+        progress.waited += 1;
+        if progress.waited <= turn {
             return withheld;
         }
         // A refusal is found again by the next comparison, so it stays in the status.
         self.propose(&changes, &record)?;
-        *waited = -DECIDED_WITHIN;
+        progress.waited = -DECIDED_WITHIN;
         Ok(())
     }
 
@@ -188,14 +214,19 @@ impl Elections {
         let (voters, mut refused) = (record.set().validators(), None);
         let seed = hex::encode(cairn_base::clock::random::<8>());
         for change in changes {
-            let election = build::validator_election(change, &seed, voters, &self.member);
-            let election = parsed(election)?;
-            match record.change(&election) {
-                Ok(_) => {
+            let election =
+                build::proposal(change, &seed, (record.set().chain(), voters), &self.member);
+            let (election, next) = (parsed(election)?, self.query.height().next());
+            match record.change(&election).and_then(|_| record.admits(next, &election)) {
+                Ok(()) => {
                     let (validator, power) = (&change.validator.name, change.validator.power);
                     tracing::info!(target: "cairn_node::node", validator, power, election = %election.id(), "proposes a change of the validators");
                     submit(Arc::clone(election.bytes()), &self.mempool);
                     return Ok(());
+                }
+                Err(why @ Refusal::PowerChange) => {
+                    let advice = power_advice(record.rules(), record.set().total_power());
+                    refused.get_or_insert(format!("{}: {why}; {advice}", change.validator.name));
                 }
                 Err(why) => {
                     refused.get_or_insert_with(|| format!("{}: {}", change.validator.name, why));
@@ -221,22 +252,6 @@ impl Elections {
         }
         Ok(())
     }
-}
-
-/// Submits a transaction of this validator. If the mempool is full, the next attempt may find room.
-pub(super) fn submit(bytes: impl Into<Arc<[u8]>>, mempool: &Mempool) {
-    let parsed = transaction::parse(bytes.into(), Strictness::Strict);
-    let admitted = transaction::admit(vec![parsed.expect("this validator built it")]);
-    let _ = mempool.submit_all(admitted.into_iter().flatten().map(Arc::new).collect(), None);
-}
-
-/// Sets the problem for the status, and logs it if it is new.
-pub(super) fn report(known: &ElectionProblem, problem: Option<String>) {
-    let mut known = known.lock();
-    if let Some(why) = problem.as_ref().filter(|_| *known != problem) {
-        tracing::warn!(target: "cairn_node::node", why, "a change of the federation cannot go on");
-    }
-    *known = problem;
 }
 
 fn parsed(built: Result<Vec<u8>, build::BuildError>) -> Result<Parsed, String> {

@@ -26,8 +26,9 @@ use tokio::{
 
 use super::{
     branch_check::BranchCheck,
-    elections::{ElectionProblem, Elections},
+    elections::Elections,
     founding::may_have_changed,
+    governance::{self, ElectionProblem},
     join::JoinAttempts,
     known_height::KnownHeight,
     listeners::{missing_address, twin_of},
@@ -152,6 +153,7 @@ impl EraOpener {
             );
             return Err(Failure::new(ExitCode::FormatTooNew, why));
         }
+        block_in_place(|| store.require(protocol)).map_err(store_failure)?;
         let peers = Peers::of(config, genesis, &history, &self.member_key)?;
         let (set, me) = (Arc::clone(&history.era().set), peers.me);
         let tip = store.tip().0;
@@ -277,26 +279,27 @@ impl EraOpener {
         *problem.lock() = None;
         if usize::from(me) < set.validators().len() {
             let (mempool, mesh) = (Arc::clone(mempool), Arc::clone(&mesh));
-            if !protocol.changes_validators() {
-                let desired = desired.filter(|_| config.approves);
-                let upgrader =
-                    Upgrader { protocol: 2, desired, me, signer, mempool, mesh, problem };
-                tasks.push(tokio::spawn(upgrader.run()).abort_handle());
-            } else if let Some(desired) = desired {
-                let elections = Elections {
-                    desired,
-                    approves: config.approves,
-                    me,
-                    member: SigningKey::from_seed(self.member_key.seed()),
-                    query: Arc::clone(&self.query),
-                    mempool,
-                    mesh,
-                    reports: shell.reports(),
-                    status: self.status.subscribe(),
-                    problem,
-                };
-                tasks.push(tokio::spawn(elections.run()).abort_handle());
-            }
+            let upgrader = protocol.next().map(|protocol| Upgrader {
+                protocol,
+                desired: desired.clone().filter(|_| config.approves),
+                me,
+                signer,
+                mempool: Arc::clone(&mempool),
+                mesh: Arc::clone(&mesh),
+            });
+            let desired = desired.filter(|_| protocol.changes_validators());
+            let elections = desired.map(|desired| Elections {
+                desired,
+                approves: config.approves,
+                me,
+                member: SigningKey::from_seed(self.member_key.seed()),
+                query: Arc::clone(&self.query),
+                mempool,
+                mesh,
+                reports: shell.reports(),
+                status: self.status.subscribe(),
+            });
+            tasks.push(tokio::spawn(governance::run(elections, upgrader, problem)).abort_handle());
         }
         Ok(Era {
             shell,

@@ -7,7 +7,6 @@ use cairn_ledger::{
     ids::{Height, PublicKey},
     recovery::{Document, RecoveryError},
     signature::SigningKey,
-    transaction::build,
 };
 use cairn_store::Store;
 use parking_lot::RwLock;
@@ -93,7 +92,7 @@ impl Recovery for ChainRecovery {
             && !federation.record().is_retired(&self.consensus_key);
         let register = || {
             let height = self.query.height();
-            build::registration(&known.name, &self.consensus_key, height, &self.member).ok()
+            federation.record().registration(&self.consensus_key, height, &self.member)
         };
         is_new.then(register).flatten()
     }

@@ -8,11 +8,11 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::{ids::PublicKey, signature::SigningKey, transaction::build};
+use cairn_ledger::{ids::PublicKey, signature::SigningKey};
 use cairn_mesh::{Mesh, Peer};
 use tokio::{sync::watch, time::sleep};
 
-use super::{elections::submit, status_reporter::LOOK};
+use super::{governance::submit, status_reporter::LOOK};
 use crate::{
     api::NodeStatus, chain::identity::is_more_than_a_third, history::History, mempool::Mempool,
     query::Query,
@@ -88,9 +88,9 @@ impl Registration {
     }
 
     fn submit(&self) {
-        let name = &self.history.era().set.validators()[usize::from(self.me)].name;
         tracing::info!(target: "cairn_node::node", consensus_key = %self.key, "registers its new consensus key");
-        let bytes = build::registration(name, &self.key, self.query.height(), &self.member);
-        submit(bytes.expect("a registration is always a transaction"), &self.mempool);
+        let federation = self.history.tip();
+        let bytes = federation.record().registration(&self.key, self.query.height(), &self.member);
+        submit(bytes.expect("this member has a validator"), &self.mempool);
     }
 }

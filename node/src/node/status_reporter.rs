@@ -9,7 +9,7 @@ use cairn_ledger::{
 use tokio::sync::watch;
 
 use super::{
-    elections::ElectionProblem,
+    governance::ElectionProblem,
     known_height::KnownHeight,
     quorum::{self, QuorumView},
     volume,

@@ -1,11 +1,11 @@
 //! Upgrades the chain to the next protocol: signs this validator's consent, and collects those of
 //! all validators once its member has approved. The rules are in [`cairn_ledger::upgrade`].
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc};
 
 use cairn_ledger::{
-    genesis::PROTOCOLS,
     ids::Height,
+    protocol::Protocol,
     signature::SigningKey,
     transaction::claimed_id,
     upgrade::{Consent, Upgrade, approval},
@@ -13,14 +13,8 @@ use cairn_ledger::{
 use cairn_mesh::{AskError, Mesh, Peer};
 use tokio::task::block_in_place;
 
-use super::{
-    desired::DesiredMembers,
-    elections::{ElectionProblem, report, submit},
-};
+use super::{desired::DesiredMembers, governance::submit};
 use crate::{chain::shell::ask_consent, mempool::Mempool, query::Query};
-
-/// The interval between two attempts.
-const ATTEMPT_EVERY: Duration = Duration::from_secs(1);
 
 /// Signs the consents of one validator.
 pub(super) struct ConsentSigner {
@@ -32,7 +26,7 @@ impl ConsentSigner {
     /// # Errors
     /// When this program does not support the protocol, or the store fails.
     pub(super) fn sign(&self, protocol: u16) -> Result<Consent, String> {
-        if !PROTOCOLS.contains(&protocol) {
+        if !Protocol::of(protocol).is_supported() {
             return Err(format!("this program does not support protocol {protocol}"));
         }
         let approves = self.has_approved(protocol)?;
@@ -52,28 +46,19 @@ impl ConsentSigner {
 /// Works towards one upgrade, as long as an era lasts.
 pub(super) struct Upgrader {
     /// The next protocol.
-    pub(super) protocol: u16,
+    pub(super) protocol: Protocol,
     /// The file of desired members, if this validator votes by it.
     pub(super) desired: Option<PathBuf>,
     pub(super) me: Peer,
     pub(super) signer: Arc<ConsentSigner>,
     pub(super) mempool: Arc<Mempool>,
     pub(super) mesh: Arc<Mesh>,
-    pub(super) problem: ElectionProblem,
 }
 
 impl Upgrader {
-    pub(super) async fn run(self) {
-        let mut unapproved_at = Height(0);
-        loop {
-            tokio::time::sleep(ATTEMPT_EVERY).await;
-            report(&self.problem, self.attempt(&mut unapproved_at).await.err());
-        }
-    }
-
     /// `unapproved_at` is a height at which the ledger had no approval of this member.
-    async fn attempt(&self, unapproved_at: &mut Height) -> Result<(), String> {
-        let (protocol, height) = (self.protocol, self.signer.query.height());
+    pub(super) async fn attempt(&self, unapproved_at: &mut Height) -> Result<(), String> {
+        let (protocol, height) = (self.protocol.number(), self.signer.query.height());
         if height > *unapproved_at && block_in_place(|| self.signer.has_approved(protocol))? {
             let upgrade = self.collect().await;
             let upgrade = upgrade.map_err(|why| format!("protocol {protocol}: {why}"))?;
@@ -84,11 +69,15 @@ impl Upgrader {
         *unapproved_at = height;
         let Some(path) = &self.desired else { return Ok(()) };
         let desired = block_in_place(|| DesiredMembers::read(path))?;
-        if desired.protocol >= Some(protocol) {
+        let federation = self.signer.query.history().tip();
+        if desired.approves(self.protocol) {
             submit(self.signer.approval(protocol), &self.mempool);
-        } else if !desired.changes(self.signer.query.history().tip().record())?.is_empty() {
+        } else if !federation.rules().changes_validators()
+            && !desired.changes(federation.record())?.is_empty()
+        {
             return Err(format!(
-                "validators do not change in protocol 1: write `protocol = {protocol}` in the first line of {}",
+                "validators do not change in protocol 1: write `protocol = {}` in the first line of {}",
+                Protocol::NEWEST,
                 path.display()
             ));
         }
@@ -96,7 +85,8 @@ impl Upgrader {
     }
 
     async fn collect(&self) -> Result<Upgrade, String> {
-        let (protocol, set) = (self.protocol, Arc::clone(&self.signer.query.history().era().set));
+        let (protocol, set) =
+            (self.protocol.number(), Arc::clone(&self.signer.query.history().era().set));
         let mut consents = Vec::new();
         for (peer, validator) in (0..).zip(set.validators()) {
             let name = &validator.name;

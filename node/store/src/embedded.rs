@@ -44,6 +44,7 @@ use cairn_ledger::{
     genesis::Genesis,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     limits::BLOCK_BYTES_MAX,
+    protocol::Protocol,
     rules::{OutputState, Reads, View},
     state::{Changes, StateHash},
 };
@@ -424,6 +425,10 @@ impl Store for Embedded {
             }
             Ok(view)
         })
+    }
+
+    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
+        self.shared.directory.require(protocol, &self.shared.genesis)
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {

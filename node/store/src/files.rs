@@ -7,15 +7,15 @@ use std::{
 };
 
 use cairn_base::files::{advise, is_full};
-use cairn_ledger::{block::Header, genesis::Genesis, ids::ChainId};
+use cairn_ledger::{block::Header, genesis::Genesis, ids::ChainId, protocol::Protocol};
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 
 use super::StoreError;
 
-/// The newest format that this version reads. A directory has format 1 until its chain is upgraded
-/// from protocol 1.
-const FORMAT: u32 = 2;
+/// The newest format that this version reads. A directory has format 1 until its chain is upgraded,
+/// and then the number of the protocol.
+const FORMAT: u32 = Protocol::NEWEST.number() as u32;
 
 /// Whether an error means that a file is damaged: it is missing or too short, or the disk cannot
 /// read it.
@@ -199,11 +199,15 @@ impl Directory {
     /// Raises the format before a block of an upgraded chain is stored. Programs that know only
     /// protocol 1 then refuse the directory, and do not take the block for damage.
     pub(super) fn prepare_for(&self, header: &Header, genesis: &Genesis) -> Result<(), StoreError> {
-        let mut format = self.format.lock();
-        if !genesis.rules().changes_validators() && header.federation.is_some() && *format < FORMAT
-        {
-            self.write_label(FORMAT, header.chain)?;
-            *format = FORMAT;
+        header.federation.as_ref().map_or(Ok(()), |_| self.require(Protocol::V2, genesis))
+    }
+
+    /// Raises the format, if the chain was upgraded to this protocol.
+    pub(super) fn require(&self, protocol: Protocol, genesis: &Genesis) -> Result<(), StoreError> {
+        let (mut format, required) = (self.format.lock(), u32::from(protocol.number()));
+        if !genesis.rules().includes(protocol) && *format < required {
+            self.write_label(required, genesis.chain())?;
+            *format = required;
         }
         Ok(())
     }

@@ -10,6 +10,7 @@ use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     genesis::Genesis,
     ids::{Height, OutputReference, PublicKey, TransactionId},
+    protocol::Protocol,
     rules::{OutputRow, Reads, View},
     state::{Changes, StateHash},
 };
@@ -198,6 +199,11 @@ pub trait Store: Send + Sync + 'static {
     /// # Panics
     /// When the block is not the next one.
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError>;
+
+    /// Marks the data directory of an upgraded chain, so that programs without this protocol refuse it.
+    fn require(&self, _protocol: Protocol) -> Result<(), StoreError> {
+        Ok(())
+    }
 
     /// The block at a height.
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError>;

@@ -7,6 +7,7 @@ use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     ids::{Height, OutputReference, PublicKey, TransactionId},
+    protocol::Protocol,
     rules::{Reads, View},
     state::{Changes, StateHash},
 };
@@ -78,6 +79,10 @@ impl Store for RetryingStore {
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         self.wait("storing a block", || self.store.commit(block, changes))
+    }
+
+    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
+        self.store.require(protocol)
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {

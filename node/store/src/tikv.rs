@@ -44,6 +44,7 @@ use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     genesis::Genesis,
     ids::{Height, OutputReference, PublicKey, TransactionId},
+    protocol::Protocol,
     rules::{Reads, View},
     state::{Changes, StateHash},
 };
@@ -320,6 +321,10 @@ impl Store for TikvStore {
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         self.shared.commit(block, changes)
+    }
+
+    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
+        self.shared.directory.require(protocol, &self.shared.genesis)
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {

@@ -75,6 +75,7 @@ pub(in crate::cli) fn into_directory(
         message: format!("{failure}; nothing was imported"),
         ..failure
     })?;
+    store.require(audit.rules()).map_err(store_failure)?;
     store.stop();
     drop(store);
     // A validator that makes its keys itself finds its chain by this file.

@@ -388,7 +388,7 @@ fn another_chain_process_or_newer_format_is_rejected() {
     drop(held);
     assert!(foreign(&Federation::named("another", 4)).contains("belongs to"));
     let label = scratch.0.join("store.json");
-    let newer = r#"{"format":3,"what":"ever"}"#;
+    let newer = r#"{"format":4,"what":"ever"}"#;
     fs::write(&label, newer).unwrap();
     assert!(foreign(&scenario.federation).contains("FORMAT_TOO_NEW"));
     assert_eq!(fs::read_to_string(&label).unwrap(), newer);
