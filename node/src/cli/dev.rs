@@ -53,9 +53,9 @@ pub(super) struct Arguments {
     /// Number of validators [default: 4, or as many as DIR was created with]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=100))]
     validators: Option<u16>,
-    /// 1 for receipts of format 1; validators change only in 2 [default: 2, or the one that DIR was
-    /// created with]
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=2))]
+    /// 1 or 2 for the rules of earlier programs; validators never change in 1 [default: 3, or the one
+    /// that DIR was created with]
+    #[arg(long, value_parser = super::genesis::protocol_number())]
     protocol: Option<u16>,
     /// Directory for all data [default: cairn/dev in the user's data directory]
     #[arg(long, env = "CAIRN_DEV_DATA", value_name = "DIR")]

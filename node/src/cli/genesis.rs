@@ -10,6 +10,7 @@ use std::{
 use cairn_ledger::{
     genesis::{Genesis, Validator},
     ids::PublicKey,
+    protocol::Protocol,
 };
 use clap::Subcommand;
 use serde_json::json;
@@ -46,8 +47,8 @@ pub(super) enum Command {
             value_name = "name=…,consensus_key=…,member_key=…[,power=1]"
         )]
         validators: Vec<FoundingValidator>,
-        /// 1 for version 0.1.0 and for receipts of format 1; validators change only in 2
-        #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=2))]
+        /// 1 or 2 for members with earlier programs; validators never change in 1
+        #[arg(long, default_value_t = Protocol::NEWEST.number(), value_parser = protocol_number())]
         protocol: u16,
         /// File to write; never overwritten
         #[arg(long, value_name = "FILE")]
@@ -108,6 +109,11 @@ impl FromStr for FoundingValidator {
             },
         }))
     }
+}
+
+/// Parses the number of a protocol that this program supports.
+pub(super) fn protocol_number() -> clap::builder::RangedI64ValueParser<u16> {
+    clap::value_parser!(u16).range(1..=i64::from(Protocol::NEWEST.number()))
 }
 
 pub(super) fn run(command: Command) -> Result<Printed, Failure> {

@@ -58,12 +58,17 @@ pub(super) fn result(query: &Query, id: &TransactionId) -> Markup {
 }
 
 fn proposal(Member { validator, address }: &Member, voters: &ValidatorSet) -> Markup {
-    let is_known = voters.validators().iter().any(|it| it.name == validator.name);
+    let known = voters.validators().iter().find(|it| it.name == validator.name);
     html! {
         @if validator.power == 0 { "Remove " (validator.name) }
         @else {
-            @if is_known { "Change " } @else { "Add " }
+            @if known.is_some() { "Change " } @else { "Add " }
             (validator.name) ": voting power " (validator.power)
+            @if let Some(known) = known {
+                @if known.power != validator.power { " instead of " (known.power) }
+                @if known.member_key != validator.member_key { ", a new member key" }
+                @if known.consensus_key != validator.consensus_key { ", a new consensus key" }
+            }
             @if !address.is_empty() { ", at " (address) }
         }
     }

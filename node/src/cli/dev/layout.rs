@@ -18,7 +18,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_ledger::genesis::{Genesis, Validator};
+use cairn_ledger::{
+    genesis::{Genesis, Validator},
+    protocol::Protocol,
+};
 
 use crate::{
     cli::genesis,
@@ -180,7 +183,7 @@ pub(super) fn create_files(
     make_directory(&directory.join("members"))?;
     let path = genesis_file(directory);
     if !path.exists() {
-        let protocol = plan.protocol.unwrap_or(2);
+        let protocol = plan.protocol.unwrap_or(Protocol::NEWEST.number());
         genesis::write_new(&path, &create_genesis(directory, &homes, protocol)?)?;
     }
     let tikv = match plan.pd {
@@ -504,9 +507,9 @@ mod tests {
         assert_eq!(four.code, ExitCode::DataDirectory, "{four}");
         let first = DevOptions { protocol: Some(1), ..PLAN };
         let refused = create_files(&scratch.0, &first).unwrap_err();
-        assert!(refused.message.contains("with protocol 2, and 1 was asked for"), "{refused}");
+        assert!(refused.message.contains("with protocol 3, and 1 was asked for"), "{refused}");
         let tikv = DevOptions { store: StoreKind::Tikv, ..PLAN };
-        for (name, plan, protocol) in [("first", first, 1), ("tikv", tikv, 2)] {
+        for (name, plan, protocol) in [("first", first, 1), ("tikv", tikv, 3)] {
             let another = Scratch::new(name);
             create_files(&another.0, &plan).unwrap();
             create_files(&another.0, &plan).unwrap();

@@ -14,6 +14,7 @@ use cairn_ledger::{
     genesis::{Genesis, Validator},
     ids::PublicKey,
     limits::VALIDATORS_MAX,
+    protocol::Protocol,
 };
 use clap::Args;
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,9 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 /// The port of the mesh, if an address has none.
 const PORT_MESH: u16 = 9987;
 
+/// The protocol of a file that names none.
+const PROTOCOL_UNNAMED: Protocol = Protocol::V2;
+
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Init {
     /// Name of the federation
@@ -38,6 +42,9 @@ pub(in crate::cli) struct Init {
     /// How many members found it, you included
     #[arg(long, default_value_t = 4, value_parser = number::within(1, VALIDATORS_MAX as u64))]
     members: u64,
+    /// 2 for members with an earlier program; validators never change in 1
+    #[arg(long, default_value_t = Protocol::NEWEST.number(), value_parser = genesis::protocol_number())]
+    protocol: u16,
     /// The file for the members [default: NAME.federation]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -78,6 +85,9 @@ struct FederationFile {
     salt: String,
     /// How many members found it.
     founders: u64,
+    /// Absent for protocol 2, as in the files of programs that know no later one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    protocol: Option<u16>,
     members: BTreeMap<String, MemberEntry>,
 }
 
@@ -90,7 +100,7 @@ struct MemberEntry {
 }
 
 pub(super) fn init(arguments: &Init) -> Result<Printed, Failure> {
-    let Init { name, members, out, own } = arguments;
+    let Init { name, members, protocol, out, own } = arguments;
     let path = out.clone().unwrap_or_else(|| format!("{name}.federation").into());
     if path.exists() {
         let path = path.display();
@@ -103,6 +113,7 @@ pub(super) fn init(arguments: &Init) -> Result<Printed, Failure> {
         federation: name.clone(),
         salt,
         founders: *members,
+        protocol: Some(*protocol).filter(|it| *it != PROTOCOL_UNNAMED.number()),
         members: BTreeMap::new(),
     };
     take_part(&mut file, &path, own)
@@ -133,7 +144,9 @@ fn read(path: &Path) -> Result<FederationFile, Failure> {
 }
 
 fn put_together(file: &mut FederationFile, other: FederationFile) -> Result<(), String> {
-    if (&file.federation, &file.salt) != (&other.federation, &other.salt) {
+    if (&file.federation, &file.salt, file.protocol)
+        != (&other.federation, &other.salt, other.protocol)
+    {
         return Err("it is of another federation".to_owned());
     }
     for (name, entry) in other.members {
@@ -277,7 +290,8 @@ fn founded(file: &FederationFile) -> Result<Genesis, String> {
         power: 1,
     };
     let validators = file.members.iter().map(validator).collect();
-    Genesis::of_protocol(2, file.federation.clone(), salt, validators)
+    let protocol = file.protocol.unwrap_or(PROTOCOL_UNNAMED.number());
+    Genesis::of_protocol(protocol, file.federation.clone(), salt, validators)
         .map_err(|error| error.to_string())
 }
 
