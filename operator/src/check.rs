@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_ledger::genesis::Genesis;
+use cairn_ledger::{genesis::Genesis, protocol::Protocol};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::{Resource, ResourceExt};
 
@@ -78,13 +78,27 @@ impl Checked {
     /// Before there is a genesis, as the spec says.
     #[must_use]
     pub fn members_can_change(&self) -> bool {
-        self.protocol.unwrap_or_else(|| self.spec.protocol().into()) > 1 || self.awaits_upgrade()
+        let rules = self.rules().unwrap_or_else(|| Protocol::of(self.spec.protocol().into()));
+        rules.changes_validators() || self.awaits_upgrade()
     }
 
-    /// Whether the chain has protocol 1, and the spec approves its upgrade.
+    /// The rules of the next block. `None` without a genesis.
+    #[must_use]
+    pub fn rules(&self) -> Option<Protocol> {
+        self.protocol.map(Protocol::of)
+    }
+
+    /// Whether there is a chain, and its protocol keeps the validators and keys of the genesis.
+    #[must_use]
+    pub fn has_fixed_validators(&self) -> bool {
+        self.rules().is_some_and(|rules| !rules.changes_validators())
+    }
+
+    /// Whether the spec approves a later protocol than the chain has.
     #[must_use]
     pub fn awaits_upgrade(&self) -> bool {
-        self.protocol == Some(1) && self.spec.approves_upgrade()
+        let both = self.rules().zip(self.spec.approved_protocol());
+        both.is_some_and(|(rules, approved)| !rules.includes(approved))
     }
 }
 

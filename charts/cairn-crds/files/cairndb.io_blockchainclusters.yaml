@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 3a64b2e9088f12f33d400b2176c64452
+    cairndb.io/schema-hash: 4935ea5849a673b36c122180d9c00ade
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -569,8 +569,12 @@ spec:
                     minLength: 1
                     type: string
                   protocol:
-                    description: "Protocol of the chain: 2 for a chain whose validators can change by vote, 1 for one whose validators never change. A new chain has 2 by default. For an existing chain of protocol 1, the value 2 makes the validators approve its upgrade. A chain never returns to 1."
-                    maximum: 2
+                    description: >-
+                      Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of
+                      earlier versions, and in 1 the validators never change. For an existing chain, a
+                      later protocol than its own makes the validators approve the upgrade; without a
+                      value it stays as it is. A chain never returns to an earlier one.
+                    maximum: 3
                     minimum: 1
                     type: integer
                 type: object

@@ -1,4 +1,4 @@
-//! The validators of a chain of protocol 2 change by edits of the spec, while clients write: four
+//! The validators of a chain change by edits of the spec, while clients write: four
 //! become seven and four again, one loses its volume, and one is replaced by one that had left.
 
 use anyhow::ensure;
@@ -19,7 +19,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
         names.iter().map(entry).collect()
     };
     let four = validators(&["alice", "bob", "carol", "dave"]);
-    let spec = json!({ "chain": { "protocol": 2 }, "validators": four });
+    let spec = json!({ "validators": four });
     let mut federation = Federation::of_four(scenario, spec)?;
     let client = Client::start(&federation.service(scenario)?, 2);
     client.wait_for_commits(20, TIMEOUT)?;

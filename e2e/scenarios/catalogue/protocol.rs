@@ -1,5 +1,5 @@
 //! A federation of the released program goes on with this one, a validator at a time. Then its members
-//! vote for protocol 2, and admit a further validator.
+//! vote for protocol 3, and admit a further validator.
 
 use anyhow::ensure;
 use serde_json::{Value, json};
@@ -24,11 +24,11 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let client = Client::start(&federation.service(scenario)?, 2);
     client.wait_for_commits(20, TIMEOUT)?;
 
-    scenario.print("--- this program and protocol 2, in one edit");
+    scenario.print("--- this program and protocol 3, in one edit");
     let mut rollout = Rollout::begin(scenario, &federation)?;
-    federation.patch(scenario, json!({ "image": null, "chain": { "protocol": 2 } }))?;
+    federation.patch(scenario, json!({ "image": null, "chain": { "protocol": 3 } }))?;
     rollout.until_settled(scenario, &federation)?;
-    federation.wait_for_status(scenario, "protocol", &json!(2))?;
+    federation.wait_for_status(scenario, "protocol", &json!(3))?;
     client.wait_for_commits(20, TIMEOUT)?;
 
     scenario.print("--- a validator joins the upgraded chain");

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_ledger::genesis::Genesis;
+use cairn_ledger::{genesis::Genesis, protocol::Protocol};
 
 use super::{genesis::with_keys, volumes::claim};
 use crate::{
@@ -63,7 +63,8 @@ pub(crate) fn can_change(
     cluster: &BlockchainCluster,
     observed: &Observed,
 ) -> bool {
-    protocol(genesis, cluster, observed) > 1 || cluster.spec.approves_upgrade()
+    Protocol::of(protocol(genesis, cluster, observed)).changes_validators()
+        || cluster.spec.approves_upgrade()
 }
 
 /// The reports of validators that have a vote, as far as they know.

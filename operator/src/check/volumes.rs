@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use cairn_ledger::protocol::Protocol;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
@@ -84,7 +85,7 @@ pub(super) fn barred(
 ) -> BTreeMap<String, Refusal> {
     let chain = found.genesis.as_ref().map(|genesis| genesis.chain().to_string());
     let votes = |validator: &str| power.is_some_and(|power| power.held_by(validator) > 0);
-    let otherwise = match protocol > Some(1) {
+    let otherwise = match protocol.map(Protocol::of).is_some_and(Protocol::changes_validators) {
         true => {
             "or remove it from spec.validators, and add it again once it has left: then it joins with new keys"
         }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use cairn_ledger::protocol::Protocol;
 use k8s_openapi::api::core::v1::{ResourceRequirements, Toleration};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -188,13 +189,19 @@ impl BlockchainClusterSpec {
     /// The protocol of a chain that this object creates.
     #[must_use]
     pub fn protocol(&self) -> u8 {
-        self.chain.protocol.unwrap_or(2)
+        self.chain.protocol.unwrap_or(Protocol::NEWEST.number() as u8)
+    }
+
+    /// The protocol to which the validators upgrade an existing chain. Without one the chain stays as it is.
+    #[must_use]
+    pub fn approved_protocol(&self) -> Option<Protocol> {
+        self.chain.protocol.map(|number| Protocol::of(number.into()))
     }
 
     /// Whether validators of a chain of protocol 1 approve its upgrade.
     #[must_use]
     pub fn approves_upgrade(&self) -> bool {
-        self.chain.protocol.is_some_and(|protocol| protocol > 1)
+        self.approved_protocol().is_some_and(Protocol::changes_validators)
     }
 }
 
@@ -366,11 +373,12 @@ pub struct ChainSpec {
     #[schemars(length(max = 64))]
     #[x_kube(validation = rules::chain_id())]
     pub chain_id: Option<String>,
-    /// Protocol of the chain: 2 for a chain whose validators can change by vote, 1 for one whose validators
-    /// never change. A new chain has 2 by default. For an existing chain of protocol 1, the value 2 makes
-    /// the validators approve its upgrade. A chain never returns to 1.
+    /// Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of earlier versions, and
+    /// in 1 the validators never change. For an existing chain, a later protocol than its own makes the
+    /// validators approve the upgrade; without a value it stays as it is. A chain never returns to an
+    /// earlier one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 2))]
+    #[schemars(range(min = 1, max = 3))]
     pub protocol: Option<u8>,
 }
 

@@ -2,6 +2,7 @@
 //! validator votes for elections that lead there. The format is that of `federation.members` in
 //! docs/reference/configuration.md.
 
+use cairn_ledger::protocol::Protocol;
 use serde_json::json;
 
 use super::owned;
@@ -25,8 +26,8 @@ fn text(checked: &Checked) -> String {
     let members = members.map(|member| (&member.name, member.power));
     let validators = checked.spec.validators.iter().map(|it| (&it.name, it.power));
     let mut table = toml::Table::new();
-    if checked.genesis.as_ref().is_some_and(|genesis| genesis.protocol() == 1) {
-        table.insert("protocol".to_owned(), 2.into());
+    if let Some(protocol) = upgrade(checked) {
+        table.insert("protocol".to_owned(), i64::from(protocol.number()).into());
     }
     for (name, power) in validators.chain(members) {
         let mut entry = toml::Table::from_iter([("power".to_owned(), i64::from(power).into())]);
@@ -43,4 +44,12 @@ fn text(checked: &Checked) -> String {
         table.insert(name.clone(), entry.into());
     }
     table.to_string()
+}
+
+/// The protocol that the validators approve, if it is later than that of the genesis. The file exists only
+/// if validators can change, so it is at least the first protocol that allows that.
+fn upgrade(checked: &Checked) -> Option<Protocol> {
+    let approved = checked.spec.approved_protocol().filter(|it| it.changes_validators());
+    let approved = approved.unwrap_or(Protocol::V2);
+    (!checked.genesis.as_ref()?.rules().includes(approved)).then_some(approved)
 }

@@ -173,7 +173,7 @@ fn is_keyless(validator: &str, checked: &Checked, observed: &Observed) -> bool {
     let claim = (Kind::PersistentVolumeClaim, format!("data-{}-{validator}", checked.name.name));
     let mut founders = checked.genesis.iter().flat_map(Genesis::validators);
     let report = observed.nodes.get(validator).and_then(|report| report.as_ref().ok());
-    let is_stranger = checked.protocol == Some(1)
+    let is_stranger = checked.has_fixed_validators()
         && report.is_some_and(|report| {
             founders.any(|it| {
                 it.name == validator && it.consensus_key.to_string() != report.consensus_key

@@ -72,7 +72,7 @@ impl<'a> PlanInput<'a> {
         let (checked, health) = (self.checked, self.health(validator));
         let has_no_volume =
             checked.barred.get(validator).is_some_and(|it| it.reason == "VolumeLost");
-        let genesis = checked.genesis.as_ref().filter(|_| checked.protocol == Some(1));
+        let genesis = checked.genesis.as_ref().filter(|_| checked.has_fixed_validators());
         let founder = genesis.and_then(|it| it.validators().iter().find(|it| it.name == validator));
         let has_another_key = founder.zip(health.report()).is_some_and(|(founder, report)| {
             founder.consensus_key.to_string() != report.consensus_key

@@ -29,7 +29,8 @@ pub(super) fn removed_claims(input: &PlanInput<'_>) -> Vec<PlanStep> {
         report.ready && report.voting && report.quorum && report.voting_power.is_some()
     });
     let deletes = checked.spec.storage.retention.when_removed == Retention::Delete;
-    let Some(current) = current.filter(|_| deletes && checked.protocol > Some(1)) else {
+    let can_leave = checked.rules().is_some_and(|rules| rules.changes_validators());
+    let Some(current) = current.filter(|_| deletes && can_leave) else {
         return vec![];
     };
     let delete = |((kind, name), live): (&(Kind, String), &Value)| {

@@ -19,7 +19,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("Suspending",           "nothing: the validators are being stopped"),
     ("Joining",              "nothing, unless it stays: kubectl cairn logs LEDGER has the reason"),
     ("Restoring",            "nothing: the chain continues once every validator of the backup runs"),
-    ("UpgradePending",       "every validator has to run this version, and other organisations have to set chain.protocol: 2 as well"),
+    ("UpgradePending",       "every validator has to run this version, and other organisations have to set the same chain.protocol"),
     ("ElectionAwaited",      "nothing: the validators propose the election"),
     ("ElectionOpen",         "other organisations have to make the same change in their objects, or to vote with cairn federation approve"),
     // A person decided it.
@@ -41,7 +41,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("GenesisMissing",       "put the ConfigMap back, as the message says"),
     ("ApplyRefused",         "the message names who refuses the object: an admission policy, a quota or missing rights of the operator"),
     ("Refused",              "correct the spec: SpecValid names the field"),
-    ("ElectionMissing",      "upgrade the chain with spec.chain.protocol: 2, or put the old list back"),
+    ("ElectionMissing",      "upgrade the chain with spec.chain.protocol: 3, or put the old list back"),
     ("ElectionRefused",      "make a smaller change: less than a third of the voting power at a time"),
     ("CRDMissing",           "install what the message names, or remove the field that needs it"),
     // Validators.

@@ -6,7 +6,7 @@ use super::{
     conditions::{ConditionStatus, Finding},
 };
 use crate::{
-    check::Membership,
+    check::{Checked, Membership},
     health::{Health, one_line},
     observe::OpenElection,
     power::Power,
@@ -46,6 +46,12 @@ fn obstacle(input: &ReportInput<'_>) -> Option<String> {
     reports.find_map(|report| report.no_election_because.as_deref()).map(one_line)
 }
 
+fn awaited_upgrade(input: &ReportInput<'_>, checked: &Checked) -> String {
+    let why = obstacle(input).unwrap_or_else(|| "the validators are to approve it".into());
+    let (has, wanted) = (checked.protocol.unwrap_or_default(), checked.spec.protocol());
+    format!("the chain has protocol {has}, and the spec wants {wanted}: {why}")
+}
+
 /// The condition `MembershipChangePending`.
 pub(super) fn condition(input: &ReportInput<'_>) -> Finding {
     let name = "MembershipChangePending";
@@ -61,9 +67,7 @@ pub(super) fn condition(input: &ReportInput<'_>) -> Finding {
     let can_change = checked.members_can_change();
     let pending = |reason, message| Finding::new(name, ConditionStatus::True, reason, message);
     if checked.awaits_upgrade() {
-        let why = obstacle(input).unwrap_or_else(|| "the validators are to approve it".into());
-        let message = format!("the chain has protocol 1, and the spec wants 2: {why}");
-        return pending("UpgradePending", message);
+        return pending("UpgradePending", awaited_upgrade(input, checked));
     }
     if of.is_settled() {
         let (reason, message) = match can_change {

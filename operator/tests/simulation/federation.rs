@@ -46,6 +46,21 @@ fn validators_approve_the_protocol_of_the_spec() {
 }
 
 #[test]
+fn a_chain_is_upgraded_only_when_the_spec_names_a_later_protocol() {
+    let members = (Kind::ConfigMap, "demo-desired-federation-members".to_owned());
+    assert_eq!(settled(json!({})).cluster.status.expect("a status").protocol, Some(3));
+    let mut simulation = settled(json!({ "chain": { "protocol": 2 } }));
+    simulation.cluster.spec.chain.protocol = None;
+    assert_eq!(steps(&simulation, &simulation.observe()), []);
+    simulation.cluster.spec.chain.protocol = Some(3);
+    simulation.settle(|_, _| {}).expect("it settles");
+    let text = simulation.objects[&members]["data"]["members.toml"].as_str().expect("a file");
+    assert!(text.starts_with("protocol = 3\n"), "{text}");
+    let status = simulation.cluster.status.as_ref().expect("a status");
+    assert_eq!((status.protocol, &*status.conditions[0].reason), (Some(2), "UpgradePending"));
+}
+
+#[test]
 fn the_volume_of_a_removed_validator_is_deleted_only_on_request_and_after_the_vote() {
     #[rustfmt::skip]
     let table = [ // policy, voted out, the others have a quorum, deleted
