@@ -40,6 +40,8 @@ mod federation;
 mod founding;
 #[path = "processes/full_disk.rs"]
 mod full_disk;
+#[path = "processes/governance.rs"]
+mod governance;
 #[path = "processes/heal.rs"]
 mod heal;
 #[path = "processes/idle.rs"]

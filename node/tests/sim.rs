@@ -29,6 +29,8 @@ mod network;
 mod node;
 #[path = "sim/plants.rs"]
 mod plants;
+#[path = "sim/proposals.rs"]
+mod proposals;
 #[path = "sim/random.rs"]
 mod random;
 #[path = "sim/roster.rs"]
@@ -109,7 +111,8 @@ fn changes_of_the_federation_are_safe_and_finally_live() {
     });
     let made = made.into_inner();
     println!("{made:?}");
-    let kinds = ["add", "key", "power", "protocol", "recovery", "remove", "volume"];
+    let kinds =
+        ["add", "flood", "key", "power", "protocol", "recovery", "remove", "replay", "volume"];
     assert!(made.keys().eq(&kinds), "the runs must contain each kind of change: {made:?}");
 }
 

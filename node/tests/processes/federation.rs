@@ -73,13 +73,15 @@ const PORTS: u16 = 2000;
 
 /// The first port of a range that no other test process uses, and the locked file that reserves it.
 fn range_of_ports() -> (u16, File) {
-    let ranges = (15_000..32_000 - PORTS).step_by(usize::from(PORTS));
+    // A stored federation has a fixed port in the range that is left out.
+    let ranges =
+        (15_000..32_000 - PORTS).step_by(usize::from(PORTS)).filter(|first| *first != 25_000);
     let mut free = ranges.filter_map(|first| {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("ports-{first}"));
         let file = File::create(path).unwrap();
         file.try_lock().ok().map(|()| (first, file))
     });
-    free.next().expect("at most eight test programs run")
+    free.next().expect("at most seven test programs run")
 }
 
 /// A temporary directory, removed when dropped.
@@ -335,7 +337,7 @@ impl Federation {
     /// The first `founders` of these validators make a chain whose validators can change. The others
     /// have keys.
     pub(crate) fn found_changing(test: &str, validators: usize, founders: usize) -> Self {
-        Self::found_of(2, test, validators, founders, &super::backend())
+        Self::found_of(3, test, validators, founders, &super::backend())
     }
 
     pub(crate) fn found_of(
@@ -367,10 +369,17 @@ impl Federation {
         let text = fs::read_to_string(scratch.0.join("genesis.json")).unwrap();
         let genesis = Genesis::from_json(&text).unwrap();
         let count = genesis.validators().len();
-        let nodes: Vec<_> = (0..count).map(|at| place(&scratch.0.join("d"), at)).collect();
+        let mut nodes: Vec<_> = (0..count).map(|at| place(&scratch.0.join("d"), at)).collect();
+        // An election has recorded this address in the chain.
+        if archive.ends_with("fca89d8.tar.gz") {
+            nodes[2].mesh = 25_007;
+        }
+        let first = fs::read_to_string(nodes[0].config()).unwrap();
+        let base_port = first.split("127.0.0.1:").nth(1).unwrap().split('"').next().unwrap();
         for node in &nodes {
             let text = fs::read_to_string(node.config()).unwrap();
-            fs::write(node.config(), with_ports_of(&nodes, &text)).unwrap();
+            let text = with_ports_of(&nodes, &text, base_port.parse().unwrap());
+            fs::write(node.config(), text).unwrap();
         }
         Self { nodes, genesis, scratch }
     }
@@ -542,13 +551,12 @@ pub(crate) fn place(scratch: &Path, at: usize) -> Node {
 }
 
 /// Replaces the ports of `cairn dev`, whose validators have ten each, the first for the API.
-fn with_ports_of(nodes: &[Node], config: &str) -> String {
-    const BASE_PORT: usize = 23_984;
+fn with_ports_of(nodes: &[Node], config: &str, base_port: usize) -> String {
     let mut parts = config.split("127.0.0.1:");
     let mut replaced = parts.next().unwrap().to_owned();
     for part in parts {
         let (port, rest) = part.split_once('"').unwrap();
-        let place = port.parse::<usize>().unwrap() - BASE_PORT;
+        let place = port.parse::<usize>().unwrap() - base_port;
         let Node { api, events, admin, mesh, .. } = &nodes[place / 10];
         let port = [api, events, admin, mesh][place % 10];
         replaced += &format!("127.0.0.1:{port}\"{rest}");

@@ -8,7 +8,7 @@ use cairn_node::keys;
 use super::{
     client::{Client, Load, asset_and_transfer},
     federation::{Federation, Node, until},
-    members::{votes, want},
+    members::{votes, want_protocol},
 };
 
 /// Waits until a validator votes, has its history, and has counted none of it as damage.
@@ -30,9 +30,12 @@ fn validators_join_from_a_snapshot_and_get_the_history_afterwards() {
         fs::write(node.config(), text.replace("[listen]", settings)).unwrap();
     }
     let founders = "[validator-0]\n[validator-1]\n[validator-2]\n[validator-3]\n";
-    want(&federation.nodes, founders);
+    want_protocol(&federation.nodes, 3, founders);
     federation.nodes[..4].iter_mut().for_each(Node::start);
-    until("the founders vote", || federation.nodes[..4].iter().try_for_each(votes));
+    let is_upgraded = |node: &Node| node.status().filter(|it| it["protocol"] == 3).and(votes(node));
+    until("the founders vote in protocol 3", || {
+        federation.nodes[..4].iter().try_for_each(is_upgraded)
+    });
     let (client, old) = (Client::new(), asset_and_transfer(0));
     for transaction in &old {
         let commit = || client.commit(federation.nodes[0].api, transaction);
@@ -48,7 +51,7 @@ fn validators_join_from_a_snapshot_and_get_the_history_afterwards() {
     let member_key = keys::read(&fifth.directory.join("member.key")).unwrap().public();
     let keys = format!("consensus_key = \"{consensus_key}\"\nmember_key = \"{member_key}\"");
     let address = format!("address = \"127.0.0.1:{}\"", fifth.mesh);
-    want(&federation.nodes, &format!("{founders}[validator-4]\n{keys}\n{address}\n"));
+    want_protocol(&federation.nodes, 3, &format!("{founders}[validator-4]\n{keys}\n{address}\n"));
     federation.nodes[4].start_and_serve();
     has_joined(&federation.nodes[4]);
 

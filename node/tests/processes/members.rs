@@ -20,8 +20,14 @@ pub(crate) fn validators(node: &Node) -> Vec<Validator> {
 
 /// What an organisation wants, in the files of these validators.
 pub(crate) fn want(nodes: &[Node], members: &str) {
+    want_protocol(nodes, 2, members);
+}
+
+/// The same with another protocol.
+pub(crate) fn want_protocol(nodes: &[Node], protocol: u16, members: &str) {
+    let text = format!("protocol = {protocol}\n{members}");
     for node in nodes {
-        fs::write(node.directory.join("members.toml"), format!("protocol = 2\n{members}")).unwrap();
+        fs::write(node.directory.join("members.toml"), &text).unwrap();
     }
 }
 

@@ -7,10 +7,21 @@ use std::{fs, path::Path};
 use cairn_ledger::ids::TransactionId;
 use serde_json::Value;
 
-use super::federation::{Federation, until};
+use super::{
+    commands::Shell,
+    federation::{Federation, Node, until},
+};
+
+fn votes_in(protocol: u16, node: &Node) {
+    until(&format!("all four vote in protocol {protocol}"), || {
+        let status = node.status()?;
+        let voting = status["voting_validators"].as_array()?.len();
+        (status["voting"] == true && voting == 4 && status["protocol"] == protocol).then_some(())
+    });
+}
 
 #[test]
-fn data_of_released_programs_is_whole_and_its_validators_vote() {
+fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     for archive in fs::read_dir(directory).unwrap() {
         let archive = archive.unwrap().path();
@@ -34,15 +45,31 @@ fn data_of_released_programs_is_whole_and_its_validators_vote() {
 
         federation.start_all();
         for node in &federation.nodes {
-            until("all four vote", || {
-                let status = node.status()?;
-                let voting = status["voting_validators"].as_array()?.len();
-                (status["voting"] == true && voting == 4).then_some(())
-            });
+            votes_in(federation.genesis.protocol(), node);
             committed.push(node.commits());
         }
+        let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+        for at in 0..3 {
+            shell.says(&[
+                "federation",
+                "upgrade",
+                "--key",
+                &format!("d/members/validator-{at}.key"),
+            ]);
+        }
+        for node in &federation.nodes {
+            votes_in(3, node);
+            committed.push(node.commits());
+            let label = fs::read_to_string(node.data().join("store.json")).unwrap();
+            assert!(label.contains("\"format\":3"), "released programs must refuse it: {label}");
+        }
+        federation.nodes[3].kill();
+        federation.nodes[3].start_and_serve();
+        committed.push(federation.nodes[3].commits());
         federation.agrees_on(&committed);
-        for id in committed.iter().step_by(20) {
+        // A receipt behind a recovery needs a trust file that names it.
+        let was_recovered = expected["recoveries"].as_array().is_some_and(|it| !it.is_empty());
+        for id in committed.iter().rev().step_by(20).filter(|_| !was_recovered) {
             let receipt = federation.nodes[0].receipt(id).unwrap();
             cairn_verifier::verify(receipt.as_bytes(), &trusted).unwrap();
         }

@@ -27,7 +27,8 @@ fn a_released_chain_is_upgraded_and_a_lost_vote_comes_back() {
     let scratch = federation.scratch.0.clone();
     let shell = Shell::at(&scratch, federation.nodes[0].api);
     let approve = |at: usize| {
-        shell.says(&["federation", "upgrade", "--key", &format!("d/members/validator-{at}.key")])
+        let key = format!("d/members/validator-{at}.key");
+        shell.says(&["federation", "upgrade", "--protocol", "2", "--key", &key])
     };
     let mut acknowledged = vec![federation.nodes[0].commits()];
     shell.says(&["backup", "create", "--to", "backup", "--admin", &admin(&federation)]);
@@ -75,11 +76,11 @@ fn a_program_stops_before_a_protocol_that_it_does_not_support() {
     let node = &mut federation.nodes[0];
     node.commits();
     let member = keys::read(&node.directory.join("member.key")).unwrap();
-    let consents = vec![Consent::new(federation.genesis.chain(), 3, true, &member)];
-    let upgrade = Upgrade { protocol: 3, consents }.transaction(Height(0), &member);
+    let consents = vec![Consent::new(federation.genesis.chain(), 4, true, &member)];
+    let upgrade = Upgrade { protocol: 4, consents }.transaction(Height(0), &member);
     Client::new().commit(node.api, &upgrade);
     assert_eq!(node.ended().code(), Some(16));
     let ended = node.fails();
     assert_eq!(ended.code, Some(16));
-    assert!(ended.said.contains("protocol 3 from block 3 on"), "{}", ended.said);
+    assert!(ended.said.contains("protocol 4 from block 3 on"), "{}", ended.said);
 }

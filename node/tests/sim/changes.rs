@@ -9,6 +9,7 @@ use cairn_ledger::{
     genesis::Validator,
     ids::PublicKey,
     json::Strictness,
+    protocol::Protocol,
     recovery::Document,
     signature::SigningKey,
     transaction::{build, parse},
@@ -20,17 +21,21 @@ use cairn_mesh::Peer;
 use crate::{
     federation::{Federation, member_key, validator},
     node::{Node, Scene},
+    proposals::LyingMember,
     roster::node_of,
 };
 
 pub(crate) struct Changes {
     /// The validators once the pending transactions are committed.
     expected: BTreeMap<Peer, Validator>,
+    /// The same for the protocol.
+    protocol: Protocol,
     /// Submitted again until they are committed.
     pending: Vec<Arc<[u8]>>,
     /// Nodes that have registered a key. A run is too short for a second one.
     registered: Vec<Peer>,
-    /// The kinds of the changes so far.
+    liar: LyingMember,
+    /// The kinds of the changes and lies so far.
     pub(crate) made: Vec<&'static str>,
 }
 
@@ -38,7 +43,14 @@ impl Changes {
     pub(crate) fn new(federation: &Federation) -> Self {
         let founders = federation.genesis.validators().iter();
         let expected = founders.map(|it| (node_of(it), it.clone())).collect();
-        Self { expected, pending: Vec::new(), registered: Vec::new(), made: Vec::new() }
+        Self {
+            expected,
+            protocol: federation.genesis.rules(),
+            pending: Vec::new(),
+            registered: Vec::new(),
+            liar: LyingMember::default(),
+            made: Vec::new(),
+        }
     }
 
     pub(crate) fn is_done(&self) -> bool {
@@ -52,6 +64,7 @@ impl Changes {
         nodes: &mut [Node],
         scene: &mut Scene<'_>,
     ) -> Vec<Arc<[u8]>> {
+        self.liar.check(scene.invariants.federation().record());
         self.pending.retain(|bytes| !scene.invariants.has_committed(bytes));
         if self.pending.is_empty() {
             let validators = scene.invariants.federation().set().validators();
@@ -67,10 +80,20 @@ impl Changes {
         self.pending.iter().take(count).cloned().collect()
     }
 
+    /// The transactions that the malicious member submits now.
+    pub(crate) fn lies(&mut self, scene: &mut Scene<'_>) -> Vec<Arc<[u8]>> {
+        let Some((kind, lies)) = self.liar.lie(scene) else { return Vec::new() };
+        self.made.push(kind);
+        lies
+    }
+
     fn begin(&mut self, nodes: &mut [Node], scene: &mut Scene<'_>) {
-        if scene.invariants.federation().protocol() == 1 {
-            assert!(self.made.is_empty(), "the upgrade had no effect");
-            return self.upgrade(scene);
+        let rules = scene.invariants.federation().rules();
+        assert_eq!(rules, self.protocol, "an upgrade had no effect");
+        if let Some(next) = rules.next()
+            && (!rules.changes_validators() || scene.network.random.permille(150))
+        {
+            return self.upgrade(next, scene);
         }
         let node = &mut nodes[scene.network.random.below(nodes.len() as u64) as usize];
         let Some(known) = self.expected.get(&node.me).cloned() else {
@@ -103,24 +126,38 @@ impl Changes {
         others.map(|(_, it)| it.power).sum()
     }
 
-    fn upgrade(&mut self, scene: &Scene<'_>) {
-        let chain = scene.federation.genesis.chain();
-        let consent = |node: &Peer| Consent::new(chain, 2, *node > 0, &member_key(*node));
-        let upgrade =
-            Upgrade { protocol: 2, consents: self.expected.keys().map(consent).collect() };
-        self.pending.push(upgrade.transaction(scene.invariants.height(), &member_key(1)).into());
+    fn upgrade(&mut self, next: Protocol, scene: &Scene<'_>) {
+        let (chain, protocol) = (scene.federation.genesis.chain(), next.number());
+        // The first member only supports it, if the others are a quorum.
+        let first = *self.expected.keys().next().unwrap();
+        let is_needed = !is_quorum(self.power(&[first]), self.power(&[]));
+        let consent = |node: &Peer| {
+            Consent::new(chain, protocol, *node != first || is_needed, &member_key(*node))
+        };
+        let upgrade = Upgrade { protocol, consents: self.expected.keys().map(consent).collect() };
+        self.pending
+            .push(upgrade.transaction(scene.invariants.height(), &member_key(first)).into());
+        self.protocol = next;
         self.made.push("protocol");
     }
 
+    /// Where equal proposals add up, two members propose the change, and each gets half of the votes.
     fn elect(&mut self, kind: &'static str, validator: Validator, scene: &mut Scene<'_>) {
         let voters: Vec<_> = self.expected.values().cloned().collect();
-        let keys: Vec<_> = self.expected.keys().copied().map(member_key).collect();
+        let voters = (scene.federation.genesis.chain(), &voters[..]);
         let seed = scene.network.random.next().to_string();
         let change = Member { validator: validator.clone(), address: "host:1".to_owned() };
-        let election = build::validator_election(&change, &seed, &voters, &keys[0]).unwrap();
-        let election = parse(election.into(), Strictness::Strict).unwrap();
-        self.pending.push(Arc::clone(election.bytes()));
-        self.pending.extend(keys.iter().map(|key| build::vote_of(key, &election).unwrap().into()));
+        let honest = self.expected.keys().filter(|it| scene.invariants.byzantine != Some(**it));
+        let proposers = honest.take(1 + usize::from(self.protocol.counts_votes_by_change()));
+        let propose = |node: &Peer| {
+            let election = build::proposal(&change, &seed, voters, &member_key(*node)).unwrap();
+            parse(election.into(), Strictness::Strict).unwrap()
+        };
+        let elections: Vec<_> = proposers.map(propose).collect();
+        self.pending.extend(elections.iter().map(|it| Arc::clone(it.bytes())));
+        for (node, election) in self.expected.keys().zip(elections.iter().cycle()) {
+            self.pending.push(build::vote_of(&member_key(*node), election).unwrap().into());
+        }
         match validator.power {
             0 => self.expected.remove(&node_of(&validator)),
             _ => self.expected.insert(node_of(&validator), validator),
@@ -151,6 +188,9 @@ impl Changes {
             lost.push(me);
             let made = nodes[survivor].executor().recovery(&registrations);
             let has_quorum = is_quorum(self.power(&lost), self.power(&[]));
+            if has_quorum && self.protocol.recovers_with_kept_keys() {
+                continue;
+            }
             assert_eq!(made.is_err(), has_quorum, "a recovery of {lost:?} of {members:?}");
             let Ok((block, after)) = made else { continue };
             let mut document = Document::new(&block, after.set());
@@ -173,6 +213,6 @@ fn new_key(node: &mut Node, scene: &mut Scene<'_>) -> PublicKey {
 }
 
 fn registration(node: Peer, key: PublicKey, scene: &Scene<'_>) -> Arc<[u8]> {
-    let (name, height) = (validator(node).name, scene.invariants.height());
-    build::registration(&name, &key, height, &member_key(node)).unwrap().into()
+    let (record, height) = (scene.invariants.federation().record(), scene.invariants.height());
+    record.registration(&key, height, &member_key(node)).unwrap().into()
 }

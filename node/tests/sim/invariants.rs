@@ -181,7 +181,7 @@ impl Invariants {
             }
         }
         assert!(
-            self.federation().protocol() > 1 || self.votes() <= 2,
+            self.federation().rules().changes_validators() || self.votes() <= 2,
             "votes conclude an election"
         );
     }

@@ -84,7 +84,7 @@ impl Faults {
             silent: None,
         };
         if faults.delay_ms == 20 {
-            faults.protocol = 2;
+            faults.protocol = if faults.byzantine.is_some() { 3 } else { 2 };
         }
         // Of four validators, one may lose data, be malicious or not vote: the rules do not
         // tolerate two.
@@ -92,7 +92,7 @@ impl Faults {
         if changes {
             // Volumes and keys are lost as part of the changes.
             let clocks = ClockFaults::none(validators);
-            return Self { protocol: random.pick(&[1, 2]), put_back: None, clocks, ..faults };
+            return Self { protocol: random.pick(&[1, 2, 3, 3]), put_back: None, clocks, ..faults };
         }
         let is_free = validators > 4 || byzantine.is_none();
         let put_back = faults.put_back.filter(|_| is_free);

@@ -9,6 +9,8 @@ use cairn_node::{
 };
 
 #[cfg(feature = "planted-bugs")]
+use cairn_ledger::federation::plants;
+#[cfg(feature = "planted-bugs")]
 use cairn_node::chain::{executor::ExecutorPlant, machine::Plant};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +20,8 @@ pub(crate) enum Planted {
     Machine(Plant),
     #[cfg(feature = "planted-bugs")]
     Executor(ExecutorPlant),
+    #[cfg(feature = "planted-bugs")]
+    Federation(plants::Plant),
     /// Each start begins with an empty signing state.
     #[cfg(feature = "planted-bugs")]
     StateFileReset,
@@ -66,7 +70,9 @@ impl Planted {
     ];
 
     /// Those that need a federation that changes.
-    pub(crate) const IN_CHANGES: [Self; 5] = [
+    pub(crate) const IN_CHANGES: [Self; 7] = [
+        Self::Federation(plants::Plant::RegistrationOfAnyChain),
+        Self::Federation(plants::Plant::ProposalsWithoutRate),
         Self::OldSetVotesTooLong,
         Self::KeyCountsEarly,
         Self::RemovedVoteCounts,
@@ -91,6 +97,10 @@ impl Planted {
             known.consensus_key = own.consensus_key;
         }
         Arc::new(set.with(voters).unwrap())
+    }
+
+    pub(crate) fn plant_in_ledger(self) {
+        plants::plant(if let Self::Federation(plant) = self { Some(plant) } else { None });
     }
 
     pub(crate) fn plant(self, machine: &mut Machine, executor: &mut Executor) {
@@ -135,6 +145,8 @@ impl Planted {
     pub(crate) fn voters(self, history: &History, tip: Height, _: &Validator) -> Arc<ValidatorSet> {
         Arc::clone(history.at(tip.next()))
     }
+
+    pub(crate) fn plant_in_ledger(self) {}
 
     pub(crate) fn plant(self, _: &mut Machine, _: &mut Executor) {}
 

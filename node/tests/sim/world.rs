@@ -58,10 +58,10 @@ fn pick(indexes: &[usize]) -> Batch {
 /// The validators of a run.
 fn federation(faults: &Faults) -> &'static Federation {
     use std::sync::OnceLock;
-    static ALL: [OnceLock<Federation>; 4] = [const { OnceLock::new() }; 4];
+    static ALL: [OnceLock<Federation>; 6] = [const { OnceLock::new() }; 6];
     let Faults { protocol, validators, changes, .. } = *faults;
     let validators = if changes { 4 } else { validators };
-    let at = usize::from(protocol == 2) + 2 * usize::from(validators == 7);
+    let at = usize::from(protocol - 1) + 3 * usize::from(validators == 7);
     ALL[at].get_or_init(|| Federation::new(protocol, validators))
 }
 
@@ -120,6 +120,7 @@ fn run_in(
     volumes: &mut Volumes<'_>,
     keeper: Rc<dyn Keeper>,
 ) -> Report {
+    planted.plant_in_ledger();
     let federation = federation(&network.faults);
     let count = network.faults.validators;
     let nodes = (0..count.into()).map(|me| Node::new(federation, me, count, volumes)).collect();
@@ -168,7 +169,8 @@ impl World {
         let Self { federation, nodes, log, network, invariants, planted, changes, healed } = self;
         let mut scene = Scene { federation, log, network, invariants, planted: *planted };
         let transactions = changes.next(!*healed, nodes, &mut scene);
-        if !transactions.is_empty() {
+        let lies = if *healed { Vec::new() } else { changes.lies(&mut scene) };
+        for transactions in [transactions, lies].into_iter().filter(|it| !it.is_empty()) {
             self.append(&Batch { transactions });
         }
         let again = 300 + self.network.random.below(2000);
