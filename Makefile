@@ -186,7 +186,7 @@ test-launcher: tikv-build # the launcher of the TiKV stores, its pure parts
 
 .PHONY: test-planted
 test-planted: # rules broken on purpose: the simulation must notice each
-	$(TEST) --features cairn-node/planted-bugs --test sim planted
+	$(TEST) --features cairn-node/planted-bugs --test sim --test forgeries planted
 
 # With the features of test-planted, so that nothing is built again.
 .PHONY: test-seeds

@@ -10,7 +10,7 @@ use std::{
 };
 
 use crate::{
-    block::{self, Block, HeaderFault, Tip},
+    block::{self, Block, BlockReference, HeaderFault, Tip},
     election::Electorate,
     encoding::DecodeError,
     execution::{Candidate, candidates, committed, execute, reads_of},
@@ -93,6 +93,11 @@ impl Audit {
     /// The tip that the next block must extend.
     pub fn tip(&self) -> &Tip {
         &self.tip
+    }
+
+    /// The recoveries so far. Only member keys have signed them.
+    pub fn recoveries(&self) -> &[BlockReference] {
+        self.federation.recoveries()
     }
 
     /// Counts of what was verified so far.

@@ -1,6 +1,7 @@
 //! Headers and blocks: what validators propose, vote on and store.
 
 mod leaf;
+mod lineage;
 
 use std::{cmp::Ordering, sync::Arc};
 
@@ -22,10 +23,12 @@ use crate::{
 };
 
 pub use leaf::{Parts, leaf, leaf_of_parts};
+pub use lineage::{BlockReference, Lineage};
 
-/// Domain tags of an encoded header, in protocol 1 and from protocol 2 on.
+/// Domain tags of an encoded header, in protocol 1, in protocol 2, and from protocol 3 on.
 const HEADER_TAG: &[u8; 14] = b"cairn/header/1";
 const HEADER_TAG_2: &[u8; 14] = b"cairn/header/2";
+const HEADER_TAG_3: &[u8; 14] = b"cairn/header/3";
 /// Maximum size of an encoded certificate, in bytes: that of [`VALIDATORS_MAX`] signers.
 const CERTIFICATE_BYTES_MAX: usize = 8 + 4 + 32 + VALIDATORS_MAX.div_ceil(8) + VALIDATORS_MAX * 64;
 /// First bytes of an encoded block.
@@ -76,29 +79,48 @@ pub struct FederationLink {
     /// [`recovery::MARK`] in a recovery. Other values are reserved for later versions: they are
     /// hashed, and have no meaning in this one.
     pub extension: [u8; 16],
+    /// `None` before protocol 3.
+    pub lineage: Option<Lineage>,
 }
 
 impl FederationLink {
+    /// The length without the lineage.
     const BYTES: usize = 2 * 32 + 8 + 16;
+
+    fn read(reader: &mut Reader<'_>, has_lineage: bool) -> Result<Self, DecodeError> {
+        Ok(Self {
+            current: Hash(reader.array()?),
+            next: Hash(reader.array()?),
+            changed: Height(reader.u64()?),
+            extension: reader.array()?,
+            lineage: has_lineage.then(|| Lineage::read(reader)).transpose()?,
+        })
+    }
 }
 
 impl Header {
     /// The length of the binary form in protocol 1.
     pub const BYTES: usize = HEADER_TAG.len() + 4 * 32 + 4 * 8 + 2 + 2 * 4;
     /// The greatest length of the binary form.
-    pub const BYTES_MAX: usize = Self::BYTES + FederationLink::BYTES;
+    pub const BYTES_MAX: usize = Self::BYTES + FederationLink::BYTES + Lineage::BYTES;
 
     /// The binary form: domain tag, then the fields in the order of their declaration.
     pub fn encode(&self) -> Vec<u8> {
         let Self { chain, height, parent, time_ms, proposer, order_from, order_to, .. } = self;
         let Self { transactions, committed, outcomes_root, state_root, federation, .. } = self;
-        let mut writer =
-            Writer::tagged(if federation.is_some() { HEADER_TAG_2 } else { HEADER_TAG });
+        let mut writer = Writer::tagged(match federation {
+            None => HEADER_TAG,
+            Some(FederationLink { lineage: None, .. }) => HEADER_TAG_2,
+            Some(_) => HEADER_TAG_3,
+        });
         writer.raw(&chain.0).u64(height.0).raw(&parent.0).u64(*time_ms).u16(*proposer);
         writer.u64(order_from.0).u64(order_to.0).u32(*transactions).u32(*committed);
         writer.raw(&outcomes_root.0).raw(&state_root.0);
-        if let Some(FederationLink { current, next, changed, extension }) = federation {
+        if let Some(FederationLink { current, next, changed, extension, lineage }) = federation {
             writer.raw(&current.0).raw(&next.0).u64(changed.0).raw(extension);
+            if let Some(Lineage { voters, recoveries }) = lineage {
+                writer.raw(&voters.0).raw(&recoveries.0);
+            }
         }
         writer.finish()
     }
@@ -112,9 +134,10 @@ impl Header {
     /// Reads the binary form from the current offset.
     pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let malformed = reader.malformed();
-        let has_link = match reader.raw(HEADER_TAG.len())? {
-            tag if tag == HEADER_TAG => false,
-            tag if tag == HEADER_TAG_2 => true,
+        let (has_link, has_lineage) = match reader.raw(HEADER_TAG.len())? {
+            tag if tag == HEADER_TAG => (false, false),
+            tag if tag == HEADER_TAG_2 => (true, false),
+            tag if tag == HEADER_TAG_3 => (true, true),
             _ => return Err(malformed),
         };
         // The fields of a struct expression are evaluated in the order in which they are written.
@@ -130,16 +153,7 @@ impl Header {
             committed: reader.u32()?,
             outcomes_root: Hash(reader.array()?),
             state_root: Hash(reader.array()?),
-            federation: if has_link {
-                Some(FederationLink {
-                    current: Hash(reader.array()?),
-                    next: Hash(reader.array()?),
-                    changed: Height(reader.u64()?),
-                    extension: reader.array()?,
-                })
-            } else {
-                None
-            },
+            federation: has_link.then(|| FederationLink::read(reader, has_lineage)).transpose()?,
         })
     }
     /// The number of bits of the certificate's bitmap. In protocol 1 it is the number of validators
@@ -150,6 +164,14 @@ impl Header {
     /// The id of the block: SHA-256 of the binary form.
     pub fn id(&self) -> BlockId {
         BlockId(Sha256::digest(self.encode()).into())
+    }
+    /// The height and the id of the block.
+    pub fn reference(&self) -> BlockReference {
+        BlockReference { height: self.height, block_id: self.id() }
+    }
+    /// Whether the block changes the federation. A recovery does, also if it replaces no key.
+    pub fn changes_federation(&self) -> bool {
+        is_recovery(self) || self.federation.as_ref().is_some_and(|it| it.current != it.next)
     }
 }
 
@@ -206,8 +228,10 @@ fn certificate_at(block: &[u8]) -> Option<usize> {
     let header = block.strip_prefix(BLOCK_TAG)?;
     if header.starts_with(HEADER_TAG) {
         Some(BLOCK_TAG.len() + Header::BYTES)
+    } else if header.starts_with(HEADER_TAG_2) {
+        Some(BLOCK_TAG.len() + Header::BYTES + FederationLink::BYTES)
     } else {
-        header.starts_with(HEADER_TAG_2).then_some(BLOCK_TAG.len() + Header::BYTES_MAX)
+        header.starts_with(HEADER_TAG_3).then_some(BLOCK_TAG.len() + Header::BYTES_MAX)
     }
 }
 
@@ -314,8 +338,8 @@ impl Block {
         let certificate = usize::try_from(u32::from_be_bytes(*certificate)).ok()?;
         (certificate <= CERTIFICATE_BYTES_MAX).then_some(at + 4 + certificate)
     }
-    /// The number of bytes that [`Block::body_at`] needs at most. Every block has more: its
-    /// certificate has at least one signature.
+    /// The number of bytes that [`Block::body_at`] needs at most. A tiny block of protocol 1 has
+    /// fewer.
     pub const HEAD_BYTES: usize = BLOCK_TAG.len() + Header::BYTES_MAX + 4;
     /// The leaves of the Merkle tree, in order.
     pub fn leaves(&self) -> Vec<Hash> {

@@ -43,9 +43,8 @@ pub use elections::{Election, PROPOSAL_BLOCKS, PROPOSALS_AT_ONCE};
 pub use registration::REGISTRATION_BLOCKS;
 pub use tip::{FederationTip, is_named};
 
-/// Domain tags of the record, and of its two parts.
+/// Domain tags of the record, and of its second part.
 const TAG: &[u8] = b"cairn/federation/1";
-const SET_TAG: &[u8] = b"cairn/validators/1";
 const REST_TAG: &[u8] = b"cairn/elections/1";
 
 /// Maximum number of replaced consensus keys that are remembered; the oldest are forgotten.
@@ -181,9 +180,7 @@ impl Federation {
     /// The first part: domain tag, number of validators, and for each its name, consensus key, member
     /// key and power.
     pub fn encode_set(&self) -> Vec<u8> {
-        let mut writer = Writer::tagged(SET_TAG);
-        validator_set::write(&mut writer, self.set.validators());
-        writer.finish()
+        self.set.encode()
     }
 
     /// The second part: everything else. The protocol follows the fields of protocol 2, unless it is 2.

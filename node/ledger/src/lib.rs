@@ -27,7 +27,7 @@
 //!     [`upgrade`]: how they change.
 //! 12. [`block`] and [`vote`]: headers, blocks, votes and certificates.
 //! 13. [`receipt`]: an offline proof that a transaction was decided. The crate `cairn-verifier`
-//!     verifies it.
+//!     verifies it. [`trust`]: the recoveries and the checkpoint that a person has confirmed.
 //! 14. [`audit`]: verifies a whole ledger, from the first block to the last.
 
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
@@ -53,6 +53,7 @@ pub mod rules;
 pub mod signature;
 pub mod state;
 pub mod transaction;
+pub mod trust;
 pub mod upgrade;
 pub mod validator_set;
 pub mod vote;

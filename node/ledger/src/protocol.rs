@@ -77,6 +77,11 @@ impl Protocol {
         self >= Self::V3
     }
 
+    /// Headers commit to their own voters and to all earlier recoveries.
+    pub fn commits_to_recoveries(self) -> bool {
+        self >= Self::V3
+    }
+
     /// A recovery need not replace any consensus key.
     pub fn recovers_with_kept_keys(self) -> bool {
         self >= Self::V3

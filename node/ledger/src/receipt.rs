@@ -2,13 +2,13 @@
 //! Merkle path, the block's header and the certificate.
 //!
 //! This module creates receipts. The crate `cairn-verifier`, which does not depend on this one,
-//! verifies them with nothing but the genesis.
+//! verifies them with nothing but a trust file.
 //!
 //! The file is JSON (`docs/reference/receipt.md` specifies it byte for byte):
 //!
 //! | field | content |
 //! |---|---|
-//! | `format` | 1; 2 in chains of protocol 2 |
+//! | `format` | the version of the header: 1, 2 or 3 |
 //! | `chain_id` | the id of the chain, hexadecimal; it names the genesis to verify against |
 //! | `transaction` | the transaction as it was received, byte for byte |
 //! | `encoding` | how `transaction` is written: `text`, or `hex` for bytes that are not UTF-8 |
@@ -17,58 +17,27 @@
 //! | `path` | the sibling hashes from the leaf to the root, hexadecimal |
 //! | `header` | the block's header in its signed layout ([`Header::encode`]), hexadecimal |
 //! | `certificate` | `round`, and `signatures` in the order of the validators: `validator` (name) and `signature` |
-//! | `changes` | format 2: the blocks that changed the validators, see [`SetChange`] |
+//! | `voters` | format 3: the validators that voted on the block |
+//! | `changes` | from format 2 on: the [`SetChange`]s that a verifier cannot skip |
 //!
 //! The verifier trusts no field. The signatures prove the header, the header contains the root over
 //! all transactions with their outcomes, and the path leads from this transaction to that root.
 
+mod changes;
+
 use std::sync::Arc;
 
-use sha2::{Digest, Sha256};
-
+use self::changes::{Signatures, Step};
 use crate::{
     block::{Block, Header},
     execution::Outcome,
-    federation::Federation,
     genesis::Genesis,
     ids::{ChainId, Hash},
     merkle,
     validator_set::ValidatorSet,
 };
 
-/// The proof of a change of the validators: the earlier ones have signed the block that makes it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SetChange {
-    header: Header,
-    round: u32,
-    signatures: Vec<(String, [u8; 64])>,
-    /// The first part of the record after the block ([`Federation::encode_set`]).
-    validators: Vec<u8>,
-    /// The hash of its second part.
-    rest: Hash,
-}
-
-impl SetChange {
-    /// The proof of what a block changed. `voters` have signed it, `next` is the record after it.
-    pub fn of(block: &Block, voters: &ValidatorSet, next: &Federation) -> Self {
-        Self {
-            header: block.header.clone(),
-            round: block.certificate.round,
-            signatures: names(block, voters).unwrap_or_default(),
-            validators: next.encode_set(),
-            rest: Hash(Sha256::digest(next.encode_rest()).into()),
-        }
-    }
-}
-
-/// The signatures of a block's certificate, with names instead of indexes.
-fn names(block: &Block, voters: &ValidatorSet) -> Option<Vec<(String, [u8; 64])>> {
-    let signatures = block.certificate.signatures.iter().map(|(signer, signature)| {
-        let validator = voters.validators().get(usize::from(*signer))?;
-        Some((validator.name.clone(), *signature))
-    });
-    signatures.collect()
-}
+pub use changes::SetChange;
 
 /// A receipt for one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,11 +48,11 @@ pub struct Receipt {
     outcome: Outcome,
     path: Vec<Hash>,
     header: Header,
-    round: u32,
-    /// Names instead of indexes, so that a reader of the file sees who signed.
-    signatures: Vec<(String, [u8; 64])>,
+    signatures: Signatures,
+    /// [`ValidatorSet::encode`] of the voters; `None` before protocol 3.
+    voters: Option<Vec<u8>>,
     /// `None` in protocol 1.
-    changes: Option<Vec<SetChange>>,
+    changes: Option<Vec<Step>>,
 }
 
 impl Receipt {
@@ -92,7 +61,8 @@ impl Receipt {
     pub fn of(block: &Block, index: u32, genesis: &Genesis) -> Option<Self> {
         Self::after(block, index, genesis.set(), &[])
     }
-    /// The same for a block on which `voters` have voted. `changes` lead from the genesis to them.
+    /// The same for a block on which `voters` have voted. `changes` are all that lead to them from
+    /// the genesis, or from a checkpoint; the receipt has those that a verifier needs.
     pub fn after(
         block: &Block,
         index: u32,
@@ -105,6 +75,15 @@ impl Receipt {
         }
         let transaction = block.body.get(at)?.clone();
         let outcome = block.outcomes.get(at)?.clone();
+        let signatures = Signatures::of(block, voters)?;
+        let (steps, trusted) = changes::needed(changes, &signatures);
+        let link = block.header.federation.as_ref();
+        let names_voters = link.is_some_and(|link| link.lineage.is_some());
+        // Without the voters, a verifier knows only the keys of the last validators that it trusts.
+        let signatures = match trusted {
+            Some(trusted) if !names_voters => signatures.known_to(trusted),
+            _ => signatures,
+        };
         Some(Self {
             chain: voters.chain(),
             transaction,
@@ -112,9 +91,9 @@ impl Receipt {
             outcome,
             path: merkle::path(&block.leaves(), at),
             header: block.header.clone(),
-            round: block.certificate.round,
-            signatures: names(block, voters)?,
-            changes: block.header.federation.as_ref().map(|_| changes.to_vec()),
+            signatures,
+            voters: names_voters.then(|| voters.encode()),
+            changes: link.map(|_| steps),
         })
     }
     /// The receipt file: indented JSON that ends in a newline.
@@ -126,7 +105,7 @@ impl Receipt {
 
 /// The receipt file. The module documentation describes its fields.
 mod file {
-    use super::{ChainId, Hash, Outcome, SetChange};
+    use super::{ChainId, Hash, Outcome, Signatures, Step};
     use crate::refusal::RecordedRefusal;
 
     #[derive(serde::Serialize)]
@@ -140,6 +119,8 @@ mod file {
         path: &'a [Hash],
         header: String,
         certificate: CertificateField<'a>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        voters: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
         changes: Option<Vec<ChangeField<'a>>>,
     }
@@ -195,7 +176,7 @@ mod file {
                 .as_ref()
                 .map(|changes| changes.iter().map(ChangeField::from).collect());
             Self {
-                format: if changes.is_some() { 2 } else { 1 },
+                format: 1 + u16::from(changes.is_some()) + u16::from(receipt.voters.is_some()),
                 chain_id: receipt.chain,
                 transaction,
                 encoding,
@@ -203,29 +184,30 @@ mod file {
                 outcome,
                 path: &receipt.path,
                 header: hex::encode(receipt.header.encode()),
-                certificate: CertificateField::of(receipt.round, &receipt.signatures),
+                certificate: CertificateField::of(&receipt.signatures),
+                voters: receipt.voters.as_ref().map(hex::encode),
                 changes,
             }
         }
     }
 
     impl<'a> CertificateField<'a> {
-        fn of(round: u32, signatures: &'a [(String, [u8; 64])]) -> Self {
-            let signatures = signatures.iter().map(|(validator, signature)| SignatureField {
-                validator,
-                signature: hex::encode(signature),
+        fn of(Signatures { round, signers }: &'a Signatures) -> Self {
+            let signatures = signers.iter().map(|signer| SignatureField {
+                validator: &signer.name,
+                signature: hex::encode(signer.signature),
             });
-            Self { round, signatures: signatures.collect() }
+            Self { round: *round, signatures: signatures.collect() }
         }
     }
 
-    impl<'a> From<&'a SetChange> for ChangeField<'a> {
-        fn from(change: &'a SetChange) -> Self {
+    impl<'a> From<&'a Step> for ChangeField<'a> {
+        fn from(step: &'a Step) -> Self {
             Self {
-                header: hex::encode(change.header.encode()),
-                certificate: CertificateField::of(change.round, &change.signatures),
-                validators: hex::encode(&change.validators),
-                rest: change.rest,
+                header: hex::encode(step.header.encode()),
+                certificate: CertificateField::of(&step.signatures),
+                validators: hex::encode(step.next.encode()),
+                rest: step.rest,
             }
         }
     }

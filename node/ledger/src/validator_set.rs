@@ -57,6 +57,13 @@ impl ValidatorSet {
         let at = self.validators.iter().position(|v| v.consensus_key == *consensus_key)?;
         u16::try_from(at).ok()
     }
+    /// The binary form: domain tag, number of validators, and for each its name, consensus key, member
+    /// key and power.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut writer = Writer::tagged(b"cairn/validators/1");
+        write(&mut writer, &self.validators);
+        writer.finish()
+    }
     /// The total voting power.
     pub fn total_power(&self) -> u64 {
         self.validators.iter().map(|v| v.power).sum()

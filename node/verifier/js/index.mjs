@@ -2,13 +2,13 @@
 //
 //   import { load } from './index.mjs'
 //   const { verify } = await load(await readFile('cairn_verifier_wasm.wasm'))   // or fetch(…)
-//   const verdict = verify(receiptText, genesisText)
+//   const verdict = verify(receiptText, trustText)   // a trust file, or the genesis
 //   verdict.valid ? verdict.transaction_id : `${verdict.field}: ${verdict.reason}`
 //
-// Get the genesis from the federation's members. A genesis from the server that gave the receipt
-// proves nothing.
+// Get the trust file from the federation's members. One from the server that gave the receipt
+// proves nothing. A receipt behind a recovery is valid only if the trust file names that recovery.
 
-/** Maximum size of a receipt or genesis file, in bytes. */
+/** Maximum size of a receipt or trust file, in bytes. */
 export const FILE_BYTES_MAX = 1 << 20
 
 /**
@@ -21,12 +21,12 @@ export async function load(module) {
   const compiled = bytes instanceof WebAssembly.Module ? bytes : await WebAssembly.compile(bytes)
   // The module imports nothing, so it has no access to clock, network or page.
   const { exports } = await WebAssembly.instantiate(compiled, {})
-  return { verify: (receipt, genesis) => verify(exports, receipt, genesis) }
+  return { verify: (receipt, trust) => verify(exports, receipt, trust) }
 }
 
 /** Takes both files as text or bytes. Returns `{ valid: true, … }` or `{ valid: false, field, reason }`. */
-function verify({ memory, receipt_room, genesis_room, judge, verdict_at }, receipt, genesis) {
-  for (const [name, file, allocate] of [['receipt', receipt, receipt_room], ['genesis', genesis, genesis_room]]) {
+function verify({ memory, receipt_room, genesis_room, judge, verdict_at }, receipt, trust) {
+  for (const [name, file, allocate] of [['receipt', receipt, receipt_room], ['genesis', trust, genesis_room]]) {
     const bytes = typeof file === 'string' ? new TextEncoder().encode(file) : file
     if (!(bytes instanceof Uint8Array)) throw new TypeError(`${name}: must be text or a Uint8Array`)
     // One byte above the limit is enough for the module to reject the file for its size.

@@ -33,6 +33,8 @@ pub(crate) struct Signature {
 pub(crate) struct Signers {
     pub(crate) names: Vec<String>,
     pub(crate) power: u64,
+    /// The power of all validators that could have signed.
+    pub(crate) total_power: u64,
 }
 
 /// Checks the signers, then their power, then the signatures, so that cheap checks come first.
@@ -44,7 +46,8 @@ pub(crate) fn check(
     path: &str,
 ) -> Result<Signers, VerifyError> {
     let field = |at: usize, name: &str| format!("{path}.signatures[{at}].{name}");
-    let mut signed = Signers { names: Vec::new(), power: 0 };
+    let total = validators.total_power();
+    let mut signed = Signers { names: Vec::new(), power: 0, total_power: total };
     let mut keys = Vec::new();
     let mut next = 0;
     for (at, Signature { validator, .. }) in certificate.signatures.iter().enumerate() {
@@ -58,14 +61,13 @@ pub(crate) fn check(
             return Err(VerifyError::field(&field(at, "validator"), wanted));
         }
         next = index + 1;
-        // This cannot overflow: every validator counts once, and the total power
-        // is bounded.
-        signed.power += known.power;
+        // The voters in a receipt may have any power until their signatures are checked.
+        signed.power = signed.power.saturating_add(known.power);
         signed.names.push(validator.clone());
-        keys.push(if header.is_recovery { known.member_key } else { known.consensus_key });
+        keys.push(known.key_for(header));
     }
-    let (have, total) = (signed.power, validators.total_power());
-    if u128::from(have) * 3 <= u128::from(total) * 2 {
+    let have = signed.power;
+    if !is_quorum(have, total) {
         let wanted =
             format!("signers hold {have} of {total} voting power, more than two thirds are needed");
         return Err(VerifyError::field(&format!("{path}.signatures"), wanted));
@@ -79,6 +81,11 @@ pub(crate) fn check(
         }
     }
     Ok(signed)
+}
+
+/// Whether `have` is more than two thirds of `total`.
+pub(crate) fn is_quorum(have: u64, total: u64) -> bool {
+    u128::from(have) * 3 > u128::from(total) * 2
 }
 
 /// The bytes that a validator signs in its precommit for the block.

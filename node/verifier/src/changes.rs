@@ -1,18 +1,24 @@
-//! Changes of the validators, from the genesis to the block of a receipt. The validators before a
-//! change sign the block that makes it, so each change proves the next set.
+//! The way from the trusted validators to the signers of a receipt.
+//!
+//! The verifier trusts one set of validators at a time: first that of the checkpoint, or else of the
+//! genesis. A header counts if its signers hold more than two thirds of that set, whichever changes lie
+//! between. A change in the receipt is such a header, and names the next set to trust.
 
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Genesis, VerifyError,
-    certificate::{self, Certificate},
+    BlockReference, Trust, VerifyError,
+    certificate::{self, Certificate, Signers, is_quorum},
     genesis::{Validator, Validators},
-    header::Header,
+    header::{Header, take},
+    receipt::Receipt,
 };
 
 /// Domain tags of the federation's record, and of the part with the validators.
 const TAG: &[u8] = b"cairn/federation/1";
 const SET_TAG: &[u8] = b"cairn/validators/1";
+
+const CERTIFICATE: &str = "receipt.certificate";
 
 /// A block that changed the validators.
 pub(crate) struct Change {
@@ -24,57 +30,74 @@ pub(crate) struct Change {
     pub(crate) rest: [u8; 32],
 }
 
-/// The validators that vote on the block with this header: those of the genesis, or of the last
-/// change.
-pub(crate) fn voters(
-    changes: &[Change],
-    header: &Header,
-    genesis: &Genesis,
-) -> Result<Validators, VerifyError> {
-    let (mut voters, mut last) = (genesis.validators().clone(), 0);
+/// Reads the headers of the changes, and checks that they lie in order before `last`.
+pub(crate) fn headers(changes: &[Change], last: &Header) -> Result<Vec<Header>, VerifyError> {
+    let mut headers: Vec<Header> = Vec::new();
     for (at, change) in changes.iter().enumerate() {
-        let field = |name: &str| format!("receipt.changes[{at}].{name}");
-        let made = Header::read(&change.header, &field("header"))?;
-        let Some(next) = made.next_federation.filter(|_| made.chain_id == genesis.chain_id())
-        else {
+        let field = format!("receipt.changes[{at}].header");
+        let made = Header::read(&change.header, &field)?;
+        if made.next_federation.is_none() || made.chain_id != last.chain_id {
             let wanted = "not a header of this chain that names the next validators";
-            return Err(VerifyError::field(&field("header"), wanted));
-        };
-        if made.height <= last || made.height >= header.height {
-            let wanted = "changes are in the order of the chain, and before the block";
-            return Err(VerifyError::field(&field("header"), wanted));
+            return Err(VerifyError::field(&field, wanted));
         }
-        certificate::check(&change.certificate, &made, &voters, &field("certificate"))?;
+        if made.height <= headers.last().map_or(0, |it| it.height) || made.height >= last.height {
+            let wanted = "changes are in the order of the chain, and before the block";
+            return Err(VerifyError::field(&field, wanted));
+        }
+        headers.push(made);
+    }
+    Ok(headers)
+}
+
+/// Follows the changes after the checkpoint, whose headers are `made`, and checks the certificate of the
+/// receipt's own header.
+pub(crate) fn signers(
+    receipt: &Receipt,
+    (made, header): (&[Header], &Header),
+    trust: &Trust,
+) -> Result<Signers, VerifyError> {
+    let mut trusted = trust.validators().clone();
+    let from = trust.checkpoint().map_or(0, |BlockReference { height, .. }| height);
+    let changes = receipt.changes.iter().zip(made).enumerate();
+    for (at, (change, made)) in changes.filter(|(_, (_, made))| made.height > from) {
+        let field = |name: &str| format!("receipt.changes[{at}].{name}");
+        certificate::check(&change.certificate, made, &trusted, &field("certificate"))?;
         let hash = Sha256::new()
             .chain_update(TAG)
             .chain_update(Sha256::digest(&change.validators))
             .chain_update(change.rest);
-        let validators = read(&change.validators).filter(|_| next == *hash.finalize());
-        let next = validators.ok_or_else(|| {
+        let is_named = made.next_federation == Some(hash.finalize().into());
+        trusted = is_named.then(|| read(&change.validators)).flatten().ok_or_else(|| {
             VerifyError::field(&field("validators"), "not the validators that the header names")
         })?;
-        if made.is_recovery && could_vote(&voters, &next) {
-            let wanted = "a recovery, while the validators that keep their keys were a quorum";
-            return Err(VerifyError::field(&field("header"), wanted));
-        }
-        voters = next;
-        last = made.height;
     }
-    Ok(voters)
-}
+    let check = |voters| certificate::check(&receipt.certificate, header, voters, CERTIFICATE);
+    let Some(lineage) = &header.lineage else { return check(&trusted) };
 
-/// Whether the validators that keep their consensus keys have more than two thirds of the voting
-/// power.
-fn could_vote(before: &Validators, after: &Validators) -> bool {
-    let keeps = |old: &&Validator| {
-        after.find(&old.name).is_some_and(|(_, new)| new.consensus_key == old.consensus_key)
+    // Precommits of former validators do not make a decision: the voters of the block must be a
+    // quorum too.
+    let voters = receipt.voters.as_ref().filter(|it| lineage.voters == *Sha256::digest(it));
+    let voters = voters.and_then(|bytes| read(bytes)).ok_or_else(|| {
+        VerifyError::field("receipt.voters", "not the validators that the header names")
+    })?;
+    let signers = check(&voters)?;
+    let trusted_power = |name: &String| {
+        let ((_, then), (_, now)) = (trusted.find(name)?, voters.find(name)?);
+        (then.key_for(header) == now.key_for(header)).then_some(then.power)
     };
-    let kept: u64 = before.list.iter().filter(keeps).map(|it| it.power).sum();
-    u128::from(kept) * 3 > u128::from(before.total_power()) * 2
+    let have = signers.names.iter().filter_map(trusted_power).fold(0, u64::saturating_add);
+    let total = trusted.total_power();
+    if !is_quorum(have, total) {
+        let wanted = format!(
+            "signers hold {have} of the {total} voting power that is trusted, more than two thirds are needed"
+        );
+        return Err(VerifyError::field(&format!("{CERTIFICATE}.signatures"), wanted));
+    }
+    Ok(signers)
 }
 
 /// Reads domain tag, number of validators, and for each its name, consensus key, member key and
-/// power. The federation has checked them.
+/// power.
 fn read(bytes: &[u8]) -> Option<Validators> {
     let rest = &mut bytes.strip_prefix(SET_TAG)?;
     let mut validators = Vec::new();
@@ -90,10 +113,4 @@ fn read(bytes: &[u8]) -> Option<Validators> {
         });
     }
     rest.is_empty().then(|| Validators::new(validators))
-}
-
-fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
-    let (taken, left) = rest.split_first_chunk()?;
-    *rest = left;
-    Some(*taken)
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use curve25519_dalek::edwards::CompressedEdwardsY;
 use sha2::{Digest, Sha256};
 
-use crate::{VerifyError, json::Field};
+use crate::{VerifyError, header::Header, json::Field};
 
 /// Domain tag of the binary record.
 const TAG: &[u8] = b"cairn/genesis/1";
@@ -43,6 +43,13 @@ pub(crate) struct Validator {
     pub(crate) power: u64,
 }
 
+impl Validator {
+    /// The key with which it signs a header: its member key in a recovery, else its consensus key.
+    pub(crate) fn key_for(&self, header: &Header) -> [u8; 32] {
+        if header.is_recovery { self.member_key } else { self.consensus_key }
+    }
+}
+
 impl Validators {
     /// Validators that the federation has checked, in their order.
     pub(crate) fn new(list: Vec<Validator>) -> Self {
@@ -65,9 +72,11 @@ impl Genesis {
     /// # Errors
     /// When a field is invalid, or `chain_id` does not match the record.
     pub fn read(text: &[u8]) -> Result<Self, VerifyError> {
+        Self::of(Field::read("genesis", text)?)
+    }
+    pub(crate) fn of(file: Field) -> Result<Self, VerifyError> {
         let names = ["format", "name", "salt", "chain_id", "validators"];
-        let [format, name, salt, chain_id, validators] =
-            Field::read("genesis", text)?.members(names)?;
+        let [format, name, salt, chain_id, validators] = file.members(names)?;
         let protocol = format.number::<u16>()?;
         if !FORMATS.contains(&protocol) {
             return Err(format.wrong("must be 1, 2 or 3, the formats that this version reads"));
@@ -105,7 +114,7 @@ impl Genesis {
     }
 }
 
-fn read_validators(list: Field) -> Result<Validators, VerifyError> {
+pub(crate) fn read_validators(list: Field) -> Result<Validators, VerifyError> {
     let few = list.wrong("must be 1 to 128 validators");
     let list = list.list()?;
     if list.is_empty() || list.len() > VALIDATORS_MAX {

@@ -2,17 +2,21 @@
 
 use sha2::{Digest, Sha256};
 
-use crate::VerifyError;
+use crate::{BlockReference, VerifyError};
 
 /// Domain tag of a header. No other signed or hashed layout begins with it.
 const TAG: &[u8; 14] = b"cairn/header/1";
-/// The same from protocol 2 on, where a header also names the next validators.
+/// The same in protocol 2, where a header also names the next validators.
 const TAG_2: &[u8; 14] = b"cairn/header/2";
-/// The last field in the header of a recovery.
+/// The same from protocol 3 on, where it also has a [`Lineage`].
+const TAG_3: &[u8; 14] = b"cairn/header/3";
+/// The extension in the header of a recovery.
 const RECOVERY: &[u8; 16] = b"cairn/recovery/1";
 
 /// The fields of a header that a receipt needs.
 pub(crate) struct Header {
+    /// The number in its tag, which is also the format of its receipts.
+    pub(crate) version: u16,
     pub(crate) chain_id: [u8; 32],
     pub(crate) height: u64,
     pub(crate) time_ms: u64,
@@ -27,20 +31,39 @@ pub(crate) struct Header {
     /// Whether members approved the block with their member keys, after the chain had lost its
     /// quorum.
     pub(crate) is_recovery: bool,
+    /// `None` before protocol 3.
+    pub(crate) lineage: Option<Lineage>,
+}
+
+/// The hashes by which a header vouches for the part of the chain that a receipt skips.
+pub(crate) struct Lineage {
+    /// Of the validators that vote on the block.
+    pub(crate) voters: [u8; 32],
+    /// Of all recoveries before the block.
+    pub(crate) recoveries: [u8; 32],
 }
 
 impl Header {
     /// Reads the layout. Numbers are big-endian, and trailing bytes are an error.
     pub(crate) fn read(bytes: &[u8], field: &str) -> Result<Self, VerifyError> {
         Self::parse(bytes).ok_or_else(|| {
-            let wanted = "must be 184 bytes that begin with `cairn/header/1`, or 272 that begin with `cairn/header/2`, in lowercase hexadecimal digits";
+            let wanted = "must be 184 bytes that begin with `cairn/header/1`, 272 with `cairn/header/2` or 336 with `cairn/header/3`, in lowercase hexadecimal digits";
             VerifyError::field(field, wanted)
         })
     }
 
+    pub(crate) fn reference(&self) -> BlockReference {
+        BlockReference { height: self.height, block_id: self.id }
+    }
+
     fn parse(bytes: &[u8]) -> Option<Self> {
-        let has_federation = bytes.starts_with(TAG_2);
-        let rest = &mut bytes.strip_prefix(if has_federation { TAG_2 } else { TAG })?;
+        let rest = &mut &*bytes;
+        let version = match &take(rest)? {
+            TAG => 1,
+            TAG_2 => 2,
+            TAG_3 => 3,
+            _ => return None,
+        };
         let chain_id = take::<32>(rest)?;
         let height = u64::from_be_bytes(take(rest)?);
         let _parent = take::<32>(rest)?;
@@ -53,14 +76,19 @@ impl Header {
         let outcomes_root = take::<32>(rest)?;
         let _state_root = take::<32>(rest)?;
         let (mut next_federation, mut is_recovery) = (None, false);
-        if has_federation {
+        if version >= 2 {
             let _current = take::<32>(rest)?;
             next_federation = Some(take::<32>(rest)?);
             let _changed = take::<8>(rest)?;
             is_recovery = take(rest)? == *RECOVERY;
         }
+        let lineage = match version {
+            3 => Some(Lineage { voters: take(rest)?, recoveries: take(rest)? }),
+            _ => None,
+        };
         let id = Sha256::digest(bytes).into();
         rest.is_empty().then_some(Self {
+            version,
             chain_id,
             height,
             time_ms,
@@ -69,11 +97,12 @@ impl Header {
             id,
             next_federation,
             is_recovery,
+            lineage,
         })
     }
 }
 
-fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
+pub(crate) fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     let (taken, left) = rest.split_first_chunk()?;
     *rest = left;
     Some(*taken)

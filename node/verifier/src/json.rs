@@ -68,6 +68,16 @@ impl Field {
         }))
     }
 
+    /// Whether this is an object with a field of this name.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        matches!(&self.value, Some(JsonValue::Object(all)) if all.iter().any(|it| it.0 == name))
+    }
+
+    /// The same value with another path.
+    pub(crate) fn named(self, path: &str) -> Self {
+        Self { path: path.to_owned(), ..self }
+    }
+
     /// `None` when the field is missing.
     pub(crate) fn optional(self) -> Option<Self> {
         self.value.is_some().then_some(self)
@@ -109,6 +119,12 @@ impl Field {
                 "must be a whole number of {bits} bits, written without fraction or exponent"
             ))
         })
+    }
+
+    /// Any number of bytes, written as lowercase hexadecimal digits.
+    pub(crate) fn digits(&self) -> Result<Vec<u8>, VerifyError> {
+        let wanted = "must be lowercase hexadecimal digits";
+        from_hex(self.text(wanted)?).ok_or_else(|| self.wrong(wanted))
     }
 
     /// Exactly `N` bytes, written as lowercase hexadecimal digits.

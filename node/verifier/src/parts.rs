@@ -33,12 +33,14 @@ pub(crate) fn leaf(receipt: &Receipt) -> Result<[u8; 32], VerifyError> {
 /// The same receipt with a hash in place of the free-form data. It proves the same, apart from that
 /// data. Of a refused transaction nothing is left but the reason.
 ///
+/// The hash has no salt: data that can be guessed, such as a date of birth, can be found by trying.
+///
 /// # Errors
 /// When the receipt cannot be read, or has format 1, which does not allow this.
 pub fn without_data(receipt: &[u8]) -> Result<String, VerifyError> {
     let read = Receipt::read(receipt)?;
     if read.format == 1 {
-        let wanted = "is 1, in which a receipt needs the whole transaction: only chains of protocol 2 allow this";
+        let wanted = "is 1, in which a receipt needs the whole transaction: chains of protocol 2 and later allow this";
         return Err(VerifyError::field("receipt.format", wanted));
     }
     let text = receipt.strip_prefix(b"\xef\xbb\xbf").unwrap_or(receipt);

@@ -7,8 +7,9 @@ use crate::{
     json::{Field, from_hex},
 };
 
-/// The versions of the file format. The second one has the changes of the validators.
-const FORMATS: std::ops::RangeInclusive<u16> = 1..=2;
+/// The versions of the file format. The second one has changes of the validators, the third one
+/// also the voters.
+const FORMATS: std::ops::RangeInclusive<u16> = 1..=3;
 /// Maximum size of a transaction, in bytes.
 const TRANSACTION_BYTES_MAX: usize = 64 * 1024;
 /// Maximum length of the text of a refusal, in bytes.
@@ -35,13 +36,15 @@ pub(crate) struct Receipt {
     pub(crate) format: u16,
     pub(crate) chain_id: [u8; 32],
     pub(crate) transaction: Vec<u8>,
-    /// Stands for the free-form data, if the receipt lacks it. Only in format 2.
+    /// Stands for the free-form data, if the receipt lacks it. Not in format 1.
     pub(crate) data_hash: Option<[u8; 32]>,
     pub(crate) index: u32,
     pub(crate) outcome: Outcome,
     pub(crate) path: Vec<[u8; 32]>,
     pub(crate) header: Vec<u8>,
     pub(crate) certificate: Certificate,
+    /// The validators that voted on the block. Only in format 3.
+    pub(crate) voters: Option<Vec<u8>>,
     /// Empty in format 1.
     pub(crate) changes: Vec<Change>,
 }
@@ -59,6 +62,7 @@ impl Receipt {
             path,
             header,
             certificate,
+            voters,
             changes,
         ] = Field::read("receipt", text)?.members([
             "format",
@@ -71,14 +75,15 @@ impl Receipt {
             "path",
             "header",
             "certificate",
+            "voters",
             "changes",
         ])?;
         let number = format.number::<u16>()?;
         if !FORMATS.contains(&number) {
-            return Err(format.wrong("must be 1 or 2, the formats that this version reads"));
+            return Err(format.wrong("must be 1, 2 or 3, the formats that this version reads"));
         }
         let changes = match (number, changes.optional()) {
-            (1, Some(changes)) => return Err(changes.wrong("only format 2 has this field")),
+            (1, Some(changes)) => return Err(changes.wrong("format 1 lacks this field")),
             (_, None) => Vec::new(),
             (_, Some(changes)) => {
                 changes.list()?.into_iter().map(read_change).collect::<Result<_, _>>()?
@@ -86,9 +91,15 @@ impl Receipt {
         };
         let data_hash = data_hash.optional();
         if let Some(data_hash) = data_hash.as_ref().filter(|_| number == 1) {
-            return Err(data_hash.wrong("only format 2 has this field"));
+            return Err(data_hash.wrong("format 1 lacks this field"));
         }
-        let digits = "must be lowercase hexadecimal digits";
+        let voters = match number {
+            3 => Some(voters.digits()?),
+            _ => match voters.optional() {
+                Some(voters) => return Err(voters.wrong("only format 3 has this field")),
+                None => None,
+            },
+        };
         Ok(Self {
             format: number,
             chain_id: chain_id.bytes()?,
@@ -97,8 +108,9 @@ impl Receipt {
             index: index.number()?,
             outcome: read_outcome(outcome)?,
             path: path.list()?.iter().map(Field::bytes).collect::<Result<_, _>>()?,
-            header: from_hex(header.text(digits)?).ok_or_else(|| header.wrong(digits))?,
+            header: header.digits()?,
             certificate: read_certificate(certificate)?,
+            voters,
             changes,
         })
     }
@@ -107,12 +119,10 @@ impl Receipt {
 fn read_change(change: Field) -> Result<Change, VerifyError> {
     let [header, certificate, validators, rest] =
         change.members(["header", "certificate", "validators", "rest"])?;
-    let digits = "must be lowercase hexadecimal digits";
-    let bytes = |field: Field| from_hex(field.text(digits)?).ok_or_else(|| field.wrong(digits));
     Ok(Change {
-        header: bytes(header)?,
+        header: header.digits()?,
         certificate: read_certificate(certificate)?,
-        validators: bytes(validators)?,
+        validators: validators.digits()?,
         rest: rest.bytes()?,
     })
 }

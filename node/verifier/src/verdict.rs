@@ -1,6 +1,6 @@
 //! What a verified receipt proves, and the result of a verification as JSON.
 
-use crate::{Genesis, Outcome, VerifyError, verify};
+use crate::{BlockReference, Outcome, Trust, VerifyError};
 
 /// What a verified receipt proves.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,13 +28,15 @@ pub struct Proven {
     pub signed_power: u64,
     /// The total voting power.
     pub total_power: u64,
+    /// The recoveries up to the block, oldest first. The trust file names each.
+    pub recoveries: Vec<BlockReference>,
 }
 
-/// Verifies a receipt against a genesis, both given as files. Returns JSON: `{"valid": true, …}`
+/// Verifies a receipt against a trust file or a genesis, both given as files. Returns JSON: `{"valid": true, …}`
 /// with the fields of [`Proven`], or `{"valid": false, "field": …, "reason": …}`. Both files may be
 /// any bytes.
-pub fn verdict(receipt: &[u8], genesis: &[u8]) -> String {
-    let answer = Genesis::read(genesis).and_then(|genesis| verify(receipt, &genesis));
+pub fn verdict(receipt: &[u8], trust: &[u8]) -> String {
+    let answer = Trust::read(trust).and_then(|trust| trust.verify(receipt));
     match answer {
         Ok(proven) => proven.to_json(),
         Err(invalid) => invalid.to_json(),
@@ -43,7 +45,7 @@ pub fn verdict(receipt: &[u8], genesis: &[u8]) -> String {
 }
 
 impl Proven {
-    /// The result as JSON, with `"valid": true`.
+    /// The result as JSON, with `"valid": true`. It has `recoveries` only if there are any.
     pub fn to_json(&self) -> serde_json::Value {
         let Self { chain, chain_id, transaction_id, outcome, height, index, .. } = self;
         let Self { block_id, time_ms, signers, signed_power, total_power, .. } = self;
@@ -53,7 +55,7 @@ impl Proven {
                 ("refused", Some(serde_json::json!({ "number": number, "text": text })))
             }
         };
-        serde_json::json!({
+        let mut json = serde_json::json!({
             "valid": true,
             "chain": chain,
             "chain_id": hex::encode(chain_id),
@@ -67,7 +69,12 @@ impl Proven {
             "signers": signers,
             "signed_power": signed_power,
             "total_power": total_power,
-        })
+        });
+        if !self.recoveries.is_empty() {
+            let fields = |it: &BlockReference| serde_json::json!({ "height": it.height, "block_id": hex::encode(it.block_id) });
+            json["recoveries"] = self.recoveries.iter().map(fields).collect();
+        }
+        json
     }
 }
 

@@ -32,6 +32,7 @@ fn a_receipt_proves_the_outcome_in_the_block() {
             signers: ["member-0", "member-2", "member-3"].map(str::to_owned).to_vec(),
             signed_power: 3,
             total_power: 4,
+            recoveries: Vec::new(),
         };
         let receipt = chain.receipt(&block, index);
         assert_eq!(verify(receipt.as_bytes(), &chain.trusted()), Ok(proven));

@@ -12,7 +12,7 @@ use cairn_ledger::{
     vote::{VoteKind, vote_sign_bytes},
 };
 use cairn_verifier::verdict;
-use common::{Chain, changed, four, weighted};
+use common::{Chain, changed, changing::Changing, four, weighted};
 use serde_json::{Value, json};
 
 fn directory() -> PathBuf {
@@ -30,11 +30,23 @@ fn vector_files() -> Vec<(&'static str, String)> {
         ("weighted.json", WEIGHTED, &heavy, &heavy_block, heavy.receipt(&heavy_block, 0)),
         ("changed.json", CHANGED, &changing, &last, after_change),
     ];
-    let proven: Value = receipts.iter().map(proof).collect();
+    let Recovered { genesis, trust, checkpoint, receipt: recovered, .. } = recovered();
+    let mut proven: Vec<Value> = receipts.iter().map(proof).collect();
+    for (file, trust) in [(TRUST, &trust), (CHECKPOINT, &checkpoint)] {
+        let verdict: Value =
+            serde_json::from_str(&verdict(recovered.as_bytes(), trust.as_bytes())).unwrap();
+        assert_eq!(verdict["recoveries"][0]["height"], 16, "{verdict}");
+        proven.push(json!({"receipt": "recovered.json", "genesis": file, "verdict": verdict}));
+    }
+    let proven = Value::from(proven);
     let mut files = vec![
         ("genesis.json", chain.genesis.to_json()),
         (WEIGHTED, heavy.genesis.to_json()),
         (CHANGED, changing.genesis.to_json()),
+        (RECOVERED, genesis),
+        (TRUST, trust),
+        (CHECKPOINT, checkpoint),
+        ("recovered.json", recovered),
         ("proven.json", format!("{proven:#}\n")),
         ("broken.json", format!("{:#}\n", Value::from(broken()))),
     ];
@@ -44,6 +56,46 @@ fn vector_files() -> Vec<(&'static str, String)> {
 
 const WEIGHTED: &str = "genesis-weighted.json";
 const CHANGED: &str = "genesis-changed.json";
+const RECOVERED: &str = "genesis-recovered.json";
+const TRUST: &str = "trust-recovered.json";
+const CHECKPOINT: &str = "trust-checkpoint.json";
+
+/// The files of a chain of protocol 3 with three changes of a power, a recovery that replaces no key,
+/// and two registrations.
+struct Recovered {
+    genesis: String,
+    trust: String,
+    checkpoint: String,
+    receipt: String,
+    invalid: Vec<Value>,
+}
+
+fn recovered() -> Recovered {
+    let mut chain = Changing::new(3);
+    [2, 1, 2].into_iter().for_each(|power| chain.set_power(0, power));
+    let mut abandoned = chain.clone();
+    let own = chain.recover(&[]);
+    let mut former = chain.clone();
+    let mut hidden: Value = serde_json::from_str(&former.receipt()).unwrap();
+    list(&mut hidden["changes"]).clear();
+    let mut older = hidden.clone();
+    older["format"] = 2.into();
+    older.as_object_mut().unwrap().remove("voters");
+    (0..2).for_each(|at| chain.register(at));
+    let (checkpoint, receipt) = (chain.checkpoint().to_json(), chain.receipt());
+    (0..3).for_each(|_| drop((abandoned.decide(), former.decide())));
+    #[rustfmt::skip]
+    let invalid = vec![
+        case("a recovery that is not named",      RECOVERED,  "trust.recoveries", receipt.clone()),
+        case("member keys alone",                 RECOVERED,  "trust.recoveries", own),
+        case("a hidden recovery",                 RECOVERED,  "receipt.changes",  format!("{hidden:#}\n")),
+        case("format 3 passed off as 2",          RECOVERED,  "receipt.format",   format!("{older:#}\n")),
+        case("an abandoned branch",               TRUST,      "trust.recoveries", abandoned.receipt()),
+        case("keys from before the checkpoint",   CHECKPOINT, SIGNATURES,         former.receipt()),
+    ];
+    let (genesis, trust) = (chain.genesis.to_json(), chain.trust().to_json());
+    Recovered { genesis, trust, checkpoint, receipt, invalid }
+}
 
 /// The file of a receipt, that of its genesis, its chain and block, and its text.
 type Valid<'a> = (&'a str, &'a str, &'a Chain, &'a Block, String);
@@ -79,6 +131,7 @@ fn broken() -> Vec<Value> {
     broken.extend(spoilt_trees(&chain.receipt(&block, 0), &chain.receipt(&block, 1)));
     broken.extend(of_others());
     broken.extend(spoilt_changes());
+    broken.extend(recovered().invalid);
     broken
 }
 

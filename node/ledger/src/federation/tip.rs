@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Federation;
 use crate::{
-    block::{FederationLink, Header},
+    block::{BlockReference, FederationLink, Header, Lineage},
     election::Electorate,
     encoding::DecodeError,
     genesis::Genesis,
@@ -23,20 +23,27 @@ pub struct FederationTip {
     hash: Hash,
     /// The height of the block that changed it last.
     changed: Height,
+    /// Oldest first. They are not in the record, whose hash protocol 2 has fixed without them.
+    recoveries: Arc<[BlockReference]>,
 }
 
 impl FederationTip {
     /// Before the first block.
     pub fn founded(genesis: &Genesis) -> Self {
-        Self::of(Federation::founded(genesis), Height(0))
+        let record = Arc::new(Federation::founded(genesis));
+        Self { hash: record.hash(), record, changed: Height(0), recoveries: Arc::default() }
     }
 
-    fn of(record: Federation, changed: Height) -> Self {
-        Self { hash: record.hash(), record: Arc::new(record), changed }
+    fn with(&self, record: Federation, changed: Height) -> Self {
+        let recoveries = Arc::clone(&self.recoveries);
+        Self { hash: record.hash(), record: Arc::new(record), changed, recoveries }
     }
 
     fn link(&self, next: &Self, extension: [u8; 16]) -> FederationLink {
-        FederationLink { current: self.hash, next: next.hash, changed: self.changed, extension }
+        let has_lineage = self.rules().commits_to_recoveries();
+        let lineage = has_lineage.then(|| Lineage::of(self.set(), &self.recoveries));
+        let changed = self.changed;
+        FederationLink { current: self.hash, next: next.hash, changed, extension, lineage }
     }
 
     /// The protocol of the next block.
@@ -70,7 +77,12 @@ impl FederationTip {
     /// # Errors
     /// When the bytes are malformed.
     pub fn with_elections(&self, elections: &[u8], changed: Height) -> Result<Self, DecodeError> {
-        Ok(Self::of(self.record.with_elections(elections)?, changed))
+        Ok(self.with(self.record.with_elections(elections)?, changed))
+    }
+
+    /// The blocks with which the chain continued after the loss of a quorum, oldest first.
+    pub fn recoveries(&self) -> &[BlockReference] {
+        &self.recoveries
     }
 
     /// The voters in elections.
@@ -89,12 +101,13 @@ impl FederationTip {
         committed: impl IntoIterator<Item = &'a Parsed>,
     ) -> (Self, Option<FederationLink>) {
         let record = self.record.after(height, committed);
-        let next = record.map_or_else(|| self.clone(), |record| Self::of(record, height));
+        let next = record.map_or_else(|| self.clone(), |record| self.with(record, height));
         let link = next.rules().changes_validators().then(|| self.link(&next, [0; 16]));
         (next, link)
     }
 
-    /// The same for a [`recovery`] with these registrations.
+    /// The same for a [`recovery`] with these registrations. Its id is not known yet:
+    /// [`FederationTip::decided`] adds it.
     ///
     /// # Errors
     /// In protocol 1; in protocol 2 when the validators that keep their keys are a quorum.
@@ -110,9 +123,18 @@ impl FederationTip {
         if !self.rules().recovers_with_kept_keys() {
             recovery::check(self.set(), record.set())?;
         }
-        let next = Self::of(record, height);
+        let next = self.with(record, height);
         let link = self.link(&next, recovery::MARK);
         Ok((next, link))
+    }
+
+    /// Completes the federation after a block, once that block is decided.
+    #[must_use]
+    pub fn decided(mut self, header: &Header) -> Self {
+        if recovery::is_recovery(header) {
+            self.recoveries = self.recoveries.iter().copied().chain([header.reference()]).collect();
+        }
+        self
     }
 
     /// Whether a block stays in protocol 1, whatever its transactions are. Programs that know only
@@ -136,7 +158,7 @@ impl FederationTip {
         } else {
             self.after(header.height, committed)
         };
-        is_named(header, link.as_ref()).then_some(next)
+        is_named(header, link.as_ref()).then(|| next.decided(header))
     }
 }
 

@@ -2,10 +2,12 @@
 
 #![allow(dead_code, reason = "each test file uses some of it")]
 
+pub(crate) mod changing;
+
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{Block, FederationLink, Header, leaf, leaf_of_parts},
+    block::{Block, FederationLink, Header, Lineage, leaf, leaf_of_parts},
     execution::Outcome,
     federation::{Federation, FederationTip},
     genesis::{Genesis, Validator},
@@ -68,6 +70,8 @@ impl Chain {
             next: record,
             changed: Height(0),
             extension: [0; 16],
+            lineage: (self.genesis.rules().commits_to_recoveries())
+                .then(|| Lineage::of(self.genesis.set(), &[])),
         });
         let leaf = if federation.is_some() { leaf_of_parts } else { leaf };
         let leaves: Vec<Hash> = (0..)

@@ -35,13 +35,13 @@ pub extern "C" fn receipt_room(bytes: usize) -> usize {
     allocate(&RECEIPT, bytes)
 }
 
-/// Allocates the buffer for a genesis, as [`receipt_room`] does for a receipt.
+/// Allocates the buffer for a trust file or a genesis, as [`receipt_room`] does for a receipt.
 #[unsafe(no_mangle)]
 pub extern "C" fn genesis_room(bytes: usize) -> usize {
     allocate(&GENESIS, bytes)
 }
 
-/// Verifies the receipt against the genesis and returns the length of the verdict, in bytes.
+/// Verifies the receipt against the trust file and returns the length of the verdict, in bytes.
 #[unsafe(no_mangle)]
 pub extern "C" fn judge() -> usize {
     let verdict = cairn_verifier::verdict(&lock(&RECEIPT), &lock(&GENESIS));

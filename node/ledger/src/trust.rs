@@ -1,0 +1,212 @@
+//! The trust file: the genesis of a chain, and the recoveries and the checkpoint that a person has
+//! confirmed with its members.
+//!
+//! Signatures alone cannot tell the chain from a forgery by member keys, or by consensus keys of long
+//! ago. A genesis file is a trust file that names neither.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
+
+use crate::{
+    block::{BlockReference, Header},
+    encoding::Writer,
+    genesis::{Genesis, Validator},
+    ids::{BlockId, Hash, Height},
+    validator_set::ValidatorSet,
+};
+
+/// Domain tag of the fingerprint.
+const TAG: &[u8] = b"cairn/trust/1";
+
+/// The version of the file's format.
+const FORMAT: u16 = 1;
+
+/// The content of a trust file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trust {
+    genesis: Arc<Genesis>,
+    /// Oldest first, at most one for a height.
+    recoveries: Vec<BlockReference>,
+    checkpoint: Option<Checkpoint>,
+}
+
+/// A block of the chain, and the validators after it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Checkpoint {
+    /// The block.
+    pub block: BlockReference,
+    /// The validators that vote on the next block.
+    pub validators: Arc<ValidatorSet>,
+}
+
+/// Why a trust file is invalid, or a chain is not the trusted one.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TrustError {
+    /// The text is neither a trust file nor a genesis.
+    #[error("{0}")]
+    Invalid(String),
+    /// The trust file has another block at this height.
+    #[error("block {} is {found}, and the trust file names {}", trusted.height, trusted.block_id)]
+    OtherBlock {
+        /// The block in the trust file.
+        trusted: BlockReference,
+        /// The id of the other block.
+        found: BlockId,
+    },
+    /// The checkpoint has other validators.
+    #[error("the validators after block {0} are not those of the checkpoint in the trust file")]
+    OtherValidators(Height),
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TrustFile<G> {
+    format: u16,
+    genesis: G,
+    recoveries: Vec<BlockReference>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    checkpoint: Option<CheckpointField>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct CheckpointField {
+    height: Height,
+    block_id: BlockId,
+    validators: Vec<Validator>,
+}
+
+impl Trust {
+    /// Trusts a genesis and nothing else.
+    pub fn of(genesis: Arc<Genesis>) -> Self {
+        Self { genesis, recoveries: Vec::new(), checkpoint: None }
+    }
+
+    /// Reads a trust file or a genesis file.
+    ///
+    /// # Errors
+    /// [`TrustError::Invalid`], with the field.
+    pub fn from_json(text: &str) -> Result<Self, TrustError> {
+        let invalid = |why: &dyn std::fmt::Display| TrustError::Invalid(why.to_string());
+        let genesis = |text| Genesis::from_json(text).map(Arc::new).map_err(|it| invalid(&it));
+        if !is_trust_file(text) {
+            return genesis(text).map(Self::of);
+        }
+        let file: TrustFile<&RawValue> = serde_json::from_str(text)
+            .map_err(|error| invalid(&format!("not a trust file: {error}")))?;
+        if file.format != FORMAT {
+            return Err(invalid(&"its format is that of a later version"));
+        }
+        if !file.recoveries.is_sorted_by(|a, b| a.height < b.height) {
+            return Err(invalid(&"recoveries must be in the order of the chain, each once"));
+        }
+        let mut trust = Self::of(genesis(file.genesis.get())?);
+        trust.recoveries = file.recoveries;
+        if let Some(CheckpointField { height, block_id, validators }) = file.checkpoint {
+            let validators = trust.genesis.set().with(validators);
+            let validators = validators.map_err(|why| invalid(&format!("checkpoint: {why}")))?;
+            let block = BlockReference { height, block_id };
+            trust.set_checkpoint(Checkpoint { block, validators: Arc::new(validators) })?;
+        }
+        if trust.blocks().any(|block| block.height == Height(0)) {
+            return Err(invalid(&"a height is 0, and the first block is 1"));
+        }
+        Ok(trust)
+    }
+
+    /// The trust file: indented JSON that ends in a newline.
+    pub fn to_json(&self) -> String {
+        let genesis: serde_json::Value =
+            serde_json::from_str(&self.genesis.to_json()).expect("a genesis writes JSON");
+        let checkpoint = self.checkpoint.as_ref().map(|it| CheckpointField {
+            height: it.block.height,
+            block_id: it.block.block_id,
+            validators: it.validators.validators().to_vec(),
+        });
+        let recoveries = self.recoveries.clone();
+        let file = TrustFile { format: FORMAT, genesis, recoveries, checkpoint };
+        serde_json::to_string_pretty(&file).expect("these fields always serialise") + "\n"
+    }
+
+    /// The hash of all that is trusted, for people to compare.
+    pub fn fingerprint(&self) -> Hash {
+        let mut writer = Writer::tagged(TAG);
+        writer.raw(&self.genesis.chain().0).u64(self.recoveries.len() as u64);
+        for BlockReference { height, block_id } in self.blocks() {
+            writer.u64(height.0).raw(&block_id.0);
+        }
+        if let Some(checkpoint) = &self.checkpoint {
+            writer.raw(&checkpoint.validators.encode());
+        }
+        Hash(Sha256::digest(writer.finish()).into())
+    }
+
+    /// The genesis.
+    pub fn genesis(&self) -> &Arc<Genesis> {
+        &self.genesis
+    }
+
+    /// The confirmed recoveries, oldest first.
+    pub fn recoveries(&self) -> &[BlockReference] {
+        &self.recoveries
+    }
+
+    /// The checkpoint.
+    pub fn checkpoint(&self) -> Option<&Checkpoint> {
+        self.checkpoint.as_ref()
+    }
+
+    /// All blocks that the file names: the recoveries, then the checkpoint.
+    pub fn blocks(&self) -> impl Iterator<Item = BlockReference> + '_ {
+        self.recoveries.iter().copied().chain(self.checkpoint.as_ref().map(|it| it.block))
+    }
+
+    /// Names a recovery. Naming it again changes nothing.
+    ///
+    /// # Errors
+    /// When the file has another block at that height.
+    pub fn add_recovery(&mut self, recovery: BlockReference) -> Result<(), TrustError> {
+        self.check_block(recovery)?;
+        if let Err(at) = self.recoveries.binary_search(&recovery) {
+            self.recoveries.insert(at, recovery);
+        }
+        Ok(())
+    }
+
+    /// Replaces the checkpoint.
+    ///
+    /// # Errors
+    /// When the file has another block at that height.
+    pub fn set_checkpoint(&mut self, checkpoint: Checkpoint) -> Result<(), TrustError> {
+        self.check_block(checkpoint.block)?;
+        self.checkpoint = Some(checkpoint);
+        Ok(())
+    }
+
+    /// Checks a header against the blocks that the file names.
+    ///
+    /// # Errors
+    /// When the file has another block at that height.
+    pub fn check(&self, header: &Header) -> Result<(), TrustError> {
+        let is_named = self.blocks().any(|block| block.height == header.height);
+        if is_named { self.check_block(header.reference()) } else { Ok(()) }
+    }
+
+    fn check_block(&self, block: BlockReference) -> Result<(), TrustError> {
+        let other = self.blocks().find(|it| it.height == block.height && *it != block);
+        let found = block.block_id;
+        other.map_or(Ok(()), |trusted| Err(TrustError::OtherBlock { trusted, found }))
+    }
+}
+
+/// Whether a text is meant as a trust file, and not as a plain genesis.
+pub fn is_trust_file(text: &str) -> bool {
+    #[derive(Deserialize)]
+    struct Outline {
+        genesis: Option<serde::de::IgnoredAny>,
+    }
+    serde_json::from_str(text).is_ok_and(|it: Outline| it.genesis.is_some())
+}

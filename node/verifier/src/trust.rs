@@ -1,0 +1,132 @@
+//! The trust file: a genesis, and the recoveries and the checkpoint that the verifying person has
+//! confirmed with the members. A genesis file is a trust file that names neither.
+
+use std::fmt;
+
+use crate::{
+    Genesis, VerifyError,
+    genesis::{Validators, read_validators},
+    json::Field,
+};
+
+/// The version of the file's format.
+const FORMAT: u16 = 1;
+
+/// All that the verifying party trusts.
+#[derive(Clone, Debug)]
+pub struct Trust {
+    pub(crate) genesis: Genesis,
+    /// Oldest first.
+    pub(crate) recoveries: Vec<BlockReference>,
+    /// A block, and the validators after it.
+    checkpoint: Option<(BlockReference, Validators)>,
+    #[cfg(feature = "planted-bugs")]
+    pub(crate) plant: Option<crate::Plant>,
+}
+
+/// A block by its height and id. As text it is `HEIGHT:ID`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BlockReference {
+    /// The height of the block.
+    pub height: u64,
+    /// The id of the block.
+    pub block_id: [u8; 32],
+}
+
+impl fmt::Display for BlockReference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.height, hex::encode(self.block_id))
+    }
+}
+
+impl From<Genesis> for Trust {
+    fn from(genesis: Genesis) -> Self {
+        Self {
+            genesis,
+            recoveries: Vec::new(),
+            checkpoint: None,
+            #[cfg(feature = "planted-bugs")]
+            plant: None,
+        }
+    }
+}
+
+impl Trust {
+    /// Reads a trust file or a genesis file.
+    ///
+    /// # Errors
+    /// When a field is invalid.
+    pub fn read(text: &[u8]) -> Result<Self, VerifyError> {
+        let file = Field::read("genesis", text)?;
+        if !file.has("genesis") {
+            return Genesis::of(file).map(Self::from);
+        }
+        let [format, genesis, recoveries, checkpoint] =
+            file.named("trust").members(["format", "genesis", "recoveries", "checkpoint"])?;
+        if format.number::<u16>()? != FORMAT {
+            return Err(format.wrong("must be 1, the format that this version reads"));
+        }
+        let mut trust = Self::from(Genesis::of(genesis)?);
+        for recovery in recoveries.list()? {
+            let [height, block_id] = recovery.members(["height", "block_id"])?;
+            let recovery = read_block(&height, &block_id)?;
+            if trust.recoveries.last().is_some_and(|last| last.height >= recovery.height) {
+                return Err(height.wrong("recoveries must be in the order of the chain, each once"));
+            }
+            trust.recoveries.push(recovery);
+        }
+        if let Some(checkpoint) = checkpoint.optional() {
+            let [height, block_id, validators] =
+                checkpoint.members(["height", "block_id", "validators"])?;
+            let block = read_block(&height, &block_id)?;
+            if trust.contradicts(block).is_some() {
+                return Err(block_id.wrong("a recovery at this height has another id"));
+            }
+            trust.checkpoint = Some((block, read_validators(validators)?));
+        }
+        Ok(trust)
+    }
+
+    /// The block of the checkpoint.
+    pub fn checkpoint(&self) -> Option<BlockReference> {
+        self.checkpoint.as_ref().map(|(block, _)| *block)
+    }
+
+    /// The validators with which a verification begins.
+    pub(crate) fn validators(&self) -> &Validators {
+        self.checkpoint.as_ref().map_or(self.genesis.validators(), |(_, validators)| validators)
+    }
+
+    /// The block that the file names at the same height, if it is another one.
+    pub(crate) fn contradicts(&self, block: BlockReference) -> Option<BlockReference> {
+        let mut named = self.recoveries.iter().copied().chain(self.checkpoint());
+        named.find(|it| it.height == block.height && *it != block)
+    }
+
+    /// Adds to a failed check of signers what the checkpoint has to do with it. `height` is that of
+    /// the receipt.
+    pub(crate) fn explain(&self, error: VerifyError, height: u64) -> VerifyError {
+        match (self.checkpoint().map(|block| block.height), error) {
+            (Some(from), error) if height <= from => VerifyError::field(
+                "trust.checkpoint",
+                format!(
+                    "block {height} is not after the checkpoint at height {from}, whose validators have not signed it ({error}): only a trust file with an earlier checkpoint or none can verify it"
+                ),
+            ),
+            (Some(from), VerifyError::Field { field, wanted }) => VerifyError::field(
+                &field,
+                format!(
+                    "{wanted}; the trust file begins at height {from}, so fetch the receipt with `--checkpoint {from}`"
+                ),
+            ),
+            (_, error) => error,
+        }
+    }
+}
+
+fn read_block(height: &Field, block_id: &Field) -> Result<BlockReference, VerifyError> {
+    match height.number()? {
+        0 => Err(height.wrong("must be at least 1")),
+        height => Ok(BlockReference { height, block_id: block_id.bytes()? }),
+    }
+}

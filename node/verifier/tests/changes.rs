@@ -1,0 +1,144 @@
+//! Receipts skip changes of the validators, and begin at a checkpoint.
+
+#![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
+
+mod common;
+
+use cairn_ledger::{receipt::Receipt, trust::Trust};
+use common::changing::{Changing, verified};
+use serde_json::{Value, json};
+
+fn steps(receipt: &str) -> usize {
+    serde_json::from_str::<Value>(receipt).unwrap()["changes"].as_array().unwrap().len()
+}
+
+#[test]
+fn a_receipt_has_at_most_8_kib_after_twenty_changes_of_a_power() {
+    type Power = fn(u64) -> u64;
+    let table: [Power; 3] = [|at| at + 2, |at| 2 - at % 2, |at| 2 + at.min(24 - at)];
+    for (protocol, power) in [2, 3].into_iter().flat_map(|it| table.map(|power| (it, power))) {
+        for (first_signer, turn) in (0..4).flat_map(|first| [(first, 0), (first, 1)]) {
+            let mut chain = Changing::new(protocol);
+            chain.first_signer = first_signer;
+            for at in 0..20 {
+                chain.set_power(0, power(at));
+                chain.first_signer += turn;
+                let receipt = chain.receipt();
+                verified(&receipt, &chain.trust()).unwrap();
+                assert!(receipt.len() <= 8192, "{} bytes: {receipt}", receipt.len());
+            }
+        }
+    }
+}
+
+#[test]
+fn a_receipt_is_valid_after_10_000_changes_of_powers_or_addresses() {
+    for protocol in [2, 3] {
+        let mut chain = Changing::new(protocol);
+        for at in 0..10_000_u64 {
+            // Each validator in turn gains most of the power and loses it. A new address leaves the
+            // validators as they are, as every second of these changes does.
+            let (validator, phase) = (at / 40 % 4, at / 2 % 20);
+            chain.first_signer = validator as usize;
+            chain.set_power(validator as usize, 1 + phase.min(19 - phase));
+        }
+        for power in 2..10 {
+            chain.set_power(chain.first_signer, power);
+        }
+        let receipt = chain.receipt();
+        verified(&receipt, &chain.trust()).unwrap();
+        assert!((1..=15).contains(&steps(&receipt)), "{receipt}");
+        eprintln!("protocol {protocol}: {} bytes, {} steps", receipt.len(), steps(&receipt));
+    }
+}
+
+#[test]
+fn replaced_keys_cost_at_most_a_step_each_or_a_checkpoint() {
+    for protocol in [2, 3] {
+        let mut chain = Changing::new(protocol);
+        (0..12).for_each(|at| chain.register(at % 4));
+        let (checkpoint, height) = (chain.checkpoint(), chain.height());
+        let whole = chain.receipt();
+        assert!((3..=12).contains(&steps(&whole)), "{whole}");
+        verified(&whole, &chain.trust()).unwrap();
+        verified(&whole, &checkpoint).unwrap();
+        let short = chain.receipt_from(height);
+        assert_eq!(steps(&short), 0);
+        verified(&short, &checkpoint).unwrap();
+        verified(&short, &chain.trust()).unwrap_err();
+    }
+}
+
+#[test]
+fn keys_from_before_the_checkpoint_prove_nothing() {
+    for protocol in [2, 3] {
+        let mut chain = Changing::new(protocol);
+        let (mut forger, early) = (chain.clone(), chain.receipt());
+        (0..2).for_each(|at| chain.register(at));
+        let (recent, _) = (chain.receipt(), chain.decide());
+        let checkpoint = chain.checkpoint();
+        for _ in 0..8 {
+            let forged = forger.receipt();
+            verified(&forged, &chain.trust()).unwrap();
+            verified(&forged, &checkpoint).unwrap_err();
+        }
+        // An older receipt counts as long as the validators of the checkpoint have signed it.
+        verified(&recent, &checkpoint).unwrap();
+        let error = verified(&early, &checkpoint).unwrap_err().to_string();
+        assert!(error.starts_with("trust.checkpoint: block 13 is not after"), "{error}");
+    }
+}
+
+#[test]
+fn a_receipt_of_another_block_at_the_checkpoint_is_invalid() {
+    let mut chain = Changing::new(3);
+    let mut other = chain.clone();
+    chain.set_power(0, 2);
+    let error = verified(&other.receipt(), &chain.checkpoint()).unwrap_err().to_string();
+    assert!(error.contains("names another block at this height"), "{error}");
+}
+
+#[test]
+fn precommits_of_a_former_quorum_are_no_decision() {
+    let mut chain = Changing::new(3);
+    (2..6).for_each(|power| chain.set_power(3, power));
+    let mut block = chain.decide();
+    assert_eq!(block.certificate.signatures.pop().unwrap().0, 3);
+    let receipt = Receipt::after(&block, 0, &chain.set(), &[]).unwrap().to_json();
+    let error = verified(&receipt, &chain.trust()).unwrap_err().to_string();
+    assert!(error.contains("signers hold 3 of 8"), "{error}");
+    let founders = Receipt::after(&block, 0, chain.genesis.set(), &[]).unwrap().to_json();
+    let error = verified(&founders, &chain.trust()).unwrap_err().to_string();
+    assert!(error.starts_with("receipt.voters: "), "{error}");
+}
+
+#[test]
+fn verifier_and_validators_accept_the_same_trust_files() {
+    type Edit = fn(&mut Value);
+    #[rustfmt::skip]
+    let table: [(&str, bool, Edit); 11] = [
+        ("as it is",             true,  |_| {}),
+        ("no checkpoint",        true,  |it| drop(it.as_object_mut().unwrap().remove("checkpoint"))),
+        ("the genesis alone",    true,  |it| *it = it["genesis"].take()),
+        ("a later format",       false, |it| it["format"] = 2.into()),
+        ("an unknown field",     false, |it| it["note"] = "".into()),
+        ("an edited genesis",    false, |it| it["genesis"]["name"] = "cars".into()),
+        ("another order",        false, |it| it["recoveries"].as_array_mut().unwrap().reverse()),
+        ("a recovery twice",     false, |it| it["recoveries"][1] = it["recoveries"][0].clone()),
+        ("height 0",             false, |it| it["checkpoint"]["height"] = 0.into()),
+        ("two blocks a height",  false, |it| it["checkpoint"]["block_id"] = "0".repeat(64).into()),
+        ("no validators",        false, |it| it["checkpoint"]["validators"] = json!([])),
+    ];
+    let mut chain = Changing::new(3);
+    chain.recover(&[]);
+    chain.recover(&[1]);
+    let text = chain.checkpoint().to_json();
+    assert_eq!(Trust::from_json(&text), Ok(chain.checkpoint()));
+    for (why, is_valid, edit) in table {
+        let mut file: Value = serde_json::from_str(&text).unwrap();
+        edit(&mut file);
+        let text = file.to_string();
+        assert_eq!(Trust::from_json(&text).is_ok(), is_valid, "{why}");
+        assert_eq!(cairn_verifier::Trust::read(text.as_bytes()).is_ok(), is_valid, "{why}");
+    }
+}
