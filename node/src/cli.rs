@@ -43,6 +43,7 @@ mod stub;
 mod support;
 mod top;
 mod transactions;
+mod trust;
 mod verify;
 mod watch;
 
@@ -160,6 +161,9 @@ enum Command {
     /// Show the validators of a chain, and change them
     #[command(subcommand)]
     Federation(federation::Command),
+    /// Make and check a trust file: the recoveries and the checkpoint that you have confirmed
+    #[command(subcommand)]
+    Trust(trust::Command),
     /// Verify proofs offline
     #[command(subcommand)]
     Verify(verify::Command),
@@ -285,6 +289,7 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
             ledger::import(&ledger.expect("required without a subcommand"))
         }
         Command::Backup(command) => backup::run(&command, context),
+        Command::Trust(command) => trust::run(&command, context),
         Command::Verify(command) => verify::run(&command, context.output),
         Command::Profile(command) => profile::run(&command, context),
         Command::Completions(arguments) => Ok(manual::completions(&arguments)),
@@ -338,6 +343,10 @@ mod tests {
         ("cairn backup restore b --to-time 2026-12-20 --to-height 7 --data d", false, "until when?"),
         ("cairn backup delete b",                                            false, "unconfirmed"),
         ("cairn verify receipt r.json --genesis g.json",                     true,  "offline"),
+        ("cairn verify receipt r.json --trust t.json",                       true,  "with a trust file"),
+        ("cairn tx receipt --block 7 --index 1 --checkpoint 3",              true,  "a place"),
+        ("cairn tx receipt --block 7",                                       false, "which of its transactions?"),
+        ("cairn trust add t.json --recovery 76",                             false, "without the block's id"),
         ("cairn verify receipt r.json",                                      false, "against what?"),
         ("cairn verify receipt a.json b.json - --genesis g.json",            true,  "several, one of them piped"),
         ("cairn verify receipt --genesis g.json",                            false, "no receipt"),

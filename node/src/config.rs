@@ -132,6 +132,8 @@ pub struct Config {
     pub scrub_every: Duration,
     /// The number of outputs from which a ledger is joined from a snapshot; `None` if it never is.
     pub snapshot_min_outputs: Option<u64>,
+    /// The trust file, through whose blocks the chain must pass.
+    pub trust: Option<PathBuf>,
     /// Export of traces; `None` when it is off.
     pub traces: Option<TraceSettings>,
     /// The log filter: a level, or directives of `tracing`.
@@ -293,6 +295,7 @@ struct WrittenScrub {
 struct WrittenJoin {
     snapshot: Option<bool>,
     min_outputs: Option<u64>,
+    trust: Option<PathBuf>,
 }
 
 /// Upper limit of `streams`: more than one process has file descriptors for.
@@ -370,6 +373,7 @@ impl Config {
             streams: streams.checked()?,
             scrub_every: scrub.checked()?,
             snapshot_min_outputs: join.min_outputs(),
+            trust: join.trust.map(|file| base.join(file)),
             traces: traces.checked(base, overrides)?,
             log,
             log_format: overrides.log_format.or(log_format).unwrap_or(LogFormat::Text),
@@ -430,7 +434,7 @@ impl WrittenStreams {
 }
 
 impl WrittenJoin {
-    fn min_outputs(self) -> Option<u64> {
+    fn min_outputs(&self) -> Option<u64> {
         self.snapshot.unwrap_or(true).then(|| self.min_outputs.unwrap_or(100_000))
     }
 }

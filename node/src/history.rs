@@ -2,7 +2,9 @@
 //! them.
 
 mod copies;
+mod receipts;
 mod steps;
+mod trust;
 
 use std::{path::Path, sync::Arc};
 
@@ -14,9 +16,10 @@ use cairn_ledger::{
     ids::{Height, Position},
     json::Strictness,
     protocol::Protocol,
-    receipt::{Receipt, SetChange},
+    receipt::SetChange,
     recovery::is_recovery,
     transaction::{Parsed, parse_all},
+    trust::Trust,
     validator_set::ValidatorSet,
     vote::CertificateError,
 };
@@ -29,7 +32,7 @@ use self::{
     steps::{Checkpoint, Step, Steps},
 };
 
-/// Validators, and since when they vote.
+/// Validators, and since when they vote. A recovery begins an era, also if it keeps them.
 #[derive(Clone, Debug)]
 pub struct Era {
     /// The height of the block that made them validators; 0 for those of the genesis.
@@ -38,8 +41,6 @@ pub struct Era {
     pub order_to: Position,
     /// The validators.
     pub set: Arc<ValidatorSet>,
-    /// The proof that they are; `None` for those of the genesis.
-    proof: Option<SetChange>,
     /// The elections that concluded in that block.
     elections: Vec<Election>,
 }
@@ -56,6 +57,10 @@ pub struct History {
     copies: Option<Copies>,
     /// The blocks with which the chain continued after the loss of a quorum.
     recoveries: Vec<Height>,
+    /// The proof of each era after the first.
+    changes: Vec<SetChange>,
+    /// The trust file of this validator, if it has one.
+    trust: Option<Arc<Trust>>,
 }
 
 /// A part of the way from the genesis to the last block.
@@ -70,9 +75,9 @@ impl History {
         let tip = FederationTip::founded(genesis);
         let set = Arc::clone(tip.set());
         let (made, order_to) = (Height(0), Position(0));
-        let eras = vec![Era { made, order_to, set, proof: None, elections: Vec::new() }];
+        let eras = vec![Era { made, order_to, set, elections: Vec::new() }];
         let (tip, steps) = (RwLock::new(tip), RwLock::default());
-        Self { eras, tip, steps, copies: None, recoveries: Vec::new() }
+        Self { eras, tip, steps, copies: None, recoveries: Vec::new(), changes: Vec::new(), trust: None }
     }
 
     /// Whether a block has changed the federation of the chain in this data directory.
@@ -118,8 +123,9 @@ impl History {
                 way.push(Replay::Elections(checkpoint));
                 continue;
             }
-            let Some(link) = self.header(store, next)?.federation else { break };
-            if link.current != link.next {
+            let header = self.header(store, next)?;
+            let Some(link) = &header.federation else { break };
+            if header.changes_federation() {
                 way.push(Replay::Block(next));
             }
             next = link.changed;
@@ -183,11 +189,11 @@ impl History {
         if is_recovery(&block.header) {
             self.recoveries.push(height);
         }
-        if !tip.record().has_members_of(self.tip.get_mut().record()) {
-            let proof = Some(SetChange::of(block, &self.era().set, tip.record()));
+        if is_recovery(&block.header) || !tip.record().has_members_of(self.tip.get_mut().record()) {
+            self.changes.push(SetChange::of(block, &self.era().set, tip.record()));
             let elections = self.tip.get_mut().record().concluded(height, &parsed);
             let set = Arc::clone(tip.set());
-            self.eras.push(Era { made: height, order_to, set, proof, elections });
+            self.eras.push(Era { made: height, order_to, set, elections });
         }
         let replaced = self.steps.get_mut().add(&block.header, self.tip.get_mut(), &tip);
         *self.tip.get_mut() = tip;
@@ -219,6 +225,7 @@ impl History {
     pub(crate) fn skip_to(&self, change: &Block, elections: &[u8]) -> Result<Self, String> {
         let (height, mut next) = (change.header.height, self.fork());
         self.verify(change).map_err(|error| format!("block {height}: {error}"))?;
+        self.check_trusted(&change.header).map_err(|error| error.to_string())?;
         let not_next = || format!("block {height} is not the next change of the federation");
         let before = change.header.federation.as_ref().ok_or_else(not_next)?.changed;
         if before > self.tip().changed() && self.rules().skips_ended_elections() {
@@ -236,7 +243,9 @@ impl History {
     fn fork(&self) -> Self {
         let (eras, tip) = (self.eras.clone(), RwLock::new(self.tip()));
         let steps = RwLock::new(self.steps.read().clone());
-        Self { eras, tip, steps, copies: self.copies.clone(), recoveries: self.recoveries.clone() }
+        let (copies, recoveries) = (self.copies.clone(), self.recoveries.clone());
+        let (changes, trust) = (self.changes.clone(), self.trust.clone());
+        Self { eras, tip, steps, copies, recoveries, changes, trust }
     }
 
     /// Keeps a copy of the stored block that led from the tip to the federation `after`.
@@ -323,14 +332,6 @@ impl History {
     pub fn at(&self, height: Height) -> &Arc<ValidatorSet> {
         let era = self.eras.iter().rev().find(|era| era.made < height);
         &era.unwrap_or(&self.eras[0]).set
-    }
-
-    /// The receipt of the transaction at `index` of a block.
-    pub fn receipt(&self, block: &Block, index: u32) -> Option<Receipt> {
-        let height = block.header.height;
-        let before = self.eras.iter().take_while(|era| era.made < height);
-        let changes: Vec<_> = before.filter_map(|era| era.proof.clone()).collect();
-        Receipt::after(block, index, self.at(height), &changes)
     }
 
     /// The protocol of the next block.

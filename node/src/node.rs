@@ -57,6 +57,7 @@ mod tikv;
 #[cfg(not(feature = "tikv"))]
 #[path = "node/without_tikv.rs"]
 mod tikv;
+mod trust;
 mod unconnected;
 mod upgrade;
 mod volume;
@@ -202,6 +203,7 @@ impl OpenedNode {
             founding::pin(config, &genesis)?;
         }
         let history = History::read(&*store, &genesis, &config.data).map_err(store_failure)?;
+        let history = trust::apply(config, history, &*store)?;
         history.keep_missing(&*store);
         let me = Peers::of(config, &genesis, &history, &member_key)?.me;
         Ok(Self { genesis, history: Arc::new(history), me, member_key, store, tikv, http })

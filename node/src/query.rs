@@ -19,6 +19,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 pub mod as_of;
+mod receipts;
 
 use crate::history::History;
 use cairn_store::{Located, Store};
@@ -117,9 +118,11 @@ impl Query {
     /// known, because the last block is being repaired.
     pub fn last_change(&self) -> (Height, Height) {
         let height = self.height();
-        let link = self.store.header(height).ok().flatten().and_then(|header| header.federation);
-        let changed =
-            link.map(|link| if link.current == link.next { link.changed } else { height });
+        let header = self.store.header(height).ok().flatten();
+        let changed = header.and_then(|header| match header.changes_federation() {
+            true => Some(height),
+            false => header.federation.map(|link| link.changed),
+        });
         (height, changed.unwrap_or(Height(0)))
     }
 
@@ -194,17 +197,6 @@ impl Query {
         self.at(|| match self.store.locate(id)? {
             Some(Located::Committed(place)) => self.body_of(place).map(Some),
             Some(Located::Refused(_)) | None => Ok(None),
-        })
-    }
-
-    /// The receipt of a decided transaction, as the text of its file.
-    pub fn receipt(&self, id: &TransactionId) -> Result<At<Option<String>>, StoreError> {
-        self.at(|| {
-            let Some(located) = self.store.locate(id)? else { return Ok(None) };
-            let (Located::Committed(place) | Located::Refused(place)) = located;
-            let block = self.stored_block(place.height)?;
-            let receipt = self.history().receipt(&block, place.index);
-            receipt.map(|receipt| Some(receipt.to_json())).ok_or_else(|| missing_at(place))
         })
     }
 

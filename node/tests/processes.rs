@@ -58,6 +58,8 @@ mod machines;
 mod members;
 #[path = "processes/old_machines.rs"]
 mod old_machines;
+#[path = "processes/receipts.rs"]
+mod receipts;
 #[path = "processes/recovery.rs"]
 mod recovery;
 #[path = "processes/released.rs"]

@@ -431,6 +431,7 @@ impl Executor {
         executed: Executed,
     ) -> Result<Stored, CommitError> {
         let Executed { candidates, execution, federation, link: _ } = executed;
+        let federation = federation.decided(&header);
         let Execution { outcomes, changes } = execution;
         let body = candidates.iter().map(|one| Arc::clone(one.bytes())).collect();
         let ids = candidates.iter().map(id_of).collect();

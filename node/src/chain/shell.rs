@@ -84,7 +84,7 @@ enum Event {
     /// New entries of the log, checked.
     Prepared(Vec<Prepared>),
     /// The response to a request for a body.
-    Body { header: Header, body: Option<Body> },
+    Body { header: Box<Header>, body: Option<Body> },
     /// The response to a request for blocks.
     Blocks { from: Peer, height: Height, blocks: Vec<Block> },
     /// Peers have reported the signatures of this validator that they have seen.
@@ -252,6 +252,14 @@ pub enum Fatal {
     /// The process was stopped while the store was unreachable.
     #[error("{0}")]
     Interrupted(String),
+}
+
+impl From<cairn_ledger::trust::TrustError> for Fatal {
+    fn from(error: cairn_ledger::trust::TrustError) -> Self {
+        Self::Safety(format!(
+            "the peers have another chain than `join.trust`: {error}; check the file and [peers] with the members, then start on an empty data directory"
+        ))
+    }
 }
 
 impl From<StoreError> for Fatal {

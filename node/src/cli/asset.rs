@@ -81,12 +81,21 @@ pub(super) enum Command {
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct ReceiptArguments {
     /// The transaction's id
-    #[arg(value_parser = pasted::<TransactionId>)]
-    id: TransactionId,
-    /// Leave the free-form data out, and put its hash in its place
+    #[arg(value_parser = pasted::<TransactionId>, required_unless_present = "block")]
+    id: Option<TransactionId>,
+    /// Instead of an id, the height of a block: for a duplicate, or for bytes without an id
+    #[arg(long, value_name = "HEIGHT", conflicts_with = "id", requires = "index")]
+    block: Option<u64>,
+    /// The index in that block, from 0
+    #[arg(long, conflicts_with = "id", requires = "block")]
+    index: Option<u32>,
+    /// The height of the checkpoint in the trust file that will verify it; the receipt begins there
+    #[arg(long, value_name = "HEIGHT")]
+    checkpoint: Option<u64>,
+    /// Put a hash in place of the free-form data; data that can be guessed stays guessable
     #[arg(
         long,
-        long_help = "Leave the asset's data and the metadata out, and put a hash in their place. The receipt stays valid. Only for chains of protocol 2"
+        long_help = "Leave the asset's data and the metadata out, and put a hash in their place. The receipt stays valid. Data that can be guessed, such as a date of birth, stays guessable: anyone can try values until the hash matches. Not for blocks of protocol 1"
     )]
     without_data: bool,
     #[command(flatten)]
@@ -147,16 +156,24 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
 
 /// Prints the receipt as received, also for `--output json`: it is meant to be stored in a file.
 pub(super) fn receipt(
-    ReceiptArguments { id, without_data, connection }: &ReceiptArguments,
+    ReceiptArguments { id, block, index, checkpoint, without_data, connection }: &ReceiptArguments,
     context: &Context,
 ) -> Result<Printed, Failure> {
     let client = Client::new(connection, context)?;
-    let answer = client.get(&format!("/api/v2/transactions/{id}/receipt"))?;
-    let mut receipt = answer.json()?;
+    let path = match (id, block.zip(*index)) {
+        (Some(id), _) => format!("/api/v2/transactions/{id}/receipt"),
+        (None, Some((block, index))) => format!("/api/v2/blocks/{block}/receipts/{index}"),
+        (None, None) => unreachable!("clap requires an id or a place"),
+    };
+    let from = checkpoint.map(|height| format!("?checkpoint={height}")).unwrap_or_default();
+    let mut receipt = client.get(&format!("{path}{from}"))?.json()?;
     if *without_data {
         let text = cairn_verifier::without_data(receipt.to_string().as_bytes());
         let text = text.map_err(|error| Failure::general(error.to_string()))?;
         receipt = Json::parse(text.as_bytes()).map_err(Failure::general)?;
+        note!(
+            "data that can be guessed stays guessable: anyone can try values until the hash in the receipt matches"
+        );
     }
     Ok(Printed { table: format!("{receipt:#}\n"), json: Some(receipt) })
 }

@@ -25,9 +25,9 @@ use self::{
     reader::BackupReader,
 };
 use super::{
-    Context, dates, genesis,
+    Context, dates,
     interrupt::Interrupt,
-    ledger::{LedgerReader, into_directory, printed, walk, was_imported},
+    ledger::{LedgerReader, Trusted, into_directory, printed, walk, was_imported},
     number,
     print::Printed,
     progress::Progress,
@@ -102,8 +102,9 @@ pub(super) struct Source {
     /// The backup: a directory or a URL
     #[arg(value_name = "PLACE")]
     from: PathBuf,
-    /// The genesis of the chain that you trust [default: the one in the backup, whose chain id is shown]
-    #[arg(long, value_name = "FILE")]
+    /// Your trust file, or the genesis of the chain that you trust [default: the genesis in the backup,
+    /// whose chain id is shown]
+    #[arg(long, visible_alias = "trust", value_name = "FILE")]
     genesis: Option<PathBuf>,
     /// The id of the chain that you trust, instead of its genesis
     #[arg(long, value_name = "ID", conflicts_with = "genesis")]
@@ -148,12 +149,12 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         }
         Command::Restore { source, data, unless_exists: _ } => {
             let watch = Stopwatch::start();
-            let BackupSource { mut reader, genesis, .. } = source.open()?;
+            let BackupSource { mut reader, trusted, .. } = source.open()?;
             let interrupt = Interrupt::listen()?;
             let progress = Progress::bytes("restoring", reader.size()).alone();
-            let audit = into_directory(&mut reader, &genesis, data, &interrupt, &progress)?;
+            let audit = into_directory(&mut reader, &trusted, data, &interrupt, &progress)?;
             progress.done();
-            Ok(printed("restored", &audit, &genesis, watch.seconds()))
+            Ok(printed("restored", &audit, &trusted, watch.seconds()))
         }
         Command::Copy(arguments) => copy::run(arguments, context),
         Command::Delete(arguments) => delete::run(arguments),
@@ -162,10 +163,10 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 
 fn verify(source: &Source, report: &ResultFile) -> Result<Printed, Failure> {
     let watch = Stopwatch::start();
-    let BackupSource { mut reader, genesis, place } = source.open()?;
+    let BackupSource { mut reader, trusted, place } = source.open()?;
     let progress = Progress::bytes("verifying", reader.size()).alone();
     // Nothing has to be cleaned up, so signals may end the process at once.
-    let audit = walk(&mut reader, &genesis, &Interrupt::default(), &progress, |_, _| Ok(()))?;
+    let audit = walk(&mut reader, &trusted, &Interrupt::default(), &progress, |_, _| Ok(()))?;
     progress.done();
     let height = audit.tip().height.0;
     // It may have grown meanwhile.
@@ -177,13 +178,13 @@ fn verify(source: &Source, report: &ResultFile) -> Result<Printed, Failure> {
         }
     }
     report.write(&manifest, &place)?;
-    Ok(printed("verified", &audit, &genesis, watch.seconds()))
+    Ok(printed("verified", &audit, &trusted, watch.seconds()))
 }
 
 /// An opened backup.
 struct BackupSource {
     reader: LedgerReader,
-    genesis: Arc<Genesis>,
+    trusted: Trusted,
     place: Arc<Place>,
 }
 
@@ -191,8 +192,8 @@ impl Source {
     fn open(&self) -> Result<BackupSource, Failure> {
         let place = Arc::new(Place::open(&self.from)?);
         let mut manifest = Manifest::existing(&place)?;
-        let genesis = match &self.genesis {
-            Some(file) => genesis::read(file)?,
+        let trusted = match &self.genesis {
+            Some(file) => Trusted::read(file)?,
             None => {
                 let text = place.get(GENESIS)?.unwrap_or_default();
                 let text = String::from_utf8_lossy(&text);
@@ -208,10 +209,10 @@ impl Source {
                         );
                     }
                 }
-                genesis
+                Trusted::of(Arc::new(genesis))
             }
         };
-        manifest.check_chain(&genesis, &place)?;
+        manifest.check_chain(trusted.genesis(), &place)?;
         let height = match self.to_time {
             Some(time) => Some(reader::height_before(&place, &manifest, time.end_ms())?),
             None => self.to_height,
@@ -226,6 +227,6 @@ impl Source {
         }
         let reader = Box::new(BackupReader::new(Arc::clone(&place), manifest));
         let reader = LedgerReader::stream(place.to_string(), reader);
-        Ok(BackupSource { reader, genesis: Arc::new(genesis), place })
+        Ok(BackupSource { reader, trusted, place })
     }
 }

@@ -19,6 +19,7 @@ mod import;
 mod records;
 #[cfg(test)]
 mod tests;
+mod trusted;
 mod verify;
 
 use std::sync::Arc;
@@ -26,7 +27,6 @@ use std::sync::Arc;
 use cairn_ledger::{
     audit::{Audit, Totals},
     block::Block,
-    genesis::Genesis,
     state::Changes,
 };
 use serde_json::json;
@@ -35,28 +35,34 @@ pub(super) use self::{
     export::{Export, export},
     import::{Import, import, into_directory, was_imported},
     records::LedgerReader,
+    trusted::Trusted,
     verify::verify,
 };
 use super::{interrupt::Interrupt, print::Printed, progress::Progress};
 use crate::exit::Failure;
 
-/// Verifies a ledger from the first block to the last, and passes each valid block to a function.
+/// Verifies a ledger from the first block to the last, and passes each valid block to a function. They
+/// are those of the trusted chain only if it succeeds.
 pub(super) fn walk(
     source: &mut LedgerReader,
-    genesis: &Arc<Genesis>,
+    trusted: &Trusted,
     interrupt: &Interrupt,
     progress: &Progress,
     mut each: impl FnMut(Block, Changes) -> Result<(), Failure>,
 ) -> Result<Audit, Failure> {
-    let mut audit = Audit::new(Arc::clone(genesis));
+    let mut audit = Audit::new(Arc::clone(trusted.genesis()));
     loop {
         interrupt.check()?;
         let height = audit.tip().height.next();
         let whole = source.next(height).map_err(|why| source.fail(&why))?;
-        let Some(whole) = whole else { return Ok(audit) };
+        let Some(whole) = whole else {
+            trusted.check_end(&audit).map_err(|why| source.fail(&why))?;
+            return Ok(audit);
+        };
         let (block, changes) = audit
             .check(&whole)
             .map_err(|error| source.fail(&format!("block {height} does not hold: {error}")))?;
+        trusted.check(&block.header).map_err(|why| source.fail(&why))?;
         each(block, changes)?;
         progress.at(source.bytes());
     }
@@ -66,13 +72,13 @@ pub(super) fn walk(
 pub(super) fn printed(
     did: &'static str,
     audit: &Audit,
-    genesis: &Genesis,
+    trusted: &Trusted,
     seconds: f64,
 ) -> Printed {
     let Totals { blocks, committed, refused, signatures } = audit.totals();
-    let tip = audit.tip();
+    let (tip, genesis) = (audit.tip(), trusted.genesis());
     let rate = (committed + refused) as f64 / seconds.max(1e-9);
-    let fields = [
+    let mut fields = vec![
         (did, format!("{blocks} blocks of {}, every certificate and every rule", genesis.name())),
         (
             "transactions",
@@ -81,9 +87,21 @@ pub(super) fn printed(
         ("state root", tip.state_root.to_string()),
         ("took", format!("{seconds:.2} s, {rate:.0} transactions a second")),
     ];
+    let mut recoveries = Vec::new();
+    for recovery in audit.recoveries() {
+        let is_confirmed = trusted.confirms(recovery);
+        let remark = match is_confirmed {
+            true => "which your trust file confirms",
+            false => "NOT CONFIRMED: only member keys prove it and all after it; see cairn trust",
+        };
+        fields.push(("recovery", format!("{recovery}, {remark}")));
+        let (height, block_id) = (recovery.height, recovery.block_id);
+        recoveries.push(json!({"height": height, "block_id": block_id, "confirmed": is_confirmed}));
+    }
     let json = json!({
         "blocks": blocks, "committed": committed, "refused": refused, "signatures": signatures,
         "block": tip.block, "state_root": tip.state_root, "seconds": seconds,
+        "recoveries": recoveries,
     });
     Printed::fields(&fields, json)
 }

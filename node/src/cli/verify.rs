@@ -1,4 +1,4 @@
-//! `cairn verify`: verifies proofs offline; the only trusted input is a genesis.
+//! `cairn verify`: verifies proofs offline; the only trusted input is a trust file or a genesis.
 
 use std::{
     fs::File,
@@ -7,7 +7,7 @@ use std::{
 };
 
 use cairn_base::text::without_mark;
-use cairn_verifier::{FILE_BYTES_MAX, Genesis, Outcome, Proven, VerifyError};
+use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
 use clap::Subcommand;
 use serde_json::Value;
 
@@ -25,29 +25,36 @@ const YEAR_9999_MS: u64 = 253_402_300_799_000;
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Verify receipts: did the federation with this genesis decide these transactions?
-    #[command(after_help = "The exit code is 0 if all receipts are valid, else 1.\n\n\
+    #[command(
+        after_help = "The exit code is 0 if all receipts are valid, else 1. A receipt behind a recovery\n\
+        needs a trust file that names it: see cairn trust.\n\n\
         Examples:\n  \
         curl -s http://127.0.0.1:9984/api/v2/transactions/ID/receipt > receipt.json\n  \
         cairn verify receipt receipt.json --genesis genesis.json\n  \
         cairn asset receipt ID | cairn verify receipt - --genesis genesis.json\n  \
-        cairn verify receipt receipts/*.json --genesis genesis.json --output json")]
+        cairn verify receipt receipts/*.json --trust trust.json --output json"
+    )]
     Receipt {
         /// Receipt files; `-` reads one from stdin
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
-        /// The genesis of the chain that you trust
-        #[arg(long, value_name = "FILE")]
+        /// Your trust file, or the genesis of the chain that you trust
+        #[arg(long, visible_alias = "trust", value_name = "FILE")]
         genesis: PathBuf,
     },
     /// Verify an exported ledger: every certificate, signature and rule
-    #[command(after_help = "Example:\n  \
+    #[command(
+        after_help = "The ledger must pass through the checkpoint of the trust file, and have no recovery\n\
+        that the file does not name.\n\n\
+        Example:\n  \
         cairn export --config validator-0/cairn.toml --out ledger.cairn\n  \
-        cairn verify ledger ledger.cairn --genesis genesis.json")]
+        cairn verify ledger ledger.cairn --genesis genesis.json"
+    )]
     Ledger {
         /// Exported ledger
         file: PathBuf,
-        /// The genesis of the chain that you trust
-        #[arg(long, value_name = "FILE")]
+        /// Your trust file, or the genesis of the chain that you trust
+        #[arg(long, visible_alias = "trust", value_name = "FILE")]
         genesis: PathBuf,
     },
 }
@@ -64,9 +71,9 @@ fn receipts(files: &[PathBuf], genesis: &Path, output: Output) -> Result<Printed
         Failure::new(ExitCode::Genesis, format!("{}: {why}", genesis.display()))
     };
     let text = read(genesis).map_err(|why| unsound(&why))?;
-    let genesis = Genesis::read(&text).map_err(|invalid| unsound(&invalid))?;
+    let trust = Trust::read(&text).map_err(|invalid| unsound(&invalid))?;
     let checks: Vec<ReceiptCheck> =
-        files.iter().map(|file| ReceiptCheck::on(file, &genesis)).collect();
+        files.iter().map(|file| ReceiptCheck::on(file, &trust)).collect();
     let bad: Vec<String> = checks.iter().filter_map(ReceiptCheck::complaint).collect();
     let printed = print_all(&checks);
     if bad.is_empty() {
@@ -94,12 +101,11 @@ enum ReceiptFault {
 }
 
 impl<'a> ReceiptCheck<'a> {
-    fn on(file: &'a Path, genesis: &Genesis) -> Self {
+    fn on(file: &'a Path, trust: &Trust) -> Self {
         let read = read(file).map_err(ReceiptFault::Unreadable);
         let receipt = read.as_ref().ok().and_then(|text| Json::parse(text).ok());
         let without_data = receipt.is_some_and(|receipt| !receipt["data_hash"].is_null());
-        let verify =
-            |text: Vec<u8>| cairn_verifier::verify(&text, genesis).map_err(ReceiptFault::Invalid);
+        let verify = |text: Vec<u8>| trust.verify(&text).map_err(ReceiptFault::Invalid);
         Self { file, without_data, answer: read.and_then(verify) }
     }
 
@@ -156,7 +162,11 @@ fn table(check: &ReceiptCheck<'_>, proven: &Proven, named: bool) -> String {
         }
     }
     if check.without_data {
-        fields.push(("data", "left out of the receipt, which has a hash in its place".to_owned()));
+        fields.push((
+            "data",
+            "left out, with a hash in its place; data that can be guessed stays guessable"
+                .to_owned(),
+        ));
     }
     fields.push(("block", format!("height {height}, index {index}")));
     let time =
@@ -164,6 +174,9 @@ fn table(check: &ReceiptCheck<'_>, proven: &Proven, named: bool) -> String {
     fields.push(("time", httpdate::fmt_http_date(time)));
     let names = signers.join(", ");
     fields.push(("signed by", format!("{names} ({signed_power} of {total_power} voting power)")));
+    for recovery in &proven.recoveries {
+        fields.push(("recovery", format!("{recovery}, which your trust file names")));
+    }
     Printed::fields(&fields, Value::Null).table
 }
 

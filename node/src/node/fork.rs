@@ -135,7 +135,8 @@ mod tests {
         let of_protocol_1 = federation.commit(&MemoryStore::new(&federation.genesis), &[]);
         let header = |time_ms, extension| {
             let (current, next) = (Hash([1; 32]), Hash([1; 32]));
-            let link = FederationLink { current, next, changed: Height(0), extension };
+            let link =
+                FederationLink { current, next, changed: Height(0), extension, lineage: None };
             Header { time_ms, federation: Some(link), ..of_protocol_1.header.clone() }
         };
         let (own, other) = (&header(1, [0; 16]), &header(2, [0; 16]));

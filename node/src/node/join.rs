@@ -4,7 +4,7 @@
 //!    theirs are much larger, the era ends.
 //! 2. It verifies the blocks that changed the federation, and connects to the current validators.
 //! 3. It picks a recent certified block. Its `state_root` proves the unspent outputs after the
-//!    block before it.
+//!    block before it. With a trust file, changes and block must pass through its checkpoint.
 //! 4. It fetches that snapshot ([`sources`]) and installs it. The next era begins at its height, and
 //!    fetches the earlier blocks in the background.
 //!
@@ -46,7 +46,7 @@ use self::sources::{Ask, PATIENCE, Sources, has_a_correct_one};
 use super::{
     era::{EraOpener, Peers},
     listeners::twin_of,
-    store_failure,
+    store_failure, trust,
 };
 use crate::{
     chain::shell::{Offer, SnapshotRequest, ask_blocks},
@@ -147,6 +147,7 @@ impl EraOpener {
         block_in_place(|| {
             let history = History::read(&*self.store, &self.genesis, &self.config.data);
             let history = history.map_err(store_failure)?;
+            let history = trust::apply(&self.config, history, &*self.store)?;
             history.keep_missing(&*self.store);
             Ok(Arc::new(history))
         })
@@ -226,12 +227,21 @@ impl EraOpener {
         if height <= self.store.tip().0.height.next() {
             return Err(NotJoined::Because("the other validators are not ahead".to_owned()));
         }
+        if let Some(why) = history.unconfirmed_because(height) {
+            return Err(NotJoined::Yet(format!("the chain of the peers is too short: {why}")));
+        }
         for peer in having(height) {
-            if let Some(found) = certified_pair(mesh, history, peer, height).await {
-                return Ok(found);
+            if let Some((last, next)) = certified_pair(mesh, history, peer, height).await
+                && let Some(named) = named_headers(mesh, history, peer).await
+            {
+                let check = |header: &Header| history.check_trusted(header);
+                let trusted = named.iter().chain([&next]).try_for_each(check);
+                trusted.map_err(|error| NotJoined::Because(error.to_string()))?;
+                return Ok((last, next));
             }
         }
-        Err(NotJoined::Yet(format!("no validator sends block {height} and the one before it")))
+        let why = "the one before it, and those that the trust file names";
+        Err(NotJoined::Yet(format!("no validator sends block {height}, {why}")))
     }
 
     /// Connects to the validators of a history, and serves them nothing.
@@ -331,14 +341,26 @@ async fn certified_pair(
     peer: Peer,
     height: Height,
 ) -> Option<(Block, Header)> {
-    let fetch = async |height| {
-        let blocks = ask_blocks(mesh, Arc::clone(&history.era().set), height, peer).await;
-        let is_right = |it: &Block| it.header.height == height && history.verify(it).is_ok();
-        blocks.into_iter().next().filter(is_right)
-    };
+    let fetch = |height| certified(mesh, history, peer, height);
     let (last, next) = (fetch(Height(height.0 - 1)).await?, fetch(height).await?.header);
     // Otherwise a change is missing, and other validators decide at that height.
     let changed = next.federation.as_ref().map_or(Height(0), |link| link.changed);
     let is_current = [changed, height].contains(&history.tip().changed());
     (is_current && next.parent == last.header.id()).then_some((last, next))
+}
+
+/// The certified headers that a peer has at the heights that the trust file names.
+async fn named_headers(mesh: &Mesh, history: &History, peer: Peer) -> Option<Vec<Header>> {
+    let named: Vec<_> = history.trust().iter().flat_map(|trust| trust.blocks()).collect();
+    let mut headers = Vec::new();
+    for block in named {
+        headers.push(certified(mesh, history, peer, block.height).await?.header);
+    }
+    Some(headers)
+}
+
+async fn certified(mesh: &Mesh, history: &History, peer: Peer, height: Height) -> Option<Block> {
+    let blocks = ask_blocks(mesh, Arc::clone(&history.era().set), height, peer).await;
+    let is_right = |it: &Block| it.header.height == height && history.verify(it).is_ok();
+    blocks.into_iter().next().filter(is_right)
 }

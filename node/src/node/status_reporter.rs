@@ -349,6 +349,8 @@ impl StatusReporter {
         let is_alone = self.set.validators().len() == 1;
         if let Some(why) = unavailable_because {
             Some(format!("the store cannot be reached: {why}"))
+        } else if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
+            Some(why)
         } else if chain.tip.height < self.highest_stored_height {
             let (tip, highest) = (chain.tip.height, self.highest_stored_height);
             Some(format!("it has {tip} blocks of the {highest} that it had once"))

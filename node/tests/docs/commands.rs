@@ -52,7 +52,9 @@ fn words(line: &str) -> Vec<String> {
 fn find<'a>(command: &'a Command, flag: &str) -> Option<&'a Arg> {
     let long = flag.strip_prefix("--").map(|name| name.split('=').next().unwrap_or_default());
     command.get_arguments().find(|argument| match long {
-        Some(name) => argument.get_long() == Some(name),
+        Some(name) => {
+            argument.get_long_and_visible_aliases().is_some_and(|all| all.contains(&name))
+        }
         None => argument.get_short() == flag.chars().nth(1),
     })
 }

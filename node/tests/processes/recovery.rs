@@ -117,10 +117,11 @@ fn members_recover_a_chain_after_the_loss_of_its_quorum() {
     let header = format!("/api/v2/headers/{}", height + 1);
     let header = Client::new().json(federation.nodes[3].api, &header).unwrap();
     assert_eq!(header["header"]["recovery"], true);
-    let genesis = cairn_verifier::Genesis::read(federation.genesis.to_json().as_bytes()).unwrap();
+    let (_, trust) = federation.nodes[0].asks(federation.nodes[0].api, "/api/v2/trust").unwrap();
+    let trust = cairn_verifier::Trust::read(trust.as_bytes()).unwrap();
     for id in [&acknowledged[0], acknowledged.last().unwrap()] {
         let receipt = federation.nodes[3].receipt(id).unwrap();
-        let proven = cairn_verifier::verify(receipt.as_bytes(), &genesis).unwrap();
+        let proven = trust.verify(receipt.as_bytes()).unwrap();
         assert_eq!(proven.transaction_id, Some(id.0));
     }
     let backup = shell.value(&["backup", "create", "--to", "copy", "--admin", &admins[0]]);

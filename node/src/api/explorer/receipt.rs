@@ -63,7 +63,7 @@ fn sheet(id: &TransactionId, facts: &Markup, address: &str) -> Markup {
         }
         p.muted {
             "Paper proves nothing by itself. Open the address in the QR code and choose “Verify in this browser”: "
-            "that checks the signatures of the validators against the genesis of the federation."
+            "that checks the signatures of the validators against your trust file, or the genesis of the federation."
         }
         p.pages {
             a.button href={ "/explorer/verify/" (id) } { "Verify in this browser" }
@@ -91,6 +91,10 @@ fn facts(query: &Query, id: &TransactionId, decision: &Decision) -> Result<Marku
         }
         dt { "Time" } dd { (layout::time(block.header.time_ms)) }
         dt { "Signed by" } dd { (blocks::signers(query, &block)) }
+        @for recovery in query.history().tip().recoveries().iter().filter(|it| it.height <= place.height) {
+            dt { "After a recovery" }
+            dd { code { (recovery) } br; "Confirm it with the members: your trust file has to name it." }
+        }
         dt { "Chain" } dd { (query.genesis().name()) br; code { (query.genesis().chain()) } }
     })
 }

@@ -1,5 +1,6 @@
 //! The page that verifies receipts in the browser: the same file as `docs/verify.html`, which needs no
-//! server. With an id in the path, it has the receipt of that transaction.
+//! server. With an id in the path, it has the receipt of that transaction. It also has the recoveries
+//! of this chain, to show whether a receipt's are among them; only the reader's trust file makes one count.
 
 use axum::{
     extract::State,
@@ -10,7 +11,7 @@ use cairn_base::{clock, text::bare};
 use cairn_ledger::ids::TransactionId;
 
 use super::{
-    super::{ApiState, PathSegment, error::ApiError},
+    super::{Api, ApiState, PathSegment, error::ApiError},
     html, respond_failure,
 };
 
@@ -22,8 +23,8 @@ const BEFORE: &str = "<script type=\"text/plain\" id=\"module\">";
 /// The beginning of the page's script.
 const SCRIPT: &str = "<script type=\"module\"";
 
-pub(super) async fn page() -> Response {
-    shown(None)
+pub(super) async fn page(State(api): ApiState) -> Response {
+    shown(&api, None)
 }
 
 pub(super) async fn with_receipt(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
@@ -32,7 +33,7 @@ pub(super) async fn with_receipt(State(api): ApiState, PathSegment(id): PathSegm
     };
     match api.read(move |query| query.receipt(&id)).await {
         Ok(answer) => match answer.found {
-            Some(receipt) => shown(Some(&receipt)),
+            Some(receipt) => shown(&api, Some(&receipt)),
             None if api.mempool.is_pending(&id) => {
                 respond_failure(&api, &ApiError::StillPending(id))
             }
@@ -42,11 +43,16 @@ pub(super) async fn with_receipt(State(api): ApiState, PathSegment(id): PathSegm
     }
 }
 
-fn shown(receipt: Option<&str>) -> Response {
+fn shown(api: &Api, receipt: Option<&str>) -> Response {
     // Only the script that has it runs.
     let nonce = hex::encode(clock::random::<16>());
     let mut page = PAGE.replacen(SCRIPT, &format!("{SCRIPT} nonce=\"{nonce}\""), 1);
     page = page.replacen("<main>", "<nav><a href=\"/explorer\">The ledger</a></nav>\n<main>", 1);
+    let recoveries: Vec<_> =
+        api.query.history().tip().recoveries().iter().map(ToString::to_string).collect();
+    let known =
+        format!("<script type=\"text/plain\" id=\"known\">{}</script>\n", recoveries.join(" "));
+    page = page.replacen(BEFORE, &format!("{known}{BEFORE}"), 1);
     if let Some(receipt) = receipt {
         // In JSON, `<` occurs only in strings, where the escape has the same meaning.
         let receipt = receipt.replace('<', "\\u003c");

@@ -1,28 +1,33 @@
-//! `POST /api/v2/receipts/verify`: verifies a receipt with this validator's genesis.
+//! Routes for the receipt of a place in a block, for the trust file of this chain, and to verify a
+//! receipt with it.
 //!
-//! This is for clients that cannot run the verifier themselves (`cairn verify receipt`, or the
+//! The last is for clients that cannot run the verifier themselves (`cairn verify receipt`, or the
 //! WebAssembly module). Those that run it need not trust this validator.
 
 use std::sync::Arc;
 
 use axum::{
     Json,
-    extract::{Request, State},
-    http::{HeaderMap, header},
+    extract::{Path, Request, State, rejection::PathRejection},
+    http::{HeaderMap, StatusCode, Uri, header},
     response::Response,
 };
-use cairn_ledger::ids::{BlockId, ChainId, TransactionId};
-use cairn_verifier::{FILE_BYTES_MAX, Genesis, Outcome, Proven, VerifyError};
+use cairn_ledger::{
+    block::Place,
+    ids::{BlockId, ChainId, Height, TransactionId},
+};
+use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{
-    super::{Api, ApiState, at, error::ApiError},
-    openapi::{CommonFailures, Problem},
-    parameters::QueryParameters,
+    super::{Api, ApiState, at, error::ApiError, json_text},
+    federation::followed,
+    openapi::{CommonFailures, NotFound, Problem},
+    parameters::{QueryParameters, number, stored},
     respond,
 };
-use crate::query::At;
+use crate::query::{At, Query};
 
 /// The result of the verification.
 #[derive(Debug, Serialize, ToSchema)]
@@ -66,6 +71,20 @@ pub(super) struct Proof {
     signed_power: u64,
     /// The voting power of all validators.
     total_power: u64,
+    /// The recoveries up to the block, oldest first; missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    recoveries: Vec<Recovery>,
+}
+
+/// A block with which the members continued the chain after the loss of a quorum.
+#[derive(Debug, Serialize, ToSchema)]
+pub(super) struct Recovery {
+    /// Its height.
+    height: u64,
+    /// The hash of its header.
+    #[schema(value_type = String)]
+    block_id: BlockId,
 }
 
 /// The reason of a refusal, as recorded in the block.
@@ -94,6 +113,9 @@ impl From<Proven> for Proof {
     fn from(proven: Proven) -> Self {
         let Proven { chain, chain_id, transaction_id, outcome, height, index, .. } = proven;
         let Proven { block_id, time_ms, signers, signed_power, total_power, .. } = proven;
+        let recoveries = proven.recoveries.iter();
+        let recoveries =
+            recoveries.map(|it| Recovery { height: it.height, block_id: BlockId(it.block_id) });
         let (outcome, refusal) = match outcome {
             Outcome::Committed => ("committed", None),
             Outcome::Refused { number, text } => ("refused", Some(Refusal { number, text })),
@@ -112,18 +134,91 @@ impl From<Proven> for Proof {
             signers,
             signed_power,
             total_power,
+            recoveries: recoveries.collect(),
         }
     }
 }
 
-/// The route.
+/// The receipt of a place in a block
+///
+/// As the receipt of a transaction. An id leads only to the first decision; this also proves the
+/// refusal of a duplicate, or of bytes without an id.
+#[utoipa::path(
+    get,
+    path = "/api/v2/blocks/{height}/receipts/{index}",
+    operation_id = "get_receipt_at",
+    tag = "receipts",
+    params(
+        ("height" = u64, Path, description = "The block's height"),
+        ("index" = u32, Path, description = "The index in the block, from 0"),
+        ("checkpoint" = Option<u64>, Query, description = "The height of the checkpoint in the trust file that will verify it"),
+    ),
+    responses((status = 200, description = "The receipt", body = Object), NotFound, CommonFailures),
+)]
+pub(super) async fn at_place(
+    State(api): ApiState,
+    path: Result<Path<(String, String)>, PathRejection>,
+    uri: Uri,
+) -> Response {
+    let place = path.ok().and_then(|Path((height, index))| {
+        Some(Place { height: Height(number(&height)?), index: number(&index)?.try_into().ok()? })
+    });
+    respond(receipt_at(&api, place, &uri).await)
+}
+
+async fn receipt_at(api: &Arc<Api>, place: Option<Place>, uri: &Uri) -> Result<Response, ApiError> {
+    let checkpoint = checkpoint(api, uri).await?.unwrap_or(Height(0));
+    let place = place.ok_or(ApiError::NotFound)?;
+    let answer = api.read(move |query| {
+        let found = query.receipt_at(checkpoint, place)?;
+        Ok(At { height: query.height(), found })
+    });
+    let At { height, found } = answer.await?;
+    Ok(at(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
+}
+
+/// The parameter `checkpoint` of a route that has no other.
+pub(super) async fn checkpoint(api: &Arc<Api>, uri: &Uri) -> Result<Option<Height>, ApiError> {
+    QueryParameters::ask(api, uri, &["checkpoint"]).await?.height("checkpoint")
+}
+
+/// The trust file
+///
+/// The genesis and the recoveries of this validator's chain. It is the word of one validator: compare
+/// it with those of other members, as `cairn trust check` does.
+#[utoipa::path(
+    get,
+    path = "/api/v2/trust",
+    operation_id = "get_trust",
+    tag = "receipts",
+    params(("checkpoint" = Option<u64>, Query, description = "Adds the block at this height as checkpoint")),
+    responses((status = 200, description = "The trust file", body = Object), NotFound, CommonFailures),
+)]
+pub(super) async fn trust(State(api): ApiState, uri: Uri) -> Response {
+    respond(trust_file(&api, &uri).await)
+}
+
+async fn trust_file(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let checkpoint = checkpoint(api, uri).await?;
+    stored(api, checkpoint.unwrap_or(Height(0))).await?;
+    let height = followed(api).await?;
+    let answer = api.read(move |query| {
+        let found =
+            checkpoint.map_or_else(|| Ok(Some(query.trust())), |it| query.trust_with(it))?;
+        Ok(At { height, found })
+    });
+    let trust = answer.await?.found.ok_or(ApiError::NotFound)?;
+    Ok(at(height, json_text(StatusCode::OK, trust.to_json())))
+}
+
+/// The route that verifies.
 #[utoipa::path(
     post,
     path = "/api/v2/receipts/verify",
     operation_id = "verify_receipt",
     tag = "receipts",
     summary = "Check a receipt",
-    description = "Checks a receipt against the genesis of this validator: the transaction, its \
+    description = "Checks a receipt against the chain of this validator, with its recoveries: the transaction, its \
         Merkle path, the header, and the signatures of more than two thirds of the voting power. \
         For an invalid receipt, the response has `valid: false`, the invalid field and the reason. \
         The same check runs offline with `cairn verify receipt` and in WebAssembly, where it does \
@@ -157,10 +252,11 @@ async fn judge(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     if received.bytes.trim_ascii_start().first() != Some(&b'{') {
         return Err(ApiError::ReceiptSyntax("a receipt is a JSON object".to_owned()));
     }
-    // The genesis is parsed for each request, so that this is the same call as an auditor's.
+    followed(api).await?;
+    // The trust file is parsed for each request, so that this is the same call as an auditor's.
     let answer = api.read(move |query| {
-        let genesis = Genesis::read(query.genesis().to_json().as_bytes());
-        let found = genesis.map(|genesis| cairn_verifier::verify(&received.bytes, &genesis));
+        let trust = Trust::read(query.trust().to_json().as_bytes());
+        let found = trust.map(|trust| trust.verify(&received.bytes).and_then(|it| own(query, it)));
         Ok(At { height: query.height(), found })
     });
     let At { height, found } = answer.await?;
@@ -172,6 +268,18 @@ async fn judge(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
         }
     };
     Ok(at(height, Json(verdict)))
+}
+
+/// Keys of earlier validators can sign a receipt for another block than this validator has.
+fn own(query: &Query, proven: Proven) -> Result<Proven, VerifyError> {
+    let stored = query.header(Height(proven.height)).ok().flatten().map(|header| header.id());
+    match stored.filter(|id| id.0 != proven.block_id) {
+        None => Ok(proven),
+        Some(id) => Err(VerifyError::Field {
+            field: "receipt.header".to_owned(),
+            wanted: format!("this validator has another block at height {}: {id}", proven.height),
+        }),
+    }
 }
 
 fn is_json(headers: &HeaderMap) -> bool {

@@ -188,7 +188,10 @@ pub(in crate::api) async fn status_of(
     path = "/api/v2/transactions/{id}/receipt",
     operation_id = "get_receipt",
     tag = "transactions",
-    params(("id" = schema::Id, Path, description = "The transaction's id")),
+    params(
+        ("id" = schema::Id, Path, description = "The transaction's id"),
+        ("checkpoint" = Option<u64>, Query, description = "The height of the checkpoint in the trust file that will verify it"),
+    ),
     responses(
         (status = 200, description = "The receipt", body = Object),
         NotFound,
@@ -204,10 +207,10 @@ pub(super) async fn receipt(
 }
 
 async fn receipt_for(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    let checkpoint = super::receipts::checkpoint(api, uri).await?.unwrap_or(Height(0));
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
     let pending = api.mempool.is_pending(&id);
-    let answer = api.read(move |query| query.receipt(&id)).await?;
+    let answer = api.read(move |query| query.receipt_from(checkpoint, &id)).await?;
     match answer.found {
         Some(text) => Ok(at(answer.height, json_text(StatusCode::OK, text))),
         None if pending => Err(ApiError::StillPending(id)),

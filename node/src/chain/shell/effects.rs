@@ -70,7 +70,7 @@ impl Chain {
                     self.proposals.fetched(header.id());
                     self.executor.offer_body(header.id(), body);
                 }
-                self.examine(header, true)
+                self.examine(*header, true)
             }
             Event::Blocks { from, height, blocks } => self.blocks_came(from, height, blocks),
             Event::SignaturesChecked(seen) => self.signatures_checked(seen),
@@ -125,11 +125,13 @@ impl Chain {
                 }
                 Effect::FetchBlocks { from, height } => self.fetch_blocks(from, height),
                 Effect::Commit { header, certificate } => {
+                    self.history.check_trusted(&header)?;
                     self.decided = Some((header, certificate));
                     self.seen.decided = Some(Stopwatch::start());
                     self.commit()?;
                 }
                 Effect::CommitSynced { from: _, header, certificate: _ } => {
+                    self.history.check_trusted(&header)?;
                     self.seen.decided = Some(Stopwatch::start());
                     self.commit_synced(header.id())?;
                 }
@@ -347,7 +349,8 @@ impl Chain {
         if federation.changed() == height {
             self.history.keep(&stored.block, federation);
             let members = Arc::clone(self.history.tip().record());
-            self.is_over = !federation.record().has_members_of(&members);
+            self.is_over =
+                is_recovery(&stored.block.header) || !federation.record().has_members_of(&members);
         }
         if self.is_over {
             return Ok(());

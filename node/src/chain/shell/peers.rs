@@ -307,7 +307,7 @@ pub(super) async fn fetch_body(mesh: Arc<Mesh>, inbox: Inbox, header: Header, fr
             None
         }
     };
-    inbox.put(Event::Body { header, body });
+    inbox.put(Event::Body { header: Box::new(header), body });
 }
 
 /// Requests decided blocks from a peer, beginning at a height. Returns none if the peer has none.

@@ -99,10 +99,8 @@ impl CertifiedChain {
 
     /// Executes elections, votes and registrations, if the header says that they changed something.
     fn follow(&mut self, block: &Block) -> Result<(), String> {
-        let link = block.header.federation.as_ref();
-        let is_change = link.is_some_and(|link| link.current != link.next);
         let mut parsed: Vec<Parsed> = Vec::new();
-        if is_change {
+        if block.header.changes_federation() {
             let all = block.body.iter().zip(&block.outcomes);
             let committed = all.filter(|(_, outcome)| **outcome == Outcome::Committed);
             let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();

@@ -32,7 +32,8 @@ pub(in crate::cli) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let client = Client::new(&arguments.connection, context)?;
-    let BackupSource { mut reader, genesis, .. } = arguments.source.open()?;
+    let BackupSource { mut reader, trusted, .. } = arguments.source.open()?;
+    let genesis = trusted.genesis();
     let status = client.get("/api/v2/status")?.success()?.json()?;
     let chain = text(&status["chain_id"]);
     if chain == genesis.chain().to_string() {
@@ -43,7 +44,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let interrupt = Interrupt::listen_while_sending()?;
     let progress = Progress::bytes("copying", reader.size()).alone();
     let (mut bulk, mut elections) = (Bulk::new(&client, None)?, 0_u64);
-    walk(&mut reader, &genesis, &interrupt, &progress, |block, _| {
+    walk(&mut reader, &trusted, &interrupt, &progress, |block, _| {
         let mut items = Vec::new();
         for (bytes, outcome) in block.body.iter().zip(&block.outcomes) {
             match operation_of(bytes) {

@@ -7,16 +7,16 @@ use std::{
     sync::Arc,
 };
 
-use cairn_ledger::{audit::Audit, genesis::Genesis};
+use cairn_ledger::audit::Audit;
 use clap::Args;
 
 use super::{
-    printed,
+    Trusted, printed,
     records::{LedgerReader, unwritable},
     walk,
 };
 use crate::{
-    cli::{genesis, interrupt::Interrupt, print::Printed, progress::Progress},
+    cli::{interrupt::Interrupt, print::Printed, progress::Progress},
     exit::{ExitCode, Failure},
     node::store_failure,
 };
@@ -26,8 +26,9 @@ use cairn_store::{DamagedBlocks, Store, embedded::Embedded};
 /// Create a validator's data directory from an exported ledger
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The command verifies every certificate, signature and rule against the genesis, as cairn verify ledger
-does. The directory is created only when the import is complete; a failed import leaves no files.
+The command verifies every certificate, signature and rule. With a trust file the ledger must pass through
+its checkpoint and have only the recoveries that it names; with a genesis, recoveries are shown. The
+directory is created only when the import is complete; a failed import leaves no files.
 
 A ledger contains no keys. A validator that starts on an imported directory follows the chain and serves
 it. It does not sign, because it is unknown what its key has signed before: a new key must be registered.
@@ -38,8 +39,8 @@ Examples:
 pub(in crate::cli) struct Import {
     /// The exported ledger, with FILE.certificates beside it, or a stream; - is stdin
     file: PathBuf,
-    /// The genesis of the chain that you trust
-    #[arg(long, value_name = "FILE")]
+    /// Your trust file, or the genesis of the chain that you trust
+    #[arg(long, visible_alias = "trust", value_name = "FILE")]
     genesis: PathBuf,
     /// The data directory to create; it must be missing or empty
     #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
@@ -47,28 +48,28 @@ pub(in crate::cli) struct Import {
 }
 
 pub(in crate::cli) fn import(arguments: &Import) -> Result<Printed, Failure> {
-    let genesis = Arc::new(genesis::read(&arguments.genesis)?);
-    let mut source = LedgerReader::open(&arguments.file, &genesis)?;
+    let trusted = Trusted::read(&arguments.genesis)?;
+    let mut source = LedgerReader::open(&arguments.file, trusted.genesis())?;
     let interrupt = Interrupt::listen()?;
     let watch = Stopwatch::start();
     let progress = Progress::bytes("importing", source.size()).alone();
-    let audit = into_directory(&mut source, &genesis, &arguments.data, &interrupt, &progress)?;
+    let audit = into_directory(&mut source, &trusted, &arguments.data, &interrupt, &progress)?;
     progress.done();
-    Ok(printed("imported", &audit, &genesis, watch.seconds()))
+    Ok(printed("imported", &audit, &trusted, watch.seconds()))
 }
 
 /// Writes a draft beside the directory, then renames it.
 pub(in crate::cli) fn into_directory(
     source: &mut LedgerReader,
-    genesis: &Arc<Genesis>,
+    trusted: &Trusted,
     directory: &Path,
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<Audit, Failure> {
-    let draft = DraftDirectory::new(directory)?;
+    let (draft, genesis) = (DraftDirectory::new(directory)?, trusted.genesis());
     let store = Embedded::open(&draft.path, Arc::clone(genesis), DamagedBlocks::Refuse)
         .map_err(store_failure)?;
-    let audit = walk(source, genesis, interrupt, progress, |block, changes| {
+    let audit = walk(source, trusted, interrupt, progress, |block, changes| {
         store.commit(&Arc::new(block), &changes).map_err(store_failure)
     });
     let audit = audit.map_err(|failure| Failure {

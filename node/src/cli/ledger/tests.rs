@@ -10,6 +10,7 @@ use std::{
 use cairn_ledger::ids::Height;
 
 use super::{
+    Trusted,
     export::{LedgerBlocks, to_files},
     import::into_directory,
     records::{LedgerReader, certificates_of},
@@ -76,15 +77,15 @@ fn progress() -> Progress {
 /// Verifies a file as `verify ledger` does. Returns the number of blocks.
 fn check(path: &Path, federation: &Federation) -> Result<u64, Failure> {
     let mut source = LedgerReader::open(path, &federation.genesis)?;
-    let audit =
-        walk(&mut source, &federation.genesis, &Interrupt::default(), &progress(), |_, _| Ok(()))?;
+    let trusted = Trusted::of(Arc::clone(&federation.genesis));
+    let audit = walk(&mut source, &trusted, &Interrupt::default(), &progress(), |_, _| Ok(()))?;
     Ok(audit.tip().height.0)
 }
 
 fn import(path: &Path, federation: &Federation, data: &Path) -> Result<u64, Failure> {
     let mut source = LedgerReader::open(path, &federation.genesis)?;
-    let genesis = &federation.genesis;
-    let audit = into_directory(&mut source, genesis, data, &Interrupt::default(), &progress())?;
+    let trusted = Trusted::of(Arc::clone(&federation.genesis));
+    let audit = into_directory(&mut source, &trusted, data, &Interrupt::default(), &progress())?;
     Ok(audit.tip().height.0)
 }
 

@@ -1,0 +1,62 @@
+//! Receipts, and the trust file that verifies them.
+
+use std::sync::Arc;
+
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, TransactionId},
+    trust::{Checkpoint, Trust},
+};
+use cairn_store::Located;
+
+use super::{At, Query, StoreError, missing_at};
+
+impl Query {
+    /// The receipt of a decided transaction, as the text of its file.
+    pub fn receipt(&self, id: &TransactionId) -> Result<At<Option<String>>, StoreError> {
+        self.receipt_from(Height(0), id)
+    }
+
+    /// The same for a trust file with a checkpoint at this height.
+    pub fn receipt_from(
+        &self,
+        checkpoint: Height,
+        id: &TransactionId,
+    ) -> Result<At<Option<String>>, StoreError> {
+        self.at(|| {
+            let Some(located) = self.store.locate(id)? else { return Ok(None) };
+            let (Located::Committed(place) | Located::Refused(place)) = located;
+            self.receipt_at(checkpoint, place)?.map(Some).ok_or_else(|| missing_at(place))
+        })
+    }
+
+    /// The receipt of a place in a block. An id leads to one place only, and a duplicate has another.
+    pub fn receipt_at(
+        &self,
+        checkpoint: Height,
+        place: Place,
+    ) -> Result<Option<String>, StoreError> {
+        let block = self.whole_block(place.height)?;
+        let receipt =
+            block.and_then(|it| self.history().receipt_from(checkpoint, &it, place.index));
+        Ok(receipt.map(|receipt| receipt.to_json()))
+    }
+
+    /// The trust file that names the recoveries of this chain.
+    pub fn trust(&self) -> Trust {
+        let mut trust = Trust::of(Arc::clone(&self.genesis));
+        for recovery in self.history().tip().recoveries() {
+            trust.add_recovery(*recovery).expect("a chain has one block at a height");
+        }
+        trust
+    }
+
+    /// The same with a checkpoint; `None` without a block at that height.
+    pub fn trust_with(&self, checkpoint: Height) -> Result<Option<Trust>, StoreError> {
+        let Some(header) = self.header(checkpoint)? else { return Ok(None) };
+        let validators = Arc::clone(self.history().at(checkpoint.next()));
+        let (mut trust, block) = (self.trust(), header.reference());
+        trust.set_checkpoint(Checkpoint { block, validators }).expect("it is of the same chain");
+        Ok(Some(trust))
+    }
+}

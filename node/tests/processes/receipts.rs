@@ -1,0 +1,309 @@
+//! A receipt proves what it says: member keys and keys of long ago forge nothing, and receipts stay
+//! small while the validators change.
+
+use std::{fs, sync::Arc};
+
+use cairn_ledger::{
+    block::{self, Block, Tip},
+    election::Electorate,
+    execution::{candidates, committed, execute, reads_of},
+    federation::FederationTip,
+    ids::{Height, TransactionId},
+    receipt::Receipt,
+    recovery::MARK,
+    rules::View,
+    state::StateHash,
+    vote::{Certificate, VoteKind, vote_sign_bytes},
+};
+use cairn_node::keys;
+use serde_json::{Value, json};
+
+use super::{
+    client::{Client, asset_and_transfer},
+    commands::{Shell, text},
+    federation::{Federation, Node, copy_directory, until},
+    members::{validators, votes},
+};
+
+fn shell(federation: &Federation) -> Shell {
+    Shell::at(&federation.scratch.0, federation.nodes[0].api)
+}
+
+fn run(shell: &Shell, line: &str) -> Value {
+    shell.value(&line.split(' ').collect::<Vec<_>>())
+}
+
+fn fails(shell: &Shell, line: &str) -> String {
+    shell.fails(1, &line.split(' ').collect::<Vec<_>>())
+}
+
+fn save_receipt(shell: &Shell, node: &Node, id: &TransactionId) -> String {
+    let receipt = until("it has the receipt", || node.receipt(id));
+    fs::write(shell.home.join("receipt.json"), &receipt).unwrap();
+    receipt
+}
+
+/// The verdict of a validator's route.
+fn verdict(node: &Node, receipt: &str) -> Value {
+    let answer = Client::new().post(node.api, "/api/v2/receipts/verify", receipt.as_bytes());
+    serde_json::from_str(&answer.unwrap().1).unwrap()
+}
+
+/// The receipt of an invented asset, in a block that the member keys of three founders sign.
+fn forged(federation: &Federation) -> String {
+    let genesis = &federation.genesis;
+    let body: Vec<Arc<[u8]>> = vec![asset_and_transfer(0)[0].as_slice().into()];
+    let (candidates, electorate) = (candidates(&body, |_| None), Electorate::of(genesis));
+    let unknown = reads_of(&candidates, &electorate).transactions.into_iter();
+    let view = View { transactions: unknown.map(|id| (id, false)).collect(), ..View::default() };
+    let execution = execute(view, &StateHash::default(), &electorate, &candidates);
+    let tip = Tip { height: Height(999_999), ..Tip::genesis(genesis.chain()) };
+    let height = tip.height.next();
+    let committed = committed(&candidates, &execution.outcomes);
+    let mut link = FederationTip::founded(genesis).after(height, committed).1.unwrap();
+    link.extension = MARK;
+    let header = block::seal_with(Some(link), (&tip, tip.order), (&candidates, &execution), 0, 0);
+    let vote = vote_sign_bytes(&header.chain, VoteKind::Precommit, height, 0, Some(header.id()));
+    let sign = |node: &Node| keys::read(&node.directory.join("member.key")).unwrap().sign(&vote);
+    let signatures = (0..3).zip(federation.nodes.iter().map(sign)).collect();
+    let certificate = Certificate { height, round: 0, block: header.id(), signatures };
+    let block = Block { header, body, outcomes: execution.outcomes, certificate };
+    Receipt::of(&block, 0, genesis).unwrap().to_json()
+}
+
+#[test]
+fn member_keys_alone_prove_nothing() {
+    for protocol in [2, 3] {
+        let mut federation = Federation::found_of(protocol, "forged", 4, 4, &super::backend());
+        let (shell, receipt) = (shell(&federation), forged(&federation));
+        fs::write(shell.home.join("receipt.json"), &receipt).unwrap();
+        let said = fails(&shell, "verify receipt receipt.json --genesis genesis.json");
+        assert!(said.contains("proves nothing") && said.contains("--recovery 1000000:"), "{said}");
+        federation.nodes[0].start_and_serve();
+        assert_eq!(verdict(&federation.nodes[0], &receipt)["field"], "trust.recoveries");
+    }
+}
+
+/// All volumes are lost, and the validators recover the chain from a backup.
+fn recover(federation: &mut Federation, shell: &Shell) {
+    run(shell, &format!("backup create --to copy --admin 127.0.0.1:{}", federation.nodes[0].admin));
+    for node in &mut federation.nodes {
+        node.kill();
+        fs::remove_dir_all(node.data()).unwrap();
+        run(shell, &format!("backup restore copy --data {}", node.data().display()));
+        configure(node, "federation.recover = \"automatic\"");
+    }
+    federation.start_all();
+    until("they vote again", || federation.nodes.iter().try_for_each(votes));
+}
+
+fn configure(node: &Node, settings: &str) {
+    let text = fs::read_to_string(node.config()).unwrap();
+    fs::write(node.config(), text.replace("[listen]", &format!("{settings}\n[listen]"))).unwrap();
+}
+
+#[test]
+fn a_recovery_counts_once_the_trust_file_names_it() {
+    let mut federation = Federation::found_of(3, "confirmed", 4, 4, &super::backend());
+    federation.start_all();
+    let shell = shell(&federation);
+    let before = federation.nodes[0].commits();
+    recover(&mut federation, &shell);
+    let node = &federation.nodes[0];
+    let after = node.commits();
+    save_receipt(&shell, node, &before);
+    assert!(
+        run(&shell, "verify receipt receipt.json --trust genesis.json")["recoveries"].is_null()
+    );
+
+    let receipt = save_receipt(&shell, node, &after);
+    let recoveries = verdict(node, &receipt)["recoveries"].clone();
+    let recovery = format!("{}:{}", recoveries[0]["height"], text(&recoveries[0], "block_id"));
+    for path in [format!("/explorer/receipts/{after}"), format!("/explorer/verify/{after}")] {
+        assert!(node.asks(node.api, &path).unwrap().1.contains(&recovery), "{path}");
+    }
+    run(&shell, &format!("backup create --to copy --admin 127.0.0.1:{}", node.admin));
+    let shown = run(&shell, "backup verify copy --genesis genesis.json");
+    assert_eq!(shown["recoveries"][0]["confirmed"], false);
+    federation.nodes[3].kill();
+    run(&shell, "export --config validator-3/cairn.toml --out ledger");
+
+    run(&shell, "trust new trust.json --genesis genesis.json");
+    let lines = [
+        "verify receipt receipt.json --trust trust.json",
+        "verify ledger ledger --trust trust.json",
+        "import ledger --trust trust.json --data imported",
+        "backup verify copy --trust trust.json",
+        "backup restore copy --trust trust.json --data restored",
+        "trust check trust.json",
+    ];
+    let add = format!("trust add trust.json --recovery {recovery}");
+    for line in lines.iter().chain(&["verify ledger ledger --genesis genesis.json"]) {
+        let said = fails(&shell, line);
+        assert!(said.contains(&format!("`cairn {add}`")), "{line}: {said}");
+    }
+    assert!(fails(&shell, &add.replace("trust.json", "genesis.json")).contains("is a genesis"));
+    run(&shell, &add);
+    assert!(fails(&shell, "trust new trust.json --genesis genesis.json").contains("exists"));
+    for line in lines {
+        assert_eq!(run(&shell, line)["recoveries"][0]["block_id"], recoveries[0]["block_id"]);
+    }
+    assert!(shell.says(&lines[0].split(' ').collect::<Vec<_>>()).contains(&recovery));
+}
+
+/// Changes the power of the first validator by an election.
+fn set_power(federation: &Federation, shell: &Shell, power: u64) {
+    let key = |at: u64| format!("--key validator-{}/member.key", (power + at) % 4);
+    let proposed = run(shell, &format!("federation propose power validator-0 {power} {}", key(0)));
+    for at in 1..4 {
+        if validators(&federation.nodes[0])[0].power != power {
+            run(shell, &format!("federation approve {} {}", text(&proposed, "election"), key(at)));
+        }
+    }
+    until("all vote with the new power", || {
+        let has_changed = |node| votes(node).filter(|()| validators(node)[0].power == power);
+        federation.nodes.iter().try_for_each(has_changed)?;
+        let status = federation.nodes[0].status()?;
+        (status["voting_validators"].as_array()?.len() == 4 && status["quorum"] == true)
+            .then_some(())
+    });
+}
+
+#[test]
+fn a_receipt_has_at_most_8_kib_after_twenty_changes_of_a_power() {
+    let mut federation = Federation::found_of(3, "small", 4, 4, &super::backend());
+    federation.start_all();
+    let shell = shell(&federation);
+    federation.nodes[0].commits();
+    until("all vote", || federation.nodes.iter().try_for_each(votes));
+    (2..22).for_each(|power| set_power(&federation, &shell, power));
+    let id = federation.nodes[0].commits();
+    for node in &federation.nodes {
+        let receipt = save_receipt(&shell, node, &id);
+        eprintln!("{}: {} bytes", node.name, receipt.len());
+        assert!(receipt.len() <= 8192, "{receipt}");
+        let proven = run(&shell, "verify receipt receipt.json --genesis genesis.json");
+        assert_eq!(proven["total_power"], 24);
+    }
+}
+
+#[test]
+fn every_place_in_a_block_has_a_receipt() {
+    let mut federation = Federation::found_of(3, "places", 4, 4, &super::backend());
+    federation.start_all();
+    let (shell, client) = (shell(&federation), Client::new());
+    let node = &federation.nodes[0];
+    // Two validators may both put a transaction into the log before either sees it decided.
+    let (height, index) = until("a block has a duplicate", || {
+        let ([create, _], from) = (asset_and_transfer(0), node.end()?);
+        std::thread::scope(|scope| {
+            for api in federation.ports() {
+                let create = &create;
+                scope.spawn(move || Client::new().commit(api, create));
+            }
+        });
+        (from..=node.end()?).find_map(|height| {
+            let block = client.json(node.api, &format!("/api/v2/blocks/{height}"))?;
+            let all = block["transactions"].as_array()?;
+            Some((height, all.iter().position(|it| it["status"] == "refused")?))
+        })
+    });
+    let place = format!("tx receipt --block {height} --index");
+    fs::write(
+        shell.home.join("receipt.json"),
+        run(&shell, &format!("{place} {index}")).to_string(),
+    )
+    .unwrap();
+    let proven = run(&shell, "verify receipt receipt.json --genesis genesis.json");
+    assert_eq!((&proven["height"], &proven["index"]), (&json!(height), &json!(index)));
+    assert!(text(&proven["refusal"], "text").contains("Duplicate"), "{proven}");
+    fails(&shell, &format!("{place} 4000"));
+    let short = shell.run(&format!("{place} 0 --without-data").split(' ').collect::<Vec<_>>());
+    assert!(String::from_utf8(short.stderr).unwrap().contains("stays guessable"));
+}
+
+/// The validators run twice from the same keys: the chain, and a branch as a thief of the keys would
+/// make it. Leaves the trust file of the chain, a backup and a receipt of the branch, and the branch
+/// running.
+fn chain_and_branch(federation: &mut Federation, shell: &Shell) {
+    let kept = |node: &Node| node.directory.join("kept");
+    federation.nodes.iter().for_each(|node| copy_directory(&node.data(), &kept(node)));
+    federation.start_all();
+    let last = [(); 3].map(|()| federation.nodes[0].commits())[2];
+    federation.agrees_on(&[last]);
+    run(shell, "trust new trust.json --genesis genesis.json");
+    assert!(fails(shell, "trust checkpoint trust.json").contains("--own"));
+    let urls =
+        federation.ports().iter().map(|it| format!("http://127.0.0.1:{it}")).collect::<Vec<_>>();
+    let made = run(shell, &format!("trust checkpoint trust.json --url {}", urls.join(",")));
+    assert_eq!(made["fingerprint"], run(shell, "trust show trust.json")["fingerprint"]);
+    let admin = federation.nodes[0].admin;
+    run(shell, &format!("backup create --to chain --admin 127.0.0.1:{admin}"));
+    run(shell, "backup verify chain --trust trust.json");
+    let said = fails(shell, "backup verify chain --trust trust.json --to-height 1");
+    assert!(said.contains("before the checkpoint"), "{said}");
+    save_receipt(shell, &federation.nodes[0], &last);
+
+    for node in &mut federation.nodes {
+        node.kill();
+        copy_directory(&kept(node), &node.data());
+    }
+    federation.start_all();
+    (0..12).for_each(|_| _ = federation.nodes[0].commits());
+    run(shell, &format!("backup create --to branch --admin 127.0.0.1:{admin}"));
+}
+
+fn empty(node: &Node) {
+    fs::remove_dir_all(node.data()).unwrap();
+    fs::create_dir(node.data()).unwrap();
+}
+
+#[test]
+fn a_chain_that_misses_the_checkpoint_is_neither_restored_nor_joined() {
+    let mut federation = Federation::found_of(3, "checkpoint", 4, 4, &super::backend());
+    let shell = shell(&federation);
+    chain_and_branch(&mut federation, &shell);
+    run(&shell, "backup verify branch --genesis genesis.json");
+    let said = fails(&shell, "backup restore branch --trust trust.json --data restored");
+    assert!(
+        said.contains("is not the trusted chain") && !shell.home.join("restored").exists(),
+        "{said}"
+    );
+    assert!(fails(&shell, "trust check trust.json").contains("another block"));
+    let receipt = fs::read_to_string(shell.home.join("receipt.json")).unwrap();
+    assert!(text(&verdict(&federation.nodes[0], &receipt), "reason").contains("another block"));
+
+    let joiner = &mut federation.nodes[3];
+    until("it has the branch", || joiner.height().filter(|height| *height >= 12));
+    joiner.kill();
+    configure(joiner, "join.trust = \"../trust.json\"\njoin.min_outputs = 5");
+    let ended = joiner.fails();
+    assert!(ended.code == Some(12) && ended.said.contains("another chain than"), "{ended:?}");
+    empty(joiner);
+    let ended = joiner.fails();
+    assert!(ended.code == Some(20) && ended.said.contains("`join.trust`"), "{ended:?}");
+    let has_snapshots = super::backend().store == "embedded";
+    assert!(!has_snapshots || ended.said.contains("cannot join from a snapshot"), "{ended:?}");
+
+    // It has the blocks of the branch before the checkpoint, and is not ready with them.
+    federation.nodes[..3].iter_mut().for_each(Node::kill);
+    federation.nodes[3].start_and_serve();
+    until("it says why it is not ready", || {
+        let status = federation.nodes[3].status()?;
+        status["not_ready_because"].as_str()?.contains("its trust file names").then_some(())
+    });
+    federation.nodes[3].kill();
+
+    // With a checkpoint of this chain it joins.
+    federation.nodes[..3].iter_mut().for_each(Node::start_and_serve);
+    fs::remove_file(shell.home.join("trust.json")).unwrap();
+    run(&shell, "trust new trust.json --genesis genesis.json");
+    run(&shell, "trust checkpoint trust.json --own --height 7");
+    let joiner = &mut federation.nodes[3];
+    empty(joiner);
+    joiner.start_and_serve();
+    until("it is ready", || {
+        joiner.status().filter(|it| it["ready"] == true && it["height"].as_u64() >= Some(12))
+    });
+    assert!(!has_snapshots || joiner.logged().contains("joined from a snapshot"));
+}
