@@ -171,3 +171,6 @@ pub fn is_named(header: &Header, link: Option<&FederationLink>) -> bool {
         (said, link) => said.as_ref() == link,
     }
 }
+
+#[cfg(test)]
+mod tests;
