@@ -77,7 +77,15 @@ impl History {
         let (made, order_to) = (Height(0), Position(0));
         let eras = vec![Era { made, order_to, set, elections: Vec::new() }];
         let (tip, steps) = (RwLock::new(tip), RwLock::default());
-        Self { eras, tip, steps, copies: None, recoveries: Vec::new(), changes: Vec::new(), trust: None }
+        Self {
+            eras,
+            tip,
+            steps,
+            copies: None,
+            recoveries: Vec::new(),
+            changes: Vec::new(),
+            trust: None,
+        }
     }
 
     /// Whether a block has changed the federation of the chain in this data directory.

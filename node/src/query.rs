@@ -119,10 +119,7 @@ impl Query {
     pub fn last_change(&self) -> (Height, Height) {
         let height = self.height();
         let header = self.store.header(height).ok().flatten();
-        let changed = header.and_then(|header| match header.changes_federation() {
-            true => Some(height),
-            false => header.federation.map(|link| link.changed),
-        });
+        let changed = header.and_then(|header| header.last_change());
         (height, changed.unwrap_or(Height(0)))
     }
 

@@ -169,6 +169,11 @@ impl Header {
     pub fn reference(&self) -> BlockReference {
         BlockReference { height: self.height, block_id: self.id() }
     }
+    /// The height of the last block up to this one that changed the federation; `None` in protocol 1.
+    pub fn last_change(&self) -> Option<Height> {
+        let link = self.federation.as_ref()?;
+        Some(if self.changes_federation() { self.height } else { link.changed })
+    }
     /// Whether the block changes the federation. A recovery does, also if it replaces no key.
     pub fn changes_federation(&self) -> bool {
         is_recovery(self) || self.federation.as_ref().is_some_and(|it| it.current != it.next)

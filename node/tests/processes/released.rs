@@ -20,6 +20,22 @@ fn votes_in(protocol: u16, node: &Node) {
     });
 }
 
+/// Receipts from before and after the upgrade are valid with a trust file that names the recoveries. A
+/// stored one behind a recovery says so without it.
+fn receipts_are_valid(federation: &Federation, committed: &[TransactionId]) {
+    let node = &federation.nodes[0];
+    let (_, trust) = node.asks(node.api, "/api/v2/trust").unwrap();
+    let trust = cairn_verifier::Trust::read(trust.as_bytes()).unwrap();
+    for id in committed.iter().rev().step_by(20) {
+        trust.verify(node.receipt(id).unwrap().as_bytes()).unwrap();
+    }
+    if let Ok(receipt) = fs::read(federation.scratch.0.join("receipt-3.json")) {
+        let recovery = trust.verify(&receipt).unwrap().recoveries[0];
+        let verdict = cairn_verifier::verdict(&receipt, federation.genesis.to_json().as_bytes());
+        assert!(verdict.contains(&format!("--recovery {recovery}")), "{verdict}");
+    }
+}
+
 #[test]
 fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
@@ -67,12 +83,7 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
         federation.nodes[3].start_and_serve();
         committed.push(federation.nodes[3].commits());
         federation.agrees_on(&committed);
-        // A receipt behind a recovery needs a trust file that names it.
-        let was_recovered = expected["recoveries"].as_array().is_some_and(|it| !it.is_empty());
-        for id in committed.iter().rev().step_by(20).filter(|_| !was_recovered) {
-            let receipt = federation.nodes[0].receipt(id).unwrap();
-            cairn_verifier::verify(receipt.as_bytes(), &trusted).unwrap();
-        }
+        receipts_are_valid(&federation, &committed);
         federation.nothing_alarming();
     }
 }

@@ -149,9 +149,7 @@ fn first_change(store: &dyn Store, after: Height, last: Height) -> Result<Height
     while unchanged.0.saturating_add(1) < first.0 {
         let middle = Height(unchanged.0.midpoint(first.0));
         // Each header names the change before it.
-        let link = store.header(middle)?.and_then(|header| header.federation);
-        let changed =
-            link.map(|link| if link.current == link.next { link.changed } else { middle });
+        let changed = store.header(middle)?.and_then(|header| header.last_change());
         match changed.filter(|changed| *changed > after) {
             Some(changed) => first = changed,
             None => unchanged = middle,
