@@ -4,7 +4,7 @@
 use std::{fs, path::Path};
 
 use super::{
-    client::Load,
+    client::{Client, Load, asset_and_transfer},
     federation::{Federation, Node, until},
 };
 
@@ -169,4 +169,35 @@ fn a_federation_continues_from_its_blocks_when_all_logs_are_lost() {
         federation.agrees_on(&acknowledged);
         federation.nothing_alarming();
     }
+}
+
+/// Only the leader and one follower have the last entry. The leader is away, and the follower's log is cut.
+#[test]
+fn three_go_on_without_an_entry_that_only_an_absent_validator_has() {
+    let mut federation = Federation::start("cut-and-away", 4);
+    let mut acknowledged: Vec<_> = federation.nodes.iter().map(Node::commits).collect();
+    federation.agrees_on(&acknowledged);
+    let leader = federation.leader();
+    let [follower, third, fourth] = [1, 2, 3].map(|step| (leader + step) % 4);
+    let before = federation.scratch.0.join("before");
+    copy_log(&federation.nodes[follower].data(), &before);
+    let end = until("its log is complete", || end_of_log(&federation.nodes[follower]));
+    federation.nodes[third].kill();
+    federation.nodes[fourth].kill();
+    let [create, _] = asset_and_transfer(0);
+    let port = federation.nodes[leader].api;
+    let client = std::thread::spawn(move || Client::new().commit(port, &create));
+    until("the follower has the entry", || {
+        end_of_log(&federation.nodes[follower]).filter(|it| *it > end)
+    });
+    federation.nodes[follower].stop();
+    federation.nodes[leader].kill();
+    put_back(&federation.nodes[follower].data(), &before);
+    [follower, third, fourth].iter().for_each(|at| federation.nodes[*at].start());
+    acknowledged.push(federation.nodes[follower].commits());
+    assert!(federation.nodes[follower].logged().contains("goes on without them"));
+    federation.nodes[leader].start_and_serve();
+    acknowledged.push(federation.nodes[leader].commits());
+    federation.agrees_on(&acknowledged);
+    client.join().unwrap();
 }

@@ -32,7 +32,8 @@
 //! for the chain, so a member that has its record continues with a majority after [`WAIT`].
 //!
 //! An entry that no member has any more is lost: once all others have answered and none has it, the
-//! newest entry that is left takes its place.
+//! newest entry that is left takes its place. After [`WAIT`] it is enough that those who may have had
+//! the entry are no majority: then it was not committed.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -139,6 +140,14 @@ impl<E: Copy + Ord> Recovery<E> {
         all_known.then(|| self.known().map(|answer| answer.last).max().flatten())
     }
 
+    /// The newest entry of those that answered, if no majority can have had a newer one.
+    fn newest_committed(&self) -> Option<Option<E>> {
+        let newest = self.known().map(|answer| answer.last).max().flatten();
+        let never_had = self.known().filter(|answer| answer.lost <= newest).count();
+        let may_have_had = self.others + 1 - never_had;
+        (self.has_waited && may_have_had < self.majority).then_some(newest)
+    }
+
     /// The end of another member's log before it lost entries, as far as any member still has them.
     fn end_before_losses(&self, answer: &Answer<E>) -> Option<E> {
         let lost = self.newest_left().map_or(answer.lost, |newest| newest.min(answer.lost));
@@ -179,7 +188,7 @@ impl<E: Copy + Ord> Recovery<E> {
     /// entry that is left takes its place, because this member may have had that one as well.
     /// Returns the entry that was given up.
     pub fn give_up_lost(&mut self) -> Option<E> {
-        let newest = self.newest_left()?;
+        let newest = self.newest_left().or_else(|| self.newest_committed())?;
         let lost = self.had.filter(|_| newest < self.had)?;
         self.had = newest;
         Some(lost)
@@ -285,9 +294,20 @@ mod tests {
     }
 
     #[test]
+    fn an_entry_that_no_majority_can_have_had_is_not_waited_for() {
+        let mut two = recovery(4, Some(9), &[(7, 0), (8, 0)]);
+        assert_eq!(two.give_up_lost(), None, "the fourth member may answer soon");
+        two.waited();
+        assert_eq!((two.give_up_lost(), two.is_over(Some(8))), (Some(9), true));
+        let mut three = recovery(4, Some(9), &[(7, 0)]);
+        three.answered(2, Some(Answer { last: Some(8), lost: Some(9), ..Answer::default() }));
+        three.waited();
+        assert_eq!(three.give_up_lost(), None, "two lost it, and the fourth may have it");
+    }
+
+    #[test]
     fn an_entry_that_nobody_has_is_waited_for_until_all_have_said_so() {
         let mut recovery = recovery(4, Some(9), &[(7, 0), (8, 0)]);
-        recovery.waited();
         assert_eq!((recovery.give_up_lost(), recovery.is_over(Some(8))), (None, false));
         recovery.answered(3, Some(Answer { last: Some(6), ..Answer::default() }));
         assert_eq!((recovery.give_up_lost(), recovery.is_over(Some(8))), (Some(9), true));
