@@ -70,7 +70,7 @@ mod tests;
 
 pub use admin::{Admin, Identity};
 pub use files::rejected_files;
-pub use recovery::Recovery;
+pub use recovery::{ApprovalRequest, Recovery, RecoveryRequest};
 pub use server::{ServerLimits, Serving, serve};
 pub use status::{NodeStatus, OpenElection, Phase};
 

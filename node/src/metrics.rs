@@ -43,7 +43,7 @@ cairn_metrics::metrics! {
     // Consensus
     /// Height of the last stored block.
     height: Gauge = gauge("cairn_height", "blocks");
-    /// Greatest height that a peer has reported.
+    /// Height of the chain by a certificate, or by peers with more than a third of the voting power.
     best_peer_height: Gauge = gauge("cairn_best_peer_height", "blocks");
     /// Round of the height that is being decided; 0 if none is.
     round: Gauge = gauge("cairn_round", "rounds");

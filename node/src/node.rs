@@ -45,11 +45,9 @@ mod join;
 mod known_height;
 mod listeners;
 mod log;
-mod peer_recovery;
 mod quorum;
 mod recovery;
 mod registration;
-mod signed_recovery;
 mod signing;
 mod status_reporter;
 #[cfg(feature = "tikv")]
@@ -73,8 +71,8 @@ use founding::{FoundedNode, ShutdownSignal};
 use governance::ElectionProblem;
 use listeners::Listeners;
 use log::LogEnd;
-use recovery::{ChainRecovery, CurrentChain};
-pub(crate) use signed_recovery::{NotRecorded, SignedRecovery};
+pub(crate) use recovery::signed_by_earlier_version;
+use recovery::{ChainRecovery, adopt_spare_key};
 use signing::{Signing, check_not_misplaced, open_signing, set_aside_replaced_key};
 use status_reporter::LOOK;
 use tikv::Tikv;
@@ -211,6 +209,7 @@ impl OpenedNode {
 
     fn signing(&self, config: &Config) -> Result<Signing, Failure> {
         check_not_misplaced(config)?;
+        adopt_spare_key(&config.data, &self.history, self.me)?;
         set_aside_replaced_key(&config.data, self.history.tip().record())?;
         open_signing(&config.data, &self.history, self.me, self.store.tip().0.height)
     }
@@ -327,15 +326,10 @@ impl Running {
         let mempool = open_mempool(&config, &store, &metrics);
         let (status_sender, status) = watch::channel(NodeStatus::default());
         let query = Arc::new(Query::new(Arc::clone(&store), Arc::clone(&genesis)));
-        let recovery = Arc::new(ChainRecovery {
-            consensus_key: signing.shown,
-            member: SigningKey::from_seed(member_key.seed()),
-            query: Arc::clone(&query),
-            store: Arc::clone(&store),
-            status: status.clone(),
-            chain: CurrentChain::default(),
-            signed: SignedRecovery::in_directory(&config.data),
-        });
+        let member = SigningKey::from_seed(member_key.seed());
+        let ledger = (Arc::clone(&query), Arc::clone(&store));
+        let recovery =
+            Arc::new(ChainRecovery::new(config.data.clone(), member, ledger, status.clone()));
         let eras = EraOpener {
             query,
             genesis: Arc::clone(&genesis),

@@ -15,6 +15,8 @@ mod address;
 mod backups;
 #[path = "processes/bigchaindb.rs"]
 mod bigchaindb;
+#[path = "processes/claims.rs"]
+mod claims;
 #[path = "processes/client.rs"]
 mod client;
 #[path = "processes/clocks.rs"]

@@ -46,7 +46,8 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     screen.lines().for_each(|line| scenario.print(format!("  {line}")));
     ensure!(screen.contains("kubectl cairn recover ledger"), "the remedy is missing");
 
-    scenario.plugin(&["recover", &federation.name, "--yes"])?;
+    // Clients were writing when the volumes were lost, so a survivor may have precommitted a block.
+    scenario.plugin(&["recover", &federation.name, "--yes", "--discard-undecided"])?;
     client.wait_for_commits(20, TIMEOUT)?;
     client.excuse(since);
     for validator in &federation.validators {

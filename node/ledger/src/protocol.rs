@@ -82,7 +82,7 @@ impl Protocol {
         self >= Self::V3
     }
 
-    /// A recovery need not replace any consensus key.
+    /// A recovery is valid although the validators that keep their consensus keys are a quorum.
     pub fn recovers_with_kept_keys(self) -> bool {
         self >= Self::V3
     }

@@ -8,7 +8,7 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
-    routing::get,
+    routing::{get, post},
 };
 use cairn_ledger::{
     genesis::Genesis,
@@ -72,6 +72,7 @@ impl Admin {
             .route("/genesis", get(genesis))
             .route("/blocks", get(blocks))
             .route("/recovery", get(recovery::part).post(recovery::document).put(recovery::apply))
+            .route("/recovery/approval", post(recovery::approve))
             .with_state(Arc::new(self))
     }
 }
@@ -134,9 +135,10 @@ struct Shown<'a> {
 
 async fn identity(State(admin): Shared) -> Response {
     let Identity { validator, consensus_key, member_key } = &admin.identity;
+    let current = admin.recovery.as_ref().and_then(|recovery| recovery.consensus_key());
     Json(Shown {
         validator,
-        consensus_key: *consensus_key,
+        consensus_key: current.unwrap_or(*consensus_key),
         member_key: *member_key,
         chain_id: admin.genesis.as_ref().map(|genesis| genesis.chain()),
         version: env!("CARGO_PKG_VERSION"),

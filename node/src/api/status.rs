@@ -61,7 +61,8 @@ pub struct NodeStatus {
     pub reads_only_because: Option<String>,
     /// Names of the connected validators.
     pub peers: Vec<String>,
-    /// The greatest height that a peer has reported.
+    /// The height that the chain is known to have: by a certificate, or by connected peers with more than a
+    /// third of the voting power.
     pub best_peer: u64,
     /// Whether `best_peer` includes enough validators. If false, so many are disconnected that they
     /// may have decided more blocks.

@@ -366,6 +366,14 @@ impl Journal {
         Ok(true)
     }
 
+    /// Signs nothing more at a height or below it, which is durable on return.
+    pub fn abstain(&mut self, height: Height) -> Result<(), JournalError> {
+        self.sync()?;
+        self.slot.floor = self.slot.floor.max(height.next());
+        self.write_slot()?;
+        self.sync_disk()
+    }
+
     /// Appends an input of the voting rules, with the own signature that is part of it. It is durable after the
     /// next [`Journal::sync`]. After an error nothing is appended.
     pub fn append(

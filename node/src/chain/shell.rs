@@ -7,7 +7,7 @@ use std::{
     path::PathBuf,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, Ordering},
         mpsc::{Receiver, RecvTimeoutError, Sender, channel},
     },
     time::Duration,
@@ -44,6 +44,7 @@ use cairn_mesh::{Channel, Contact, Mesh, Peer, PeerEvent};
 use cairn_order::Order;
 use cairn_store::{Store, StoreError, retrying::RetryingStore};
 
+mod abstention;
 mod certified;
 mod effects;
 mod mend;
@@ -57,16 +58,23 @@ mod signing;
 mod snapshots;
 mod timers;
 
+pub use abstention::{AbstainError, Precommitted};
 pub use peer_reports::PeerReports;
 pub use quorum_height::QuorumHeightReader;
 
+use self::{
+    abstention::{AbstentionRequest, OwnPrecommits},
+    pace::ProposalPace,
+    proposed::Proposals,
+    signing::SignHold,
+    timers::Timers,
+};
 pub(crate) use self::{
     certified::CertifiedHeader,
     effects::guests,
     peers::{Request, ask_blocks, ask_consent, decode_blocks},
     snapshots::{Offer, SnapshotRequest},
 };
-use self::{pace::ProposalPace, proposed::Proposals, signing::SignHold, timers::Timers};
 
 /// How long the log may take to provide the body of a proposal before it is requested from a peer.
 /// The body and the proposal are sent at the same time.
@@ -94,6 +102,8 @@ enum Event {
     Duplicate(String),
     /// These reports have expired.
     DuplicateGone,
+    /// A recovery concerns the votes of this validator.
+    Abstention(AbstentionRequest),
     /// Stop.
     Stop,
 }
@@ -116,7 +126,7 @@ impl Inbox {
     }
 }
 
-/// Takes blocks that were decided elsewhere, as from a peer.
+/// Takes blocks that were decided elsewhere, as from a peer; and ends the votes for a recovery.
 #[derive(Clone)]
 pub struct BlockInbox {
     inbox: Inbox,
@@ -173,7 +183,8 @@ pub struct ChainStatus {
     pub tip: Tip,
     /// The round of the height in progress; `None` while the chain is idle.
     pub round: Option<u32>,
-    /// The greatest height that a peer has reported.
+    /// The height that the chain is known to have: by a certificate, or by connected peers with more than
+    /// a third of the voting power.
     pub best_peer: Height,
     /// Whether this validator has a key and may use it.
     pub signing: bool,
@@ -313,7 +324,7 @@ impl Shell {
         let reports = Arc::new(PeerReports::new(parts.set(), parts.me, status.signing));
         let (status_sender, status) = watch::channel(status);
         let newest_signatures = NewestSignatures::default();
-        let waiting = Arc::new(AtomicUsize::new(0));
+        let waiting = Arc::new(peers::QueuedMessages::default());
         let ahead = reader::Ahead::default();
 
         let messages = peers::Messages {
@@ -440,7 +451,7 @@ struct Outside {
     runtime: Handle,
     tip: watch::Sender<Tip>,
     status: watch::Sender<ChainStatus>,
-    waiting: Arc<AtomicUsize>,
+    waiting: Arc<peers::QueuedMessages>,
     ahead: reader::Ahead,
     reports: Arc<PeerReports>,
     bodies: peers::ProposedBodies,
@@ -454,6 +465,8 @@ struct Chain {
     /// Unused until the first height at which this validator may sign.
     signer: Option<(SigningKey, Height)>,
     signing: bool,
+    /// The seed of the key, for the next height after an abstention.
+    seed: Option<[u8; 32]>,
     hold: SignHold,
     machine: Machine,
     executor: Executor,
@@ -468,14 +481,16 @@ struct Chain {
     runtime: Handle,
     tip: watch::Sender<Tip>,
     status: watch::Sender<ChainStatus>,
-    waiting: Arc<AtomicUsize>,
+    waiting: Arc<peers::QueuedMessages>,
     ahead: reader::Ahead,
     reports: Arc<PeerReports>,
     /// Inputs that the machine has not handled yet.
     inputs: VecDeque<Input>,
     replay: Vec<Record>,
     connected: BTreeSet<Peer>,
-    best_peer: Height,
+    /// The highest block whose certificate a peer has shown.
+    certified: Height,
+    precommits: OwnPrecommits,
     timers: Timers,
     proposals: Proposals,
     /// Certified blocks from a peer, in the order of heights, which the machine has not received
@@ -535,7 +550,7 @@ impl Chain {
             may_fetch,
         } = parts;
         let validators = set.validators().len();
-        let replay = replay
+        let replay: Vec<_> = replay
             .into_iter()
             .filter_map(|record| match record {
                 journal::Record::Input(bytes) => Record::decode(&bytes, validators).ok(),
@@ -545,13 +560,16 @@ impl Chain {
                 }
             })
             .collect();
+        let precommits = OwnPrecommits::of(&replay, me);
         let may_sign = hold.because.is_none() && sign_from <= start.height.next();
+        let seed = signer.as_ref().map(SigningKey::seed);
         let (signer, later) = if may_sign { (signer, None) } else { (None, signer) };
         let signing = signer.is_some();
         Self {
             machine: effects::new_machine(&set, me, signer, start),
             signer: later.map(|signer| (signer, sign_from)),
             signing,
+            seed,
             hold,
             history,
             set,
@@ -574,7 +592,8 @@ impl Chain {
             inputs: VecDeque::new(),
             replay,
             connected: BTreeSet::new(),
-            best_peer: Height(0),
+            certified: Height(0),
+            precommits,
             timers: Timers::start(),
             proposals: Proposals::new(bodies),
             synced: VecDeque::new(),

@@ -33,8 +33,7 @@ use super::{
     known_height::KnownHeight,
     listeners::{missing_address, twin_of},
     log::{LogEnd, LogOpener},
-    peer_recovery::PeerRecovery,
-    recovery::ChainRecovery,
+    recovery::{ChainRecovery, RecoveryEra, adopt_spare_key, recover_when_due},
     registration::Registration,
     signing::{Signing, open_signing},
     status_reporter::StatusReporter,
@@ -160,22 +159,16 @@ impl EraOpener {
         metrics.height.set(value_of(tip.height.0));
         let signing = match signing {
             Some(signing) => signing,
-            None => block_in_place(|| open_signing(&config.data, &history, me, tip.height))?,
+            None => block_in_place(|| {
+                adopt_spare_key(&config.data, &history, me)?;
+                open_signing(&config.data, &history, me, tip.height)
+            })?,
         };
         let mesh = self.connections(peers, &history);
         let own = block_in_place(|| keys::read(&config.data.join("consensus.key")))?;
         let registered = set.validators().iter().map(|it| it.consensus_key).collect();
         mesh.set_consensus_keys(ConsensusKeys { own, registered });
-        let recovery = Arc::new(PeerRecovery {
-            recovery: Arc::clone(&self.recovery),
-            mesh: Arc::clone(&mesh),
-            set: Arc::clone(&set),
-            me,
-        });
-        let recovers = config.recovers && protocol.changes_validators();
-        if recovers {
-            mesh.serve(Channel::Recovery, Arc::clone(&recovery) as Arc<dyn Service>);
-        }
+        mesh.serve(Channel::Recovery, Arc::clone(&self.recovery) as Arc<dyn Service>);
         let opening = LogOpener {
             config,
             history: &history,
@@ -206,7 +199,7 @@ impl EraOpener {
                 history: Arc::clone(&history),
                 me,
                 signer: key,
-                sign_from: from,
+                sign_from: self.recovery.promised().map_or(from, |height| from.max(height.next())),
                 journal,
                 replay,
                 store: Arc::clone(store),
@@ -228,7 +221,15 @@ impl EraOpener {
         let reader =
             QuorumHeightReader::new(Arc::clone(&mesh), Arc::clone(&set), me, shell.status());
         self.quorum_height.set(reader);
-        self.recovery.chain.set(shell.block_inbox());
+        let (chain, consensus_key) = (shell.block_inbox(), shown);
+        let era = RecoveryEra {
+            chain,
+            mesh: Arc::clone(&mesh),
+            set: Arc::clone(&set),
+            me,
+            consensus_key,
+        };
+        self.recovery.begin(era, mempool);
         let mut reporter = StatusReporter {
             set: Arc::clone(&set),
             history: Arc::clone(&history),
@@ -247,14 +248,16 @@ impl EraOpener {
             metrics: Arc::clone(metrics),
             since: Stopwatch::start(),
             log_behind: None,
+            undecided: None,
+            recovery: Arc::clone(&self.recovery),
         };
         self.status.send_replace(reporter.status(&shell.status().borrow()));
         let reporting = tokio::spawn(reporter.run(shell.status(), Arc::clone(&self.status)));
         let mut tasks = vec![reporting.abort_handle()];
         let wants_snapshot = Arc::default();
         tasks.extend(self.compare_with_peers(&mesh, &set, allow_fetching, &wants_snapshot));
-        if recovers {
-            tasks.push(tokio::spawn(recovery.run()).abort_handle());
+        if config.recovers && protocol.changes_validators() {
+            tasks.push(tokio::spawn(recover_when_due(Arc::clone(&self.recovery))).abort_handle());
         }
         tasks.extend(self.compare_blocks(&history, &mesh, &shell, (me, shown)));
         let is_new =

@@ -33,6 +33,14 @@ impl KnownHeight {
         self.written
     }
 
+    /// The chain is not that high: this validator is level with its peers, perhaps after a recovery.
+    pub(super) fn forget(&mut self) {
+        if std::mem::take(&mut self.written) > Height(0) {
+            // A file that is left only makes a validator unready while it is cut off.
+            let _ = fs::remove_file(&self.path);
+        }
+    }
+
     /// Peers say that the chain is so high. Nothing depends on the file being whole: it is not synced.
     pub(super) fn note(&mut self, height: Height) {
         let is_due = self.last.is_none_or(|last| last.elapsed() >= WRITE_EVERY);
@@ -62,7 +70,9 @@ mod tests {
         known.note(Height(9));
         assert_eq!(KnownHeight::open(&data).get(), Height(7), "the next one is written later");
         KnownHeight::open(&data).note(Height(3));
-        assert_eq!(KnownHeight::open(&data).get(), Height(7), "it never falls");
+        assert_eq!(KnownHeight::open(&data).get(), Height(7), "a lower one changes nothing");
+        KnownHeight::open(&data).forget();
+        assert_eq!(KnownHeight::open(&data).get(), Height(0));
         fs::write(data.join(FILE), "7 o'clock").unwrap();
         assert_eq!(KnownHeight::open(&data).get(), Height(0));
         fs::remove_dir_all(&data).unwrap();

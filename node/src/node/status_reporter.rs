@@ -12,6 +12,7 @@ use super::{
     governance::ElectionProblem,
     known_height::KnownHeight,
     quorum::{self, QuorumView},
+    recovery::ChainRecovery,
     volume,
     voting::VotingFacts,
 };
@@ -47,6 +48,9 @@ const LATELY: Duration = Duration::from_secs(5);
 /// fetched from peers, it is for a moment.
 const LOG_WITHIN: Duration = Duration::from_secs(10);
 
+/// After so long without a block for waiting transactions, the votes that peers claim count for nothing.
+const DECIDED_WITHIN: Duration = Duration::from_secs(20);
+
 /// A clock that is further off is warned about, in milliseconds; and when the warning is over.
 const CLOCK_OFF_MS: u64 = 1000;
 const CLOCK_RIGHT_MS: u64 = 500;
@@ -76,8 +80,11 @@ pub(super) struct StatusReporter {
     pub(super) mempool: Arc<Mempool>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) since: Stopwatch,
-    /// Since when blocks have more of the log than this validator's copy.
-    pub(super) log_behind: Option<Stopwatch>,
+    /// Since when, and since which block, blocks have more of the log than this validator's copy.
+    pub(super) log_behind: Option<(Stopwatch, Height)>,
+    /// Since when transactions wait for the block after this one.
+    pub(super) undecided: Option<(Stopwatch, Height)>,
+    pub(super) recovery: Arc<ChainRecovery>,
 }
 
 /// What was logged last, so that only changes are.
@@ -232,15 +239,16 @@ impl StatusReporter {
             false => self.reports.peer_votes(*peer),
         };
         let voting: Vec<Peer> = reachable.iter().copied().filter(votes).collect();
+        let set = Arc::clone(&self.set);
         let view = QuorumView {
-            set: &self.set,
+            set: &set,
             reachable: &reachable,
             voting: &voting,
             lead: &lead,
             unavailable_because: unavailable_because.as_deref(),
         };
         self.measure(chain, &view);
-        let no_quorum_because = view.missing();
+        let no_quorum_because = self.no_quorum_because(chain, view.missing());
         let not_ready_because =
             self.not_ready_because(chain, behind, unavailable_because.as_deref());
         let DamageCounts { damaged, repaired, read_ms, .. } = self.damage_counts();
@@ -311,8 +319,30 @@ impl StatusReporter {
         let reported = self.reports.height();
         if reported.0 > chain.tip.height.0 + READY_WITHIN_BLOCKS {
             self.known_height.note(reported);
+        } else if !is_cut_off && reported > Height(0) {
+            self.known_height.forget();
         }
         if is_cut_off { chain.best_peer.max(self.known_height.get()) } else { chain.best_peer }
+    }
+
+    /// `missing` is the reason that follows from what the peers say.
+    fn no_quorum_because(
+        &mut self,
+        chain: &ChainStatus,
+        missing: Option<String>,
+    ) -> Option<String> {
+        let height = chain.tip.height;
+        let waits = missing.is_none() && (chain.round.is_some() || self.mempool.waiting() > 0);
+        self.undecided.take_if(|(_, since)| !waits || *since != height);
+        let since = waits.then(|| self.undecided.get_or_insert((Stopwatch::start(), height)).0);
+        let is_stalled = since.is_some_and(|since| since.elapsed() >= DECIDED_WITHIN);
+        let why = missing.or_else(|| {
+            is_stalled.then(|| {
+                let (next, seconds) = (height.next(), DECIDED_WITHIN.as_secs());
+                format!("block {next} was not decided within {seconds} s, although enough validators say that they vote")
+            })
+        })?;
+        Some(self.recovery.notice(height).map_or(why.clone(), |notice| format!("{why}; {notice}")))
     }
 
     fn not_voting_because(
@@ -325,7 +355,7 @@ impl StatusReporter {
         // Without a leader the log grows nowhere. One that has no copy of it sees no leader either.
         let grows = !matches!(lead, Lead::Unknown(_)) || end.0 == 0;
         if end < chain.tip.order && grows {
-            self.log_behind.get_or_insert_with(Stopwatch::start);
+            self.log_behind.get_or_insert_with(|| (Stopwatch::start(), chain.tip.height));
         } else {
             self.log_behind = None;
         }
@@ -333,8 +363,11 @@ impl StatusReporter {
         let facts = VotingFacts {
             has_no_key: has_no_key.as_deref(),
             signs_from: chain.signs_from,
+            has_promised: self.recovery.promised() == Some(chain.tip.height.next()),
             behind,
-            log_is_behind: self.log_behind.is_some_and(|since| since.elapsed() >= LOG_WITHIN),
+            log_is_behind: self.log_behind.is_some_and(|(since, height)| {
+                since.elapsed() >= LOG_WITHIN && chain.tip.height > height
+            }),
             takes_part: chain.takes_part,
         };
         chain.not_signing_because.clone().or_else(|| facts.not_voting_because())

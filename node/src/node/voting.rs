@@ -13,6 +13,8 @@ pub(super) struct VotingFacts<'s> {
     pub(super) has_no_key: Option<&'s str>,
     /// The first height at which it may sign, if it has to wait for that.
     pub(super) signs_from: Option<Height>,
+    /// Whether it has approved a recovery of the next block.
+    pub(super) has_promised: bool,
     /// How many blocks its peers have more.
     pub(super) behind: u64,
     /// Whether blocks have had more of the ordered log than this validator's copy for a while.
@@ -27,6 +29,11 @@ impl VotingFacts<'_> {
     pub(super) fn not_voting_because(&self) -> Option<String> {
         if let Some(why) = self.has_no_key {
             Some(why.to_owned())
+        } else if self.has_promised {
+            Some(
+                "it has signed a recovery of the next block, and votes again after that block"
+                    .to_owned(),
+            )
         } else if let Some(height) = self.signs_from {
             Some(format!(
                 "it is not sure what it signed before its signing state was damaged, and signs again from height {height}"
@@ -55,6 +62,7 @@ mod tests {
         let well = VotingFacts {
             has_no_key: None,
             signs_from: None,
+            has_promised: false,
             behind: 0,
             log_is_behind: false,
             takes_part: true,
@@ -64,6 +72,7 @@ mod tests {
             (well,                                                          "",                "it votes"),
             (VotingFacts { has_no_key: Some("no key"), behind: 900, ..well }, "no key",        "for good: said first"),
             (VotingFacts { signs_from: Some(Height(7)), ..well },           "from height 7",   "it may have signed before"),
+            (VotingFacts { has_promised: true, ..well },                    "a recovery",      "it has promised not to vote"),
             (VotingFacts { behind: 100, ..well },                           "",                "it is a moment late"),
             (VotingFacts { behind: 101, log_is_behind: true, ..well },      "caught up",       "it was away"),
             (VotingFacts { log_is_behind: true, ..well },                   "ordered log",     "it gets blocks, and no log"),

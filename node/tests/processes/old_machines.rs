@@ -62,7 +62,10 @@ fn recover(federation: &Federation, running: &[usize]) {
     }
     let shell = Shell::at(&federation.scratch.0, nodes[0].api);
     let admins: Vec<_> = nodes.iter().map(|node| format!("127.0.0.1:{}", node.admin)).collect();
-    shell.says(&["federation", "recover", "--admin", &admins.join(",")]);
+    let away = (0..4).filter(|at| !running.contains(at));
+    let without = away.flat_map(|at| ["--without", &federation.nodes[at].name]);
+    let recover = ["federation", "recover", "--admin", &admins[0]];
+    shell.says(&recover.into_iter().chain(without).collect::<Vec<_>>());
     for node in &nodes {
         let key = format!("{}/member.key", node.name);
         shell.says(&["federation", "recover", "sign", "recovery.json", "--key", &key]);

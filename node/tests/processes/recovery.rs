@@ -1,13 +1,118 @@
-//! Half of the validators lose their volumes, so that no quorum is left. The members recover the
-//! chain with a document that they sign.
+//! Chains that cannot decide, and members that recover them with a document that they sign: also
+//! half, twice, and while lost volumes come back.
 
-use std::fs;
+use std::{fs, path::PathBuf};
+
+use cairn_ledger::{
+    ids::{BlockId, Height, TransactionId},
+    vote::{VoteKind, vote_sign_bytes},
+};
+use cairn_node::chain::{journal::Journal, machine::Record, message::SignedVote};
+use serde_json::{Value, json};
 
 use super::{
     client::Client,
     commands::Shell,
     federation::{Federation, Node, until},
 };
+
+/// Four validators that have committed something, and the command beside them.
+struct Drill {
+    federation: Federation,
+    shell: Shell,
+    acknowledged: Vec<TransactionId>,
+    /// The last block before the losses.
+    height: u64,
+}
+
+impl Drill {
+    fn start(protocol: u16, test: &str) -> Self {
+        let mut federation = Federation::found_of(protocol, test, 4, 4, &super::backend());
+        federation.start_all();
+        let acknowledged: Vec<_> = federation.nodes.iter().map(Node::commits).collect();
+        federation.agrees_on(&acknowledged);
+        let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+        let height = federation.nodes[0].height().unwrap();
+        Self { federation, shell, acknowledged, height }
+    }
+
+    fn admin(&self, at: usize) -> String {
+        format!("127.0.0.1:{}", self.federation.nodes[at].admin)
+    }
+
+    fn old_volume(&self, at: usize) -> PathBuf {
+        self.federation.nodes[at].directory.join("old")
+    }
+
+    /// Starts validators on empty volumes, keeps the old ones, and waits until all see no quorum.
+    fn replace(&mut self, lost: &[usize]) {
+        lost.iter().for_each(|at| self.federation.nodes[*at].kill());
+        for &at in lost {
+            fs::rename(self.federation.nodes[at].data(), self.old_volume(at)).unwrap();
+            fs::create_dir(self.federation.nodes[at].data()).unwrap();
+            self.federation.nodes[at].start_and_serve();
+        }
+        for node in &mut self.federation.nodes {
+            let is_level = |it: &Value| it["height"] == self.height && it["quorum"] == false;
+            if node.is_running() {
+                until("it follows and sees no quorum", || node.status().filter(is_level));
+            }
+        }
+    }
+
+    /// Starts validators on their old volumes again.
+    fn bring_back(&mut self, lost: &[usize]) {
+        lost.iter().for_each(|at| self.federation.nodes[*at].kill());
+        for &at in lost {
+            fs::remove_dir_all(self.federation.nodes[at].data()).unwrap();
+            fs::rename(self.old_volume(at), self.federation.nodes[at].data()).unwrap();
+            self.federation.nodes[at].start_and_serve();
+        }
+    }
+
+    fn document(&self, file: &str, options: &[&str]) -> Value {
+        let line = ["federation", "recover", "--admin", &self.admin(0), "--out", file];
+        self.shell.value(&[&line, options].concat())
+    }
+
+    fn no_document(&self, options: &[&str]) -> String {
+        self.shell
+            .fails(1, &[&["federation", "recover", "--admin", &self.admin(0)], options].concat())
+    }
+
+    fn sign(&self, file: &str, members: &[usize]) {
+        for member in members {
+            let key = format!("validator-{member}/member.key");
+            self.shell.says(&["federation", "recover", "sign", file, "--key", &key]);
+        }
+    }
+
+    fn does_not_sign(&self, file: &str, member: usize) -> String {
+        let key = format!("validator-{member}/member.key");
+        self.shell.fails(1, &["federation", "recover", "sign", file, "--key", &key])
+    }
+
+    fn does_not_apply(&self, file: &str) -> String {
+        self.shell.fails(1, &["federation", "recover", "apply", file, "--admin", &self.admin(0)])
+    }
+
+    /// Applies a document. All that run vote again, and have every acknowledged transaction.
+    fn apply(&mut self, file: &str) {
+        let apply = ["federation", "recover", "apply", file, "--admin", &self.admin(0)];
+        for _ in 0..2 {
+            assert_eq!(self.shell.value(&apply)["height"], self.height + 1);
+        }
+        self.federation.nodes.retain_mut(Node::is_running);
+        for node in &self.federation.nodes {
+            until("it votes again", || node.status().filter(|it| it["voting"] == true));
+        }
+        self.acknowledged.extend(self.federation.nodes.iter().map(Node::commits));
+        self.federation.agrees_on(&self.acknowledged);
+        self.federation.nothing_alarming();
+        let status = self.federation.nodes[1].status().unwrap();
+        assert_eq!(status["recoveries"], json!([self.height + 1]));
+    }
+}
 
 /// All volumes are lost. A backup and the member keys are left, and the validators do the rest.
 #[test]
@@ -42,78 +147,198 @@ fn a_federation_comes_back_from_its_backup() {
     federation.nothing_alarming();
 }
 
-/// The first member has signed `recovery.json`. The second one has signed another document, by hand or
-/// in its validator.
-fn signs_one_document_for_a_block(federation: &Federation, shell: &Shell) {
-    let record = |at: usize| federation.nodes[at].directory.join("recovery.signed");
-    let signed = fs::read_to_string(record(0)).unwrap();
-    let (height, _) = signed.split_once(' ').unwrap();
-    let sign =
-        ["federation", "recover", "sign", "recovery.json", "--key", "validator-1/member.key"];
-    for record in [record(1), federation.nodes[1].data().join("recovery.signed")] {
-        fs::write(&record, format!("{height} {}\n", "0".repeat(64))).unwrap();
-        let said = shell.fails(1, &sign);
-        assert!(said.contains("another recovery was") && said.contains("--replace"), "{said}");
-        assert_eq!(shell.value(&[&sign[..], &["--replace"]].concat())["signed_power"], 4);
-        assert_eq!(fs::read_to_string(record).unwrap(), signed);
+/// An earlier version has signed another document for the block, by hand or in its validator.
+fn keeps_what_an_earlier_version_signed(drill: &Drill) {
+    let node = &drill.federation.nodes[1];
+    for record in [node.directory.join("recovery.signed"), node.data().join("recovery.signed")] {
+        fs::write(&record, format!("{} {}\n", drill.height + 1, "0".repeat(64))).unwrap();
+        let said = drill.does_not_sign("copy.json", 1);
+        assert!(said.contains("another recovery") && said.contains("--replace"), "{said}");
+        fs::remove_file(record).unwrap();
     }
+    let record = node.data().join("recovery.signed");
+    fs::write(record, format!("{} {}\n", drill.height + 1, "0".repeat(64))).unwrap();
+    let sign = ["federation", "recover", "sign", "copy.json", "--replace", "--key"];
+    assert_eq!(
+        drill.shell.value(&[&sign[..], &["validator-1/member.key"]].concat())["signed_power"],
+        1
+    );
+}
+
+/// Dave says that his volume is lost, and comes back with it while the recovery is signed.
+#[test]
+fn a_signer_of_a_recovery_casts_no_vote_at_its_height() {
+    let mut drill = Drill::start(2, "fence");
+    drill.replace(&[2, 3]);
+    drill.document("first.json", &[]);
+    drill.sign("first.json", &[0, 1, 2]);
+    // The promise is in the journal, too.
+    drill.federation.nodes[1].kill();
+    fs::remove_file(drill.federation.nodes[1].data().join("recovery.promise")).unwrap();
+    drill.federation.nodes[1].start_and_serve();
+    drill.bring_back(&[3]);
+    let nodes = &drill.federation.nodes;
+    until("dave votes", || nodes[3].status().filter(|it| it["voting"] == true));
+    until("only dave votes", || {
+        let status = nodes[3].status()?;
+        (status["voting_validators"] == json!(["validator-3"])).then_some(())
+    });
+    let status = nodes[0].status().unwrap();
+    assert!(status["not_voting_because"].as_str().unwrap().contains("recovery"), "{status}");
+    assert!(nodes[3].tries_to_commit().is_none(), "three old keys decided a block");
+    // A new document leaves dave the key that he has.
+    assert_eq!(drill.document("second.json", &[])["round"], 1);
+    drill.sign("second.json", &[0, 1, 2]);
+    assert!(drill.does_not_apply("first.json").contains("too few validators signed"));
+    drill.apply("second.json");
+}
+
+#[test]
+fn two_half_signed_recoveries_give_way_to_a_third() {
+    let mut drill = Drill::start(3, "rounds");
+    drill.replace(&[2, 3]);
+    drill.document("a.json", &[]);
+    drill.sign("a.json", &[0]);
+    // Dave loses the new volume too, so the next document has another block.
+    fs::remove_dir_all(drill.old_volume(3)).unwrap();
+    drill.replace(&[3]);
+    drill.document("b.json", &[]);
+    drill.sign("b.json", &[1, 3]);
+    drill.sign("a.json", &[2]);
+    assert!(drill.does_not_sign("a.json", 1).contains("make a new document"));
+    assert!(drill.does_not_apply("a.json").contains("more than two thirds"));
+
+    // All approve the third. Then only alice can write her lock, so it has no certificate.
+    let third = drill.document("c.json", &[]);
+    drill.sign("c.json", &[0, 1, 2, 3]);
+    let blocked = |at: usize| drill.federation.nodes[at].data().join("recovery.new");
+    (1..4).for_each(|at| fs::create_dir(blocked(at)).unwrap());
+    assert!(drill.does_not_apply("c.json").contains("too few validators signed"));
+    (1..4).for_each(|at| fs::remove_dir(blocked(at)).unwrap());
+    // A new block would not have carol's key.
+    drill.federation.nodes[2].kill();
+    let fourth = drill.document("d.json", &["--without", "validator-2"]);
+    assert_eq!((&fourth["block_id"], &fourth["round"]), (&third["block_id"], &3.into()));
+    drill.sign("d.json", &[0, 1, 3]);
+    drill.apply("d.json");
+}
+
+/// Dave is gone for good, and carol loses her volume.
+#[test]
+fn three_members_continue_without_the_fourth() {
+    for protocol in [2, 3] {
+        let mut drill = Drill::start(protocol, &format!("without-{protocol}"));
+        drill.federation.nodes[3].kill();
+        drill.replace(&[2]);
+        if protocol == 3 {
+            let said = drill.no_document(&[]);
+            assert!(said.contains("validator-3: it is not connected"), "{said}");
+            assert!(said.contains("--without") && said.contains("are lost"), "{said}");
+            assert!(drill.no_document(&["--without", "dave"]).contains("no validator is named"));
+            let two = ["--without", "validator-2,validator-3"];
+            assert!(drill.no_document(&two).contains("two thirds"));
+        }
+        let document = drill.document("recovery.json", &["--without", "validator-3"]);
+        // In protocol 2 the keys that stay must be no quorum, so alice replaces hers.
+        let new_keys = document["new_keys"].as_object().unwrap();
+        assert_eq!(new_keys.len(), usize::from(4 - protocol), "{document}");
+        drill.sign("recovery.json", &[0, 1, 2]);
+        drill.apply("recovery.json");
+    }
+}
+
+/// Two have signed when the volumes come back. Nothing is lost then, and still no quorum may vote.
+#[test]
+fn a_recovery_that_was_begun_can_be_completed_when_the_volumes_are_back() {
+    let mut drill = Drill::start(3, "begun");
+    drill.replace(&[2, 3]);
+    drill.document("first.json", &[]);
+    drill.sign("first.json", &[0, 1]);
+    drill.bring_back(&[2, 3]);
+    until("it sees no quorum", || {
+        drill.federation.nodes[2].status().filter(|it| it["quorum"] == false)
+    });
+    assert!(drill.does_not_sign("first.json", 2).contains("not on this volume"));
+    let node = &drill.federation.nodes[0];
+    let why = node.status().unwrap()["no_quorum_because"].take();
+    assert!(why.as_str().unwrap().contains("cairn federation recover"), "{why}");
+    for node in &drill.federation.nodes[2..] {
+        until("it sees two votes", || {
+            node.status()
+                .filter(|it| it["voting_validators"] == json!(["validator-2", "validator-3"]))
+        });
+    }
+    let document = drill.document("second.json", &[]);
+    assert_eq!(document["new_keys"].as_object().unwrap().len(), 1, "{document}");
+    drill.sign("second.json", &[0, 2, 3]);
+    drill.apply("second.json");
+    let node = &drill.federation.nodes[0];
+    let identity = Client::new().json(node.admin, "/identity").unwrap();
+    assert_eq!(identity["consensus_key"], document["new_keys"]["validator-0"]);
+}
+
+/// Alice has precommitted a block and has not stored it. Carol, who is lost, may have acknowledged it.
+#[test]
+fn a_block_that_a_survivor_has_precommitted_is_given_up_only_when_the_members_say_so() {
+    let mut drill = Drill::start(3, "precommitted");
+    drill.federation.nodes[0].stop();
+    let data = drill.federation.nodes[0].data();
+    let key = cairn_node::keys::read(&data.join("consensus.key")).unwrap();
+    let (chain, tip) = (drill.federation.genesis.chain(), Height(drill.height));
+    let (mut journal, _) = Journal::open(&data.join("journal"), chain, key.public(), tip).unwrap();
+    let (kind, height, block) = (VoteKind::Precommit, tip.next(), Some(BlockId([7; 32])));
+    let signature = key.sign(&vote_sign_bytes(&chain, kind, height, 0, block));
+    let vote = Record::Vote(SignedVote { kind, height, round: 0, block, validator: 0, signature });
+    journal.append(&vote.encode(), vote.signed_by(0).map(Into::into)).unwrap();
+    journal.sync().unwrap();
+    drop(journal);
+    drill.replace(&[2, 3]);
+    drill.federation.nodes[0].start_and_serve();
+
+    let said = drill.no_document(&[]);
+    assert!(said.contains("validator-0 precommitted") && said.contains("--discard"), "{said}");
+    let document = drill.document("recovery.json", &["--discard-undecided"]);
+    assert_eq!(document["discards"], json!([block]));
+    let text = fs::read_to_string(drill.shell.home.join("recovery.json")).unwrap();
+    let mut silent: Value = serde_json::from_str(&text).unwrap();
+    silent["round"]["terms"]["discards"] = json!([]);
+    fs::write(drill.shell.home.join("silent.json"), silent.to_string()).unwrap();
+    drill.sign("silent.json", &[1, 2, 3]);
+    assert!(drill.does_not_apply("silent.json").contains("has precommitted block 0707"));
+    drill.sign("recovery.json", &[1, 2, 3]);
+    drill.apply("recovery.json");
 }
 
 #[test]
 fn members_recover_a_chain_after_the_loss_of_its_quorum() {
-    let mut federation = Federation::found_changing("recovery", 4, 4);
-    federation.start_all();
-    let mut acknowledged: Vec<_> = (0..4).map(|at| federation.nodes[at].commits()).collect();
-    let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
-    let admins: Vec<_> =
-        federation.nodes.iter().map(|node| format!("127.0.0.1:{}", node.admin)).collect();
-    let all = admins.join(",");
-    let recover = ["federation", "recover", "--admin", &all];
-    let sees_a_quorum = |node: &Node| {
-        until("it sees a quorum", || (node.status()?["quorum"] == true).then_some(()));
-    };
-    sees_a_quorum(&federation.nodes[0]);
-    assert!(shell.fails(1, &recover).contains("sees a quorum"));
-
-    for node in &mut federation.nodes[2..] {
-        node.kill();
-        fs::remove_dir_all(node.data()).unwrap();
-        fs::create_dir(node.data()).unwrap();
-    }
-    for node in &mut federation.nodes[2..] {
-        node.start_and_serve();
-    }
-    let height = federation.nodes[0].height().unwrap();
-    let is_level = |status: serde_json::Value| {
-        (status["height"] == height && status["quorum"] == false).then_some(())
-    };
-    for node in &federation.nodes {
-        until("it follows and sees no quorum", || node.status().and_then(is_level));
-    }
-    assert!(federation.nodes[0].tries_to_commit().is_none(), "two of four decide nothing");
-
-    let document = shell.value(&recover);
+    let mut drill = Drill::start(3, "recovery");
+    until("it sees a quorum", || {
+        drill.federation.nodes[0].status().filter(|it| it["quorum"] == true)
+    });
+    assert!(drill.no_document(&[]).contains("sees a quorum"));
+    drill.replace(&[2, 3]);
+    let (document, height) = (drill.document("recovery.json", &[]), drill.height);
     assert_eq!((&document["height"], &document["signed_power"]), (&height.into(), &0.into()));
     assert_eq!(document["new_keys"].as_object().unwrap().len(), 2, "{document}");
-    let apply = ["federation", "recover", "apply", "recovery.json", "--admin", &admins[2]];
-    for (member, signed) in [(0, 1), (2, 2), (3, 3)] {
-        assert!(shell.fails(1, &apply).contains("more than two thirds"));
-        let key = format!("validator-{member}/member.key");
-        let sign = ["federation", "recover", "sign", "recovery.json", "--key", &key];
-        assert_eq!(shell.value(&sign)["signed_power"], signed);
+    fs::copy(drill.shell.home.join("recovery.json"), drill.shell.home.join("copy.json")).unwrap();
+    keeps_what_an_earlier_version_signed(&drill);
+    for member in [0, 2, 3] {
+        assert!(drill.does_not_apply("recovery.json").contains("more than two thirds"));
+        drill.sign("recovery.json", &[member, member]);
     }
-    signs_one_document_for_a_block(&federation, &shell);
-    assert_eq!(shell.value(&apply)["height"], height + 1);
-    for node in &federation.nodes {
-        until("it votes again", || (node.status()?["voting"] == true).then_some(()));
-    }
-    acknowledged.extend((0..4).map(|at| federation.nodes[at].commits()));
-    federation.agrees_on(&acknowledged);
-    federation.nothing_alarming();
+    // A member key signs nothing without its validator.
+    drill.federation.nodes[1].kill();
+    assert!(drill.does_not_sign("recovery.json", 1).contains("has to run"));
+    assert!(drill.does_not_apply("recovery.json").contains("validator-1 did not promise"));
+    drill.federation.nodes[1].start_and_serve();
+    until("all are connected", || {
+        drill.federation.nodes[0].status().filter(|it| it["peers"].as_array().unwrap().len() == 3)
+    });
+    drill.apply("recovery.json");
 
     // The block is marked for ever, and receipts of both sides of it hold.
-    let status = federation.nodes[1].status().unwrap();
-    assert_eq!(status["recoveries"], serde_json::json!([height + 1]));
+    let admins = [drill.admin(0)];
+    let Drill { mut federation, shell, acknowledged, .. } = drill;
     let header = format!("/api/v2/headers/{}", height + 1);
     let header = Client::new().json(federation.nodes[3].api, &header).unwrap();
     assert_eq!(header["header"]["recovery"], true);
@@ -133,6 +358,4 @@ fn members_recover_a_chain_after_the_loss_of_its_quorum() {
     }
     federation.start_all();
     federation.nodes[2].commits();
-    sees_a_quorum(&federation.nodes[2]);
-    assert!(shell.fails(1, &apply).contains("quorum"), "it is applied once");
 }

@@ -15,16 +15,23 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// The BlockchainCluster. All of its validators that are not fenced have to run
+    /// The BlockchainCluster. Every validator has to run, unless --without names it
     ledger: String,
     /// A recovery document of another organisation, to which the signatures are added [default: a new one]
     #[arg(long, value_name = "FILE")]
     document: Option<PathBuf>,
+    /// Leave out a validator that is gone for good or lies. Blocks that only it has are lost, acknowledged
+    /// ones too, and it does not promise to stop voting. Repeat it or separate names by commas
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    without: Vec<String>,
+    /// Give up a block that a validator has precommitted, and that a lost one may have acknowledged
+    #[arg(long)]
+    discard_undecided: bool,
     /// Sign without asking
     #[arg(long)]
     yes: bool,
-    /// Sign although another document was signed for this block. That one must have been applied
-    /// nowhere, and all its copies must be deleted
+    /// Sign although an earlier version signed another document for this block. That one must have been
+    /// applied nowhere, and all its copies must be deleted
     #[arg(long)]
     replace: bool,
 }
@@ -33,9 +40,10 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
     let cluster = kubectl.ledger(&arguments.ledger)?;
     let mut validators = cluster.spec.validators.clone();
     validators.retain(|validator| !cluster.spec.fenced_validators.contains(&validator.name));
+    validators.retain(|validator| !arguments.without.contains(&validator.name));
     let forwards = validators.iter().map(|it| admin_port(kubectl, &cluster, &it.name));
     let forwards = forwards.collect::<Result<Vec<_>, _>>().map_err(|why| {
-        format!("{why}\nEvery validator has to run, because it may have the last block. Fence one that is gone for good.")
+        format!("{why}\nEvery validator has to run, because it may have the last block. --without NAME leaves out one that is gone for good.")
     })?;
     let recover = |step: &[&str]| {
         let mut command = program();
@@ -48,7 +56,9 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
         Timestamp::now().strftime("%Y%m%d-%H%M%S")
     );
     let file = arguments.document.clone().unwrap_or_else(|| new.into());
-    if arguments.document.is_none() && cairn(recover(&[]).arg("--out").arg(&file))? != 0 {
+    let mut options: Vec<_> = arguments.without.iter().flat_map(|it| ["--without", it]).collect();
+    options.extend(arguments.discard_undecided.then_some("--discard-undecided"));
+    if arguments.document.is_none() && cairn(recover(&options).arg("--out").arg(&file))? != 0 {
         return Ok(1);
     }
     let in_file = |error: io::Error| format!("{}: {error}", file.display());

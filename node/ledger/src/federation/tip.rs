@@ -110,7 +110,7 @@ impl FederationTip {
     /// [`FederationTip::decided`] adds it.
     ///
     /// # Errors
-    /// In protocol 1; in protocol 2 when the validators that keep their keys are a quorum.
+    /// In protocol 1, and when too few consensus keys are replaced.
     pub fn recovered<'a>(
         &self,
         height: Height,
@@ -120,12 +120,15 @@ impl FederationTip {
             return Err(RecoveryError::Protocol);
         }
         let record = self.record.recovered(height, committed);
-        if !self.rules().recovers_with_kept_keys() {
-            recovery::check(self.set(), record.set())?;
-        }
+        recovery::check(self.rules(), self.set(), record.set())?;
         let next = self.with(record, height);
         let link = self.link(&next, recovery::MARK);
         Ok((next, link))
+    }
+
+    /// Whether a transaction replaces a consensus key if a recovery at `height` has it.
+    pub fn registers(&self, height: Height, transaction: &Parsed) -> bool {
+        self.record.recovered(height, [transaction]).set() != self.set()
     }
 
     /// Completes the federation after a block, once that block is decided.

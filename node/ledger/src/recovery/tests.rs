@@ -3,13 +3,16 @@ use std::sync::Arc;
 use super::*;
 use crate::{
     audit::Audit,
-    block::{Body, Tip, follows, seal_with},
+    block::{Block, Body, Tip, follows, seal_with},
     execution::{candidates, committed, execute, reads_of},
     federation::FederationTip,
     genesis::{Genesis, tests::founders_of},
+    ids::{BlockId, Height},
     rules::View,
+    signature::SigningKey,
     state::StateHash,
     transaction::build,
+    vote::Certificate,
 };
 
 fn member(at: u8) -> SigningKey {
@@ -91,10 +94,14 @@ fn signatures_are_made_with_member_keys_and_joined() {
     assert_eq!(accepted(&genesis, &read), Ok(()));
 
     // A signature of another key in place of a member's.
-    let header = read.block().unwrap().header;
-    let mut forged = read.clone();
-    forged.signatures[0].signature = hex::encode(consensus.sign(&sign_bytes(&header)));
+    let mut forged = serde_json::to_value(&read).unwrap();
+    forged["signatures"][0]["signature"] = forged["signatures"][1]["signature"].clone();
+    let mut forged: Document = serde_json::from_value(forged).unwrap();
+    assert_eq!(forged.approved(), (2, 4));
     assert!(accepted(&genesis, &forged).unwrap_err().contains("signature of validator"));
+    document.merge(forged.clone()).unwrap();
+    forged.merge(read).unwrap();
+    assert!(document.is_certified() && forged.is_certified(), "a false signature hides none");
 
     // What is shown to the members is what they sign.
     let mut other = unsigned;
@@ -115,4 +122,45 @@ fn a_recovery_moves_neither_the_time_nor_the_position_in_the_log() {
     for wrong in [later, further] {
         assert!(follows(&tip, &wrong, u64::MAX).is_err(), "{wrong:?}");
     }
+}
+
+#[test]
+fn approvals_count_for_their_terms_and_are_carried_forward() {
+    let (genesis, draft) = recovery(&[1; 4], &[2, 3]).unwrap();
+    let terms = |round| Terms { round, without: vec!["v3".to_owned()], discards: Vec::new() };
+    let mut document = draft.on_terms(terms(4));
+    (0..2).for_each(|at| document.approve(&member(at)).unwrap());
+    assert_eq!((document.awaited(), document.proven_round()), (vec!["v2"], None));
+    assert_eq!(document.clone().on_terms(terms(5)).proven_round(), None);
+    document.approve(&member(2)).unwrap();
+    assert_eq!((document.awaited(), document.proven_round()), (vec![], Some(4)));
+    assert!(accepted(&genesis, &document).is_err(), "approvals are no certificate");
+
+    for (field, other) in [
+        ("round", serde_json::json!(5)),
+        ("without", serde_json::json!(["v3", "v2"])),
+        ("discards", serde_json::json!([BlockId([1; 32])])),
+    ] {
+        let mut edited = serde_json::to_value(&document).unwrap();
+        edited["round"]["terms"][field] = other;
+        let edited: Document = serde_json::from_value(edited).unwrap();
+        assert_eq!(edited.approved(), (0, 4), "{field}");
+    }
+
+    assert_eq!(document.clone().on_terms(terms(4)).proven_round(), None, "only from earlier ones");
+    let mut later = document.on_terms(terms(5)).on_terms(terms(6));
+    assert_eq!((later.approved(), later.proven_round()), ((0, 4), Some(4)));
+    (0..3).for_each(|at| _ = later.sign(&member(at)).unwrap());
+    assert_eq!(later.block().unwrap().certificate.round, 6);
+    assert_eq!(accepted(&genesis, &later), Ok(()));
+}
+
+#[test]
+fn no_report_and_no_document_uses_up_the_rounds() {
+    assert_eq!(next_round([None, None].into_iter()), 0);
+    assert_eq!(next_round([None, Some(3)].into_iter()), 4);
+    let round = next_round([None, Some(3), Some(u32::MAX)].into_iter());
+    let block = BlockId([1; 32]);
+    assert_eq!(Promise::default().approve(round, block, None), Ok(()));
+    assert_eq!(Promise::default().approve(round + 1, block, None), Err(PromiseError::TooFar));
 }

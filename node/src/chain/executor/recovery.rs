@@ -53,6 +53,14 @@ impl Executor {
     /// # Errors
     /// A sentence that says why not.
     pub fn examine_recovery(&self, block: &Block) -> Result<(), String> {
+        self.recovered_by(block).map(|_| ())
+    }
+
+    /// The federation after a recovery that is the next block, whoever has signed it.
+    ///
+    /// # Errors
+    /// A sentence that says why it is not.
+    pub fn recovered_by(&self, block: &Block) -> Result<FederationTip, String> {
         let header = &block.header;
         if !is_recovery(header) {
             return Err("it is no recovery".to_owned());
@@ -72,7 +80,8 @@ impl Executor {
         }
         block::follows(&tip, header, header.time_ms).map_err(|fault| fault.to_string())?;
         let executed = self.execute_recovery(&block.body)?;
-        executed.matches(header).map_err(|fault| fault.to_string())
+        executed.matches(header).map_err(|fault| fault.to_string())?;
+        Ok(executed.federation)
     }
 
     pub(super) fn execute_recovery(&self, body: &Body) -> Result<Executed, String> {

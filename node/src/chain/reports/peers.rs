@@ -29,6 +29,8 @@ pub struct ReportedPeers {
     votes: PeerVotes,
     /// The last report of each peer on its current connection.
     reports: BTreeMap<Peer, Report>,
+    /// The height in the last status or report of each connected peer.
+    heights: BTreeMap<Peer, Height>,
 }
 
 impl ReportedPeers {
@@ -39,6 +41,7 @@ impl ReportedPeers {
             clocks: Clocks::new(set, me),
             votes: PeerVotes::default(),
             reports: BTreeMap::new(),
+            heights: BTreeMap::new(),
         }
     }
 
@@ -51,6 +54,16 @@ impl ReportedPeers {
     pub fn connected(&mut self, peer: Peer) {
         self.reports.remove(&peer);
         self.votes.connected(peer);
+    }
+
+    /// Forgets the height of a peer that is gone.
+    pub fn disconnected(&mut self, peer: Peer) {
+        self.heights.remove(&peer);
+    }
+
+    /// Records the height in the status of a peer.
+    pub fn claimed(&mut self, peer: Peer, height: Height) {
+        self.heights.insert(peer, height);
     }
 
     /// Handles the response of a peer. The times are those of the monotonic clock, and `tip` is the
@@ -67,6 +80,11 @@ impl ReportedPeers {
                 self.clocks.read(peer, report.unix_ms, asked, answered);
                 self.votes.reported(peer, report.voted, tip);
                 self.reports.insert(peer, report);
+                // A status may have overtaken the report.
+                self.heights
+                    .entry(peer)
+                    .and_modify(|it| *it = report.height.max(*it))
+                    .or_insert(report.height);
             }
             // A peer that has reported before is only overloaded.
             ReportResponse::Declined if self.reports.contains_key(&peer) => {}
@@ -112,12 +130,12 @@ impl ReportedPeers {
         self.reports.get(&peer)?.key
     }
 
-    /// The highest height that peers with more than a third of the voting power have reached
-    /// according to their reports. At least one of them is honest.
+    /// The highest height that connected peers with more than a third of the voting power
+    /// claim to have. At least one of them is honest.
     pub fn height(&self) -> Height {
         let power = |peer: &Peer| self.powers.get(usize::from(*peer)).copied().unwrap_or(0);
-        let reports = self.reports.iter();
-        let mut heights: Vec<_> = reports.map(|(peer, it)| (it.height, power(peer))).collect();
+        let claims = self.heights.iter();
+        let mut heights: Vec<_> = claims.map(|(peer, height)| (*height, power(peer))).collect();
         heights.sort_unstable_by(|a, b| b.cmp(a));
         let total: u128 = self.powers.iter().map(|power| u128::from(*power)).sum();
         let mut passed = 0;
@@ -157,6 +175,11 @@ mod tests {
         for (reports, height, why) in table {
             assert_eq!(peers(&reports).height(), Height(height), "{why}");
         }
+        let mut peers = peers(&[(1, 9), (2, 7)]);
+        (4..9).for_each(|guest| peers.claimed(guest, Height(99)));
+        assert_eq!(peers.height(), Height(7), "guests have no power");
+        peers.disconnected(2);
+        assert_eq!(peers.height(), Height(0), "a claim ends with its connection");
     }
 
     #[test]

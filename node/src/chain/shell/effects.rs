@@ -52,9 +52,9 @@ impl Chain {
     fn take(&mut self, event: Event) -> Result<(), Fatal> {
         match event {
             Event::Message { from, message } => {
-                self.waiting.fetch_sub(1, Ordering::Relaxed);
+                self.waiting.remove(from);
                 if let Message::Status(status) = &message {
-                    self.best_peer = self.best_peer.max(status.height);
+                    self.reports.claimed(from, status.height);
                 }
                 self.reports.received(&message);
                 self.queue_input(Input::Received { from, message });
@@ -78,6 +78,7 @@ impl Chain {
                 self.found_duplicate(why);
                 Ok(())
             }
+            Event::Abstention(request) => self.answer_abstention(request),
             Event::Stop | Event::DuplicateGone => Ok(()),
         }
     }
@@ -145,7 +146,8 @@ impl Chain {
 
     /// Records own votes, and the time of the vote for a block.
     fn record_own_vote(&mut self, message: &Message) {
-        let Message::Vote(SignedVote { kind, block, height, .. }) = message else { return };
+        let Message::Vote(vote @ SignedVote { kind, block, height, .. }) = message else { return };
+        self.precommits.add(vote);
         self.reports.voted(*height);
         if block.is_some() {
             self.missed.voted(*height);
@@ -330,7 +332,7 @@ impl Chain {
         let height = tip.height;
         let signers = stored.block.certificate.signatures.iter().map(|(signer, _)| *signer);
         self.reports.signed(height, signers);
-        let is_level = self.best_peer <= height;
+        let is_level = self.best_height() <= height;
         self.missed.stored(height, decided_here, is_level, self.timers.now());
         if let Some(journal) = &mut self.journal {
             journal.reset(height.next())?;
@@ -402,6 +404,7 @@ impl Chain {
             }
             PeerEvent::Disconnected(peer) => {
                 self.connected.remove(&peer);
+                self.reports.disconnected(peer);
                 self.queue_input(Input::PeerDisconnected(peer));
             }
         }
@@ -438,6 +441,12 @@ impl Chain {
             }
             let stored = self.executor.commit_synced(block)?;
             return self.stored(&stored, true);
+        }
+        // The machine verifies one block after the other. The last one shows how far the chain is.
+        if let [_, _, .., Block { header, certificate, .. }] = blocks.as_slice()
+            && certificate.verify_by(&self.set).is_ok()
+        {
+            self.certified = self.certified.max(header.height);
         }
         self.synced = blocks.into_iter().map(|block| (from, block)).collect();
         if !self.offer_synced(height) {
@@ -533,14 +542,18 @@ impl Chain {
         Some(at.saturating_sub(self.timers.now()))
     }
 
+    fn best_height(&self) -> Height {
+        self.reports.height().max(self.certified)
+    }
+
     fn report(&self) {
-        let round = self.machine.round();
+        let (round, best_peer) = (self.machine.round(), self.best_height());
         self.metrics.round.set(round.map_or(0, i64::from));
-        self.metrics.best_peer_height.set(value_of(self.best_peer.0));
+        self.metrics.best_peer_height.set(value_of(best_peer.0));
         let status = ChainStatus {
             tip: self.machine.tip().clone(),
             round,
-            best_peer: self.best_peer,
+            best_peer,
             signing: self.signing,
             not_signing_because: self.hold.because.clone(),
             signs_from: self.signs_from(),

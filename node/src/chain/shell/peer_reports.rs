@@ -105,6 +105,16 @@ impl PeerReports {
         self.peers.lock().height()
     }
 
+    /// See [`ReportedPeers::claimed`].
+    pub(super) fn claimed(&self, peer: Peer, height: Height) {
+        self.peers.lock().claimed(peer, height);
+    }
+
+    /// See [`ReportedPeers::disconnected`].
+    pub(super) fn disconnected(&self, peer: Peer) {
+        self.peers.lock().disconnected(peer);
+    }
+
     /// Sets whether this validator votes, for later reports.
     pub fn set_votes(&self, votes: bool) {
         self.votes.store(votes, Relaxed);

@@ -1,12 +1,24 @@
 //! Serves the chain's channels of the mesh: consensus messages, and requests for blocks, bodies and
 //! reports.
+//!
+//! What one liar gains by each message. A guest has no voting power, so none of its claims count.
+//!
+//! | message | gain |
+//! |---|---|
+//! | proposal | its own rounds fail. Two different ones are evidence |
+//! | vote, certificate of votes | one vote: every signature is verified. Two different ones are evidence |
+//! | status | it is asked for blocks, until it fails to serve them; statuses are sent more often; one line in the log for each height. Its height counts only with those of more than a third of the power |
+//! | many messages | it fills its own share of the queue |
+//! | `BlocksFrom`, `Body` | as a request: it reads the ledger. As an answer: one timeout, because certificate and header prove the content |
+//! | `QuorumHeight` | what it gains by silence: the others answer as a quorum without it |
+//! | `Report` | its clock is one input of a median. It counts as voting although it is silent, until a block is overdue. A guest names the key that an election for itself must have |
+//! | `OwnSignature` | it withholds what it has seen: an answer is a signature of the validator that asks |
+//! | `Consent` | it delays an upgrade, which needs every validator |
+//! | `Snapshot` | it delays a join: changes have certificates, and more than a third of the power confirms each chunk |
 
 use std::{
-    collections::VecDeque,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
     time::Duration,
 };
 
@@ -41,9 +53,9 @@ use cairn_base::clock::Stopwatch;
 use cairn_mesh::{AskError, Channel, FORMER_MEMBER, Mesh, Peer, Service};
 use cairn_store::Store;
 
-/// The maximum number of queued messages from peers. Only validators can fill the queue, because
-/// signatures are verified before. Dropped messages are sent again after the exchange of statuses.
-const WAITING_MESSAGES_MAX: usize = 8192;
+/// The maximum number of queued messages from one peer. Dropped messages are sent again after the
+/// exchange of statuses.
+const WAITING_MESSAGES_MAX: usize = 1024;
 
 /// The timeout of a request for blocks or a body.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -55,11 +67,30 @@ const READ_WITHIN: Duration = Duration::from_secs(1);
 /// The maximum size of the blocks in a response, which contains at least one block.
 const ANSWER_BYTES: usize = BLOCK_BYTES_MAX;
 
+/// The number of messages of each peer in the queue of the chain's thread.
+#[derive(Default)]
+pub(super) struct QueuedMessages(Mutex<BTreeMap<Peer, usize>>);
+
+impl QueuedMessages {
+    /// Counts one more, unless the peer has its share.
+    fn add(&self, peer: Peer) -> bool {
+        let mut all = self.0.lock();
+        let count = all.entry(peer).or_default();
+        let has_room = *count < WAITING_MESSAGES_MAX;
+        *count += usize::from(has_room);
+        has_room
+    }
+
+    pub(super) fn remove(&self, peer: Peer) {
+        self.0.lock().entry(peer).and_modify(|count| *count -= 1);
+    }
+}
+
 /// Receives proposals, votes and statuses.
 pub(super) struct Messages {
     pub(super) set: Arc<ValidatorSet>,
     pub(super) inbox: Inbox,
-    pub(super) waiting: Arc<AtomicUsize>,
+    pub(super) waiting: Arc<QueuedMessages>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) newest_signatures: NewestSignatures,
 }
@@ -79,8 +110,7 @@ impl Service for Messages {
             return drop(why);
         }
         self.newest_signatures.remember(&message);
-        if self.waiting.fetch_add(1, Ordering::Relaxed) >= WAITING_MESSAGES_MAX {
-            self.waiting.fetch_sub(1, Ordering::Relaxed);
+        if !self.waiting.add(from) {
             return drop("full");
         }
         self.inbox.put(Event::Message { from, message });
@@ -336,6 +366,15 @@ mod tests {
     use super::*;
     use crate::testing::{Federation, create, key};
     use cairn_store::{embedded::IdRange, memory::MemoryStore};
+
+    #[test]
+    fn a_peer_that_floods_takes_no_place_from_the_others() {
+        let queued = QueuedMessages::default();
+        assert_eq!((0..10_000).filter(|_| queued.add(3)).count(), WAITING_MESSAGES_MAX);
+        assert!(queued.add(1));
+        queued.remove(3);
+        assert!(queued.add(3) && !queued.add(3));
+    }
 
     #[test]
     fn a_response_has_the_blocks_that_were_read_in_time() {

@@ -6,6 +6,9 @@
 //! block or is deciding its height. So a validator that asks a quorum, and stores the highest block of
 //! the answers, has all transactions that were reported before it asked. (Raft's read index is the
 //! same idea: Ongaro's dissertation, 6.4.)
+//!
+//! Any quorum will do, so the one with the lowest answers counts. A liar that names too high a block
+//! gains no more than by silence.
 
 use std::{sync::Arc, time::Duration};
 
@@ -76,9 +79,6 @@ impl QuorumHeightReader {
     }
 
     async fn ask(&self) -> Option<Height> {
-        let power = |peer: Peer| {
-            self.set.validators().get(usize::from(peer)).map_or(0, |validator| validator.power)
-        };
         let request = Request::QuorumHeight.encode();
         let peers = self.mesh.connected().into_iter();
         let mut answers: FuturesUnordered<_> = peers
@@ -87,18 +87,36 @@ impl QuorumHeightReader {
                 async move { (peer, asked.await.ok().and_then(|bytes| decode(&bytes).ok())) }
             })
             .collect();
-        let own = heard_of(&self.status.borrow());
-        let (mut heard, mut highest) = own.map_or((0, Height(0)), |own| (power(self.me), own));
+        let mut status = self.status.clone();
+        let own = heard_of(&status.borrow());
+        let mut heard: Vec<_> = own.map(|height| (self.me, height)).into_iter().collect();
         loop {
-            if is_quorum(heard, self.set.total_power()) {
-                return Some(highest);
+            let found = highest_of_a_quorum(&self.set, &heard);
+            // Further answers matter only while the block is not stored here.
+            if found.is_some_and(|height| height <= status.borrow_and_update().tip.height) {
+                return found;
             }
-            if let (peer, Some(height)) = answers.next().await? {
-                heard += power(peer);
-                highest = highest.max(height);
+            tokio::select! {
+                answer = answers.next() => match answer {
+                    Some((peer, height)) => heard.extend(height.map(|height| (peer, height))),
+                    None => return found,
+                },
+                Ok(()) = status.changed(), if found.is_some() => {}
             }
         }
     }
+}
+
+/// The lowest height that no answer of some quorum exceeds.
+fn highest_of_a_quorum(set: &ValidatorSet, answers: &[(Peer, Height)]) -> Option<Height> {
+    let power = |peer: Peer| set.validators().get(usize::from(peer)).map_or(0, |it| it.power);
+    let mut answers = answers.to_vec();
+    answers.sort_unstable_by_key(|(_, height)| *height);
+    let mut heard = 0;
+    answers.into_iter().find_map(|(peer, height)| {
+        heard += power(peer);
+        is_quorum(heard, set.total_power()).then_some(height)
+    })
 }
 
 /// The highest block that this validator may have precommitted; `None` if it does not vote.
@@ -128,6 +146,24 @@ mod tests {
     use cairn_ledger::{block::Tip, ids::ChainId};
 
     use super::*;
+
+    #[test]
+    fn neither_one_validator_nor_a_guest_raises_the_height() {
+        let federation = crate::testing::Federation::new(4);
+        #[rustfmt::skip]
+        let table = [
+            (&[(0, 5), (1, 5)][..],               None,     "two of four"),
+            (&[(0, 5), (1, 5), (4, 5)],           None,     "a guest has no power"),
+            (&[(0, 5), (1, 6), (2, 5)],           Some(6),  "one of three may be the only honest signer"),
+            (&[(0, 5), (1, 99), (2, 6), (3, 5)],  Some(6),  "the other three are a quorum"),
+            (&[(0, 5), (4, 99), (2, 5), (3, 5)],  Some(5),  "a guest lies"),
+        ];
+        for (answers, expected, why) in table {
+            let answers: Vec<_> = answers.iter().map(|(peer, it)| (*peer, Height(*it))).collect();
+            let found = highest_of_a_quorum(federation.genesis.set(), &answers);
+            assert_eq!(found, expected.map(Height), "{why}");
+        }
+    }
 
     #[test]
     fn a_validator_reports_the_height_it_may_have_precommitted() {

@@ -99,6 +99,19 @@ impl Chain {
         self.update_signer_now();
     }
 
+    /// Signs nothing more at the height after the tip.
+    pub(super) fn sign_only_after(&mut self, tip: Tip) {
+        let later = tip.height.next().next();
+        let from = self.signer.as_ref().map_or(later, |(_, from)| later.max(*from));
+        let seed = self.seed.filter(|_| !self.hold.duplicate);
+        self.signer = seed.map(|seed| (SigningKey::from_seed(seed), from));
+        self.replay.clear();
+        if self.signing {
+            self.replace_machine(None, tip);
+            self.queue_log_end();
+        }
+    }
+
     /// The first height at which this validator may sign, if it waits for one.
     pub(super) fn signs_from(&self) -> Option<Height> {
         let next = self.machine.tip().height.next();
@@ -123,6 +136,11 @@ impl Chain {
         if signer.is_none() && !(self.signing && self.hold.duplicate) {
             return;
         }
+        self.replace_machine(signer, tip);
+    }
+
+    fn replace_machine(&mut self, signer: Option<SigningKey>, tip: Tip) {
+        let next = tip.height.next();
         self.signing = signer.is_some();
         if self.signing && std::mem::take(&mut self.hold.waited) {
             tracing::info!(height = next.0, "signing again");

@@ -1,5 +1,5 @@
-//! `cairn federation recover`: continues a chain whose validators lost too many consensus keys to
-//! decide another block.
+//! `cairn federation recover`: continues a chain that cannot decide another block. The validators do the
+//! work; this command takes the document from one member to the next.
 
 use std::{
     fs,
@@ -9,17 +9,17 @@ use std::{
 };
 
 use cairn_base::{clock::Stopwatch, text};
-use cairn_ledger::{recovery::Document, vote::is_quorum};
+use cairn_ledger::{ids::PublicKey, recovery::Document, vote::is_quorum};
 use clap::{Args, Subcommand};
-use serde::Deserialize;
-use serde_json::{Value, json, value::RawValue};
+use serde_json::{Value, json};
 
 use crate::{
+    api::{ApprovalRequest, RecoveryRequest},
     cli::{Context, admin_port::AdminPort, print::Printed, profile::Signer, top::Admin},
     config::{Config, Overrides},
     exit::{ExitCode, Failure},
     keys,
-    node::{NotRecorded, SignedRecovery},
+    node::signed_by_earlier_version,
 };
 
 /// Largest document: one with 128 validators that all register a key has 400 KB.
@@ -39,7 +39,7 @@ pub(in crate::cli) struct Recover {
 
 #[derive(Debug, Args)]
 struct New {
-    /// Admin ports of all validators that run; repeat it or separate them by commas
+    /// Admin port of a validator, which asks all others; of several, the first that answers is used
     #[arg(
         long,
         env = "CAIRN_ADMIN",
@@ -48,6 +48,13 @@ struct New {
         required = true
     )]
     admin: Vec<Admin>,
+    /// Leave out a validator that is gone for good or lies. Blocks that only it has are lost, acknowledged
+    /// ones too, and it does not promise to stop voting. Repeat it or separate names by commas
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    without: Vec<String>,
+    /// Give up a block that a validator has precommitted, and that a lost one may have acknowledged
+    #[arg(long)]
+    discard_undecided: bool,
     /// The document to write
     #[arg(long, value_name = "FILE", default_value = "recovery.json")]
     out: PathBuf,
@@ -58,10 +65,13 @@ struct New {
 
 #[derive(Debug, Subcommand)]
 enum Step {
-    /// Approve a recovery with the member key of a validator
-    #[command(after_help = "Examples:\n  \
+    /// Approve a recovery with a member key, through the validator of that member
+    #[command(
+        after_help = "The validator has to run. From then on it casts no vote until the chain has the next block.\n\n\
+        Examples:\n  \
         cairn federation recover sign recovery.json --key member.key\n  \
-        cairn federation recover sign - --key member.key < recovery.json > signed.json")]
+        cairn federation recover sign - --key member.key < recovery.json > signed.json"
+    )]
     Sign(Sign),
     /// Continue the chain, once members with more than two thirds of the voting power have signed
     #[command(after_help = "One validator is enough: the others get the block from it.\n\n\
@@ -92,23 +102,20 @@ struct Sign {
     document: PathBuf,
     #[command(flatten)]
     signer: Signer,
-    /// Where `recovery.signed` records what was signed, so that only one document is signed for a
-    /// block [default: the directory of the key, and `data` of a cairn.toml there]
+    /// Admin port of the member's validator [default: that of a cairn.toml beside the key, or
+    /// 127.0.0.1:9986]
+    #[arg(long, env = "CAIRN_ADMIN", value_name = "HOST:PORT", value_delimiter = ',')]
+    admin: Vec<Admin>,
+    /// The certificate authority of an admin port under TLS, in PEM
+    #[arg(long, env = "CAIRN_CA", value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// Where an earlier version kept `recovery.signed` [default: the directory of the key]
     #[arg(long, value_name = "DIRECTORY")]
     record: Option<PathBuf>,
-    /// Sign although another document was signed for this block. That one must have been applied
-    /// nowhere, and all its copies must be deleted
+    /// Sign although an earlier version signed another document for this block. That one must have
+    /// been applied nowhere, and all its copies must be deleted
     #[arg(long)]
     replace: bool,
-}
-
-/// What a validator answers to `GET /recovery`.
-#[derive(Deserialize)]
-struct Part {
-    validator: String,
-    height: u64,
-    quorum: bool,
-    registration: Option<Box<RawValue>>,
 }
 
 pub(super) fn run(command: &Recover, context: &Context) -> Result<Printed, Failure> {
@@ -116,94 +123,127 @@ pub(super) fn run(command: &Recover, context: &Context) -> Result<Printed, Failu
         None => new(command.new.as_ref().expect("required without a subcommand"), context),
         Some(Step::Sign(arguments)) => sign(arguments, context),
         Some(Step::Apply { documents, admin, ca }) => {
-            let ports = admin.iter().map(|admin| AdminPort::new(admin, ca.as_deref(), context));
-            let ports = ports.collect::<Result<Vec<_>, _>>()?;
-            let answering = ports.iter().find(|port| port.get("/status").is_ok());
-            apply(documents, answering.unwrap_or(&ports[0]))
+            apply(documents, &first_answering(admin, ca.as_deref(), context)?)
         }
     }
 }
 
-fn new(New { admin, out, ca }: &New, context: &Context) -> Result<Printed, Failure> {
+/// The first port if none answers, so that its error is shown.
+fn first_answering<'a>(
+    admins: &'a [Admin],
+    ca: Option<&Path>,
+    context: &Context,
+) -> Result<AdminPort<'a>, Failure> {
+    let ports = admins.iter().map(|admin| AdminPort::new(admin, ca, context));
+    let mut ports = ports.collect::<Result<Vec<_>, _>>()?;
+    let answering = ports.iter().position(|port| port.get("/recovery").is_ok());
+    Ok(ports.swap_remove(answering.unwrap_or(0)))
+}
+
+fn new(arguments: &New, context: &Context) -> Result<Printed, Failure> {
+    let New { admin, without, discard_undecided, out, ca } = arguments;
     if out.exists() {
-        return Err(Failure::general(format!("{} exists: name another file", out.display())));
+        let why = format!("{} exists: name another file with --out", out.display());
+        return Err(Failure::general(why));
     }
-    let mut parts = Vec::new();
-    for admin in admin {
-        let port = AdminPort::new(admin, ca.as_deref(), context)?;
-        let part: Part = serde_json::from_slice(&port.get("/recovery")?.0)
-            .map_err(|error| Failure::general(format!("{admin}: {error}")))?;
-        if part.quorum {
-            let name = part.validator;
-            return Err(Failure::general(format!(
-                "{name} sees a quorum: the federation goes on without a recovery"
-            )));
-        }
-        parts.push((port, part));
-    }
-    let registrations: Vec<_> =
-        parts.iter().filter_map(|(_, it)| it.registration.as_ref()).collect();
-    if registrations.is_empty() {
-        return Err(Failure::general(
-            "each of these validators has the consensus key that the chain knows: start the others, too",
-        ));
-    }
-    let list = serde_json::to_vec(&registrations).map_err(Failure::general)?;
-    let highest = parts.iter().max_by_key(|(_, part)| part.height);
-    let (port, _) = highest.expect("there is one");
-    let asked: Vec<_> = parts.iter().map(|(_, part)| part.validator.as_str()).collect();
-    let advice = format!(
-        "{} were asked: --admin has to name every validator that lost its key",
-        asked.join(", ")
-    );
-    let document = port.post("/recovery", &list).map_err(|failure| failure.advise(&advice))?;
+    let without = without.iter().map(|name| name.trim().to_owned()).collect();
+    let request = RecoveryRequest { without, discard_undecided: *discard_undecided };
+    let request = serde_json::to_vec(&request).map_err(Failure::general)?;
+    let document = first_answering(admin, ca.as_deref(), context)?.post("/recovery", &request)?;
     let document = parse(&document, Path::new("the document"))?;
     write_new(out, &text_of(&document))?;
     shown(&document, &out.display().to_string())
 }
 
 fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failure> {
-    let Sign { document: path, signer, record, replace } = arguments;
+    let path = &arguments.document;
     let mut document = read(path)?;
-    let header = document.block().map_err(Failure::general)?.header;
-    for file in context.profile.keys(signer)? {
-        document.sign(&keys::read(&file)?).map_err(Failure::general)?;
-        let directories = record.clone().map_or_else(|| records_of(file), |given| vec![given]);
-        let recorded = directories.iter().try_for_each(|directory| {
-            let signed = SignedRecovery::in_directory(directory);
-            match replace {
-                true => signed.overwrite(header.height, header.id()),
-                false => signed.record(header.height, header.id()),
-            }
-        });
-        recorded.map_err(|why| {
-            Failure::general(&why).advise(match why {
-                NotRecorded::Another { .. } => {
-                    "apply that one; if it was applied nowhere and all its copies are deleted, sign with --replace"
-                }
-                NotRecorded::File(_) => "--record names another directory for the record",
-            })
-        })?;
+    if document.terms().is_none() {
+        let why = "an earlier version made this document, and its signers promise nothing";
+        return Err(Failure::general(why).advise("make a new one with `cairn federation recover`"));
     }
-    let text = text_of(&document);
+    for file in context.profile.keys(&arguments.signer)? {
+        let approved = approve(&document, file, arguments, context)?;
+        document.merge(approved).map_err(Failure::general)?;
+    }
     if path == Path::new("-") {
-        return Ok(Printed { table: text, json: None });
+        // Stdout has the document.
+        eprint!("{}", shown(&document, "-")?.table);
+        return Ok(Printed { table: text_of(&document), json: None });
     }
-    let draft = path.with_added_extension("draft");
-    let written = fs::write(&draft, text).and_then(|()| fs::rename(&draft, path));
+    // Another member may have signed the same file meanwhile.
+    if let Ok(newer) = read(path) {
+        document.merge(newer).map_err(Failure::general)?;
+    }
+    let draft = path.with_added_extension(format!("{}.draft", std::process::id()));
+    let written = fs::write(&draft, text_of(&document)).and_then(|()| fs::rename(&draft, path));
     written.map_err(|error| unwritable(path, &error))?;
     shown(&document, &path.display().to_string())
 }
 
-/// The directories that record what a member key has signed: that of the key, and the data directory
-/// of a validator that is configured beside it, which may recover by itself.
-fn records_of(key: PathBuf) -> Vec<PathBuf> {
-    // A link would otherwise give one key several records.
-    let key = fs::canonicalize(&key).unwrap_or(key);
-    let beside = key.parent().unwrap_or(Path::new(".")).to_owned();
-    let config = Config::load(&beside.join("cairn.toml"), &Overrides::default());
-    let data = config.ok().map(|config| config.data).filter(|data| data.is_dir());
-    data.into_iter().chain([beside]).collect()
+/// The document with the approval of the member whose key is in a file.
+fn approve(
+    document: &Document,
+    key_file: PathBuf,
+    Sign { admin, ca, record, replace, .. }: &Sign,
+    context: &Context,
+) -> Result<Document, Failure> {
+    let member = keys::read(&key_file)?;
+    let own = document.validators.iter().find(|it| it.member_key == member.public());
+    let stranger = cairn_ledger::recovery::RecoveryError::Stranger(member.public());
+    let name = &own.ok_or_else(|| Failure::general(stranger))?.name;
+    let key_file = fs::canonicalize(&key_file).unwrap_or(key_file);
+    let beside = key_file.parent().unwrap_or(Path::new("."));
+    let header = document.block().map_err(Failure::general)?.header;
+    let earlier = signed_by_earlier_version(record.as_deref().unwrap_or(beside));
+    let earlier = earlier.map_err(Failure::general)?.filter(|_| !replace);
+    if earlier.is_some_and(|(height, block)| height == header.height && block != header.id()) {
+        let why =
+            "recovery.signed records that an earlier version signed another recovery of this block";
+        return Err(Failure::general(why).advise(
+            "apply that one; if it was applied nowhere and all its copies are deleted, sign with --replace",
+        ));
+    }
+    let admins = admins_of(admin, beside);
+    let mut ports = admins.iter().filter_map(|it| AdminPort::new(it, ca.as_deref(), context).ok());
+    let port =
+        ports.find(|port| is_validator_of(port, member.public(), document)).ok_or_else(|| {
+            let tried: Vec<_> = admins.iter().map(ToString::to_string).collect();
+            Failure::general(format!(
+                "the validator {name} of this chain does not answer at {}",
+                tried.join(", ")
+            ))
+            .advise(
+                "it has to run, because it promises to stop voting; --admin names its admin port",
+            )
+        })?;
+    let request = ApprovalRequest::new(document.clone(), *replace, &member);
+    let request = serde_json::to_vec(&request.map_err(Failure::general)?);
+    let approved = port.post("/recovery/approval", &request.map_err(Failure::general)?)?;
+    parse(&approved, Path::new("the validator's answer"))
+}
+
+/// The ports at which a member's validator may be: those that were given, and that of a configuration
+/// in the directory of its key. Without either, the default.
+fn admins_of(given: &[Admin], beside: &Path) -> Vec<Admin> {
+    let config = Config::load(&beside.join("cairn.toml"), &Overrides::default()).ok();
+    let configured = config.map(|Config { listen, api, .. }| {
+        let scheme = if api.admin_tls { "https://" } else { "" };
+        match listen.admin.ip().is_unspecified() {
+            true => format!("{scheme}127.0.0.1:{}", listen.admin.port()),
+            false => format!("{scheme}{}", listen.admin),
+        }
+    });
+    let local = configured.or_else(|| given.is_empty().then(|| "127.0.0.1:9986".to_owned()));
+    given.iter().cloned().chain(local.and_then(|it| it.parse().ok())).collect()
+}
+
+fn is_validator_of(port: &AdminPort<'_>, member: PublicKey, document: &Document) -> bool {
+    let identity = port.get("/identity").ok();
+    let identity = identity.and_then(|(body, _)| serde_json::from_slice::<Value>(&body).ok());
+    identity.is_some_and(|it| {
+        it["member_key"] == json!(member) && it["chain_id"] == json!(document.chain_id)
+    })
 }
 
 fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure> {
@@ -246,6 +286,7 @@ fn wait_for_quorum(port: &AdminPort<'_>) -> Result<(), String> {
 /// What the members approve.
 fn shown(document: &Document, name: &str) -> Result<Printed, Failure> {
     let changes = document.changes().map_err(Failure::general)?;
+    let block = document.block().map_err(Failure::general)?.header.id();
     let (have, total) = document.approved();
     let next = match is_quorum(have, total) {
         true => format!("cairn federation recover apply {name}"),
@@ -255,8 +296,28 @@ fn shown(document: &Document, name: &str) -> Result<Printed, Failure> {
         ("document", name.to_owned()),
         ("chain", document.chain_id.to_string()),
         ("keeps", format!("all blocks up to {}", document.height)),
+        ("block", format!("{} {block}", document.height.next())),
     ];
     fields.extend(changes.iter().map(|(name, key)| ("new key", format!("{name} {key}"))));
+    let terms = document.terms().cloned().unwrap_or_default();
+    fields.extend(terms.without.iter().map(|name| {
+        let risk =
+            "blocks that only it has are lost, acknowledged ones too, and it may go on voting";
+        ("without", format!("{}: {risk}", name.escape_debug()))
+    }));
+    fields.extend(terms.discards.iter().map(|block| {
+        ("discards", format!("block {block}, which a lost validator may have acknowledged"))
+    }));
+    let carries = document.proven_round().filter(|round| *round < terms.round);
+    fields.push((
+        "round",
+        match carries {
+            Some(earlier) => {
+                format!("{}, with the block of round {earlier}, which may be complete", terms.round)
+            }
+            None => terms.round.to_string(),
+        },
+    ));
     fields.push(("signed", format!("{have} of {total} voting power")));
     fields.push(("next", next));
     let keys: serde_json::Map<_, _> =
@@ -264,6 +325,7 @@ fn shown(document: &Document, name: &str) -> Result<Printed, Failure> {
     let json = json!({
         "document": name, "chain_id": document.chain_id, "height": document.height,
         "new_keys": keys, "signed_power": have, "total_power": total,
+        "block_id": block, "round": terms.round, "without": terms.without, "discards": terms.discards,
     });
     Ok(Printed::fields(&fields, json))
 }

@@ -1,0 +1,344 @@
+//! The file that members pass around: a recovery, its terms, and the approvals and signatures so far.
+
+use serde::{Deserialize, Serialize};
+
+use super::{RecoveryError, is_recovery};
+use crate::{
+    block::{Block, Header},
+    encoding::Writer,
+    genesis::Validator,
+    ids::{BlockId, ChainId, Height, PublicKey},
+    json::Strictness,
+    limits::VALIDATORS_MAX,
+    signature::{self, Claim, SigningKey},
+    transaction::parse_all,
+    validator_set::ValidatorSet,
+    vote::{Certificate, VoteKind, is_quorum, vote_sign_bytes},
+};
+
+/// Domain tag of an approval.
+const APPROVAL_TAG: &[u8] = b"cairn/recovery-approval/1";
+
+/// The versions of the file: without and with [`Terms`].
+const FORMAT_1: u32 = 1;
+const FORMAT_2: u32 = 2;
+
+/// A recovery on its way to a certificate.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Document {
+    format: u32,
+    /// The chain.
+    pub chain_id: ChainId,
+    /// The last block that the chain keeps.
+    pub height: Height,
+    /// The validators after the recovery.
+    pub validators: Vec<Validator>,
+    /// The block without its certificate, in hexadecimal digits.
+    block: String,
+    /// `None` in format 1, which has only signatures, of round 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    round: Option<Round>,
+    /// An earlier round in which a quorum approved the same block.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    carries: Option<Round>,
+    /// The signatures of the certificate.
+    signatures: Vec<MemberSignature>,
+}
+
+/// What members accept beside the block.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Terms {
+    /// The round.
+    pub round: u32,
+    /// The validators that were not asked, and promise nothing.
+    pub without: Vec<String>,
+    /// Ordinary blocks of this height that a validator has precommitted. One of them may have been
+    /// acknowledged.
+    pub discards: Vec<BlockId>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Round {
+    terms: Terms,
+    approvals: Vec<MemberSignature>,
+}
+
+/// A signature with the member key of a validator.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct MemberSignature {
+    validator: String,
+    signature: String,
+}
+
+impl Document {
+    /// The document for a block, without terms and signatures. `validators` are those after it.
+    pub fn new(block: &Block, validators: &ValidatorSet) -> Self {
+        let (chain, _) = block.encode_apart(validators.founders());
+        Self {
+            format: FORMAT_1,
+            chain_id: block.header.chain,
+            height: Height(block.header.height.0 - 1),
+            validators: validators.validators().to_vec(),
+            block: hex::encode(chain),
+            round: None,
+            carries: None,
+            signatures: Vec::new(),
+        }
+    }
+
+    /// The same block on other terms, without approvals. It carries forward the round in which a quorum
+    /// has approved this document.
+    #[must_use]
+    pub fn on_terms(self, terms: Terms) -> Self {
+        let carries = if self.is_approved() { self.round } else { self.carries };
+        let carries = carries.filter(|earlier| earlier.terms.round < terms.round);
+        let round = Some(Round { terms, approvals: Vec::new() });
+        Self { format: FORMAT_2, round, carries, signatures: Vec::new(), ..self }
+    }
+
+    /// The terms; `None` in a document of format 1.
+    pub fn terms(&self) -> Option<&Terms> {
+        self.round.as_ref().map(|round| &round.terms)
+    }
+
+    /// The block, with the signatures so far.
+    ///
+    /// # Errors
+    /// When the document is damaged, or says something else than its block.
+    pub fn block(&self) -> Result<Block, RecoveryError> {
+        if self.format != if self.round.is_some() { FORMAT_2 } else { FORMAT_1 } {
+            return Err(damaged("its format is that of a later version"));
+        }
+        if self.validators.len() > VALIDATORS_MAX {
+            return Err(damaged("it has too many validators"));
+        }
+        let (chain, header) = self.unsigned_block()?;
+        let mut signatures = Vec::new();
+        for (index, validator) in (0..).zip(&self.validators) {
+            if let Some(own) = self.signatures.iter().find(|it| it.validator == validator.name) {
+                let bytes = own.bytes();
+                let bytes =
+                    bytes.ok_or_else(|| damaged("a signature is not 128 hexadecimal digits"));
+                signatures.push((index, bytes?));
+            }
+        }
+        let says = (self.chain_id, self.height.0.checked_add(1));
+        if !is_recovery(&header) || says != (header.chain, Some(header.height.0)) {
+            return Err(damaged("its block is no recovery of this chain at this height"));
+        }
+        let (height, round, block) = (header.height, self.round_number(), header.id());
+        let certificate = Certificate { height, round, block, signatures }.encode(VALIDATORS_MAX);
+        // From protocol 2 on, the number of founders does not count.
+        let block = Block::decode(&Block::join(&chain, &certificate)?, 0)?;
+        for (name, key) in registrations(&block)? {
+            if !self.validators.iter().any(|it| (&it.name, it.consensus_key) == (&name, key)) {
+                return Err(damaged("`validators` lacks a key that its block registers"));
+            }
+        }
+        Ok(block)
+    }
+
+    /// The validators that get new consensus keys.
+    ///
+    /// # Errors
+    /// As [`Document::block`].
+    pub fn changes(&self) -> Result<Vec<(String, PublicKey)>, RecoveryError> {
+        registrations(&self.block()?)
+    }
+
+    /// The bytes that an approval signs: chain, height, block and terms.
+    ///
+    /// # Errors
+    /// When the document is damaged, or has no terms.
+    pub fn approval_bytes(&self) -> Result<Vec<u8>, RecoveryError> {
+        let terms = self.terms().ok_or_else(|| damaged("it has no terms"))?;
+        Ok(approval_bytes(&self.unsigned_block()?.1, terms))
+    }
+
+    /// Adds the approval of a member. Only its validator may do that, after its [`super::Promise`] is
+    /// durable.
+    ///
+    /// # Errors
+    /// As [`Document::approval_bytes`], and when the key is not that of a member.
+    pub fn approve(&mut self, member: &SigningKey) -> Result<(), RecoveryError> {
+        let approval = self.signature_of(member, &self.approval_bytes()?)?;
+        self.round.iter_mut().for_each(|round| approval.clone().put(&mut round.approvals));
+        Ok(())
+    }
+
+    /// Adds the signature of a member to the certificate. Returns the name of its validator. Only the
+    /// validator may do that, after its [`super::Promise`] is durable.
+    ///
+    /// # Errors
+    /// As [`Document::block`], and when the key is not that of a member.
+    pub fn sign(&mut self, member: &SigningKey) -> Result<String, RecoveryError> {
+        let signature = self.signature_of(member, &self.sign_bytes(&self.block()?.header))?;
+        let name = signature.validator.clone();
+        signature.put(&mut self.signatures);
+        Ok(name)
+    }
+
+    /// Adds the valid approvals and signatures of another copy.
+    ///
+    /// # Errors
+    /// When it is for another block, or has other terms.
+    pub fn merge(&mut self, other: Self) -> Result<(), RecoveryError> {
+        let subject = |it: &Self| (it.block.clone(), it.validators.clone(), it.terms().cloned());
+        if subject(self) != subject(&other) {
+            return Err(damaged("the copies are of different recoveries"));
+        }
+        let header = self.unsigned_block()?.1;
+        for (_, signature) in other.valid(&other.signatures, &self.sign_bytes(&header)) {
+            signature.clone().put(&mut self.signatures);
+        }
+        if let (Some(own), Some(Round { terms, approvals })) = (&mut self.round, &other.round) {
+            for (_, approval) in other.valid(approvals, &approval_bytes(&header, terms)) {
+                approval.clone().put(&mut own.approvals);
+            }
+        }
+        Ok(())
+    }
+
+    /// The voting power of those who approved, in format 1 of those who signed; and that of all.
+    pub fn approved(&self) -> (u64, u64) {
+        let power = match &self.round {
+            Some(round) => power_of(self.approvers(round)),
+            None => self.signed_power(),
+        };
+        (power, self.total_power())
+    }
+
+    /// Whether more than two thirds of the voting power have approved it.
+    pub fn is_approved(&self) -> bool {
+        self.round.as_ref().is_some_and(|round| self.has_quorum(round))
+    }
+
+    /// Whether more than two thirds of the voting power have signed the certificate.
+    pub fn is_certified(&self) -> bool {
+        is_quorum(self.signed_power(), self.total_power())
+    }
+
+    /// The latest round in which the document shows approvals of a quorum for its block.
+    pub fn proven_round(&self) -> Option<u32> {
+        let mut rounds = self.round.iter().chain(&self.carries);
+        let proven = rounds.find(|round| self.has_quorum(round)).map(|round| round.terms.round);
+        // A round that is carried forward is an earlier one.
+        proven.filter(|round| *round < self.round_number() || self.is_approved())
+    }
+
+    /// The names of the validators that have not approved, and are not left out.
+    pub fn awaited(&self) -> Vec<&str> {
+        let Some(round) = &self.round else { return Vec::new() };
+        let approvers = self.approvers(round);
+        let awaited = self.validators.iter().filter(|validator| {
+            !approvers.contains(validator) && !round.terms.without.contains(&validator.name)
+        });
+        awaited.map(|validator| validator.name.as_str()).collect()
+    }
+
+    fn round_number(&self) -> u32 {
+        self.terms().map_or(0, |terms| terms.round)
+    }
+
+    fn unsigned_block(&self) -> Result<(Vec<u8>, Header), RecoveryError> {
+        let chain = hex::decode(&self.block).map_err(|_| damaged("`block` is not hexadecimal"))?;
+        let header = crate::block::front(&chain)?;
+        Ok((chain, header))
+    }
+
+    fn sign_bytes(&self, header: &Header) -> Vec<u8> {
+        let (Header { chain, height, .. }, round) = (header, self.round_number());
+        vote_sign_bytes(chain, VoteKind::Precommit, *height, round, Some(header.id()))
+    }
+
+    fn total_power(&self) -> u64 {
+        power_of(self.validators.iter().collect())
+    }
+
+    fn signed_power(&self) -> u64 {
+        let Ok((_, header)) = self.unsigned_block() else { return 0 };
+        let signers = self.valid(&self.signatures, &self.sign_bytes(&header));
+        power_of(signers.into_iter().map(|(signer, _)| signer).collect())
+    }
+
+    fn has_quorum(&self, round: &Round) -> bool {
+        is_quorum(power_of(self.approvers(round)), self.total_power())
+    }
+
+    fn approvers(&self, round: &Round) -> Vec<&Validator> {
+        let Ok((_, header)) = self.unsigned_block() else { return Vec::new() };
+        let valid = self.valid(&round.approvals, &approval_bytes(&header, &round.terms));
+        valid.into_iter().map(|(approver, _)| approver).collect()
+    }
+
+    /// The validators whose first signature in a list holds for a message, each with that signature.
+    fn valid<'a>(
+        &self,
+        signatures: &'a [MemberSignature],
+        message: &[u8],
+    ) -> Vec<(&Validator, &'a MemberSignature)> {
+        let signed = self.validators.iter().take(VALIDATORS_MAX).filter_map(|validator| {
+            let own = signatures.iter().find(|it| it.validator == validator.name)?;
+            let claim = Claim { key: validator.member_key, message, signature: own.bytes()? };
+            signature::holds(&claim).then_some((validator, own))
+        });
+        signed.collect()
+    }
+
+    fn signature_of(
+        &self,
+        member: &SigningKey,
+        message: &[u8],
+    ) -> Result<MemberSignature, RecoveryError> {
+        let known = self.validators.iter().find(|it| it.member_key == member.public());
+        let validator = known.ok_or(RecoveryError::Stranger(member.public()))?.name.clone();
+        Ok(MemberSignature { validator, signature: hex::encode(member.sign(message)) })
+    }
+}
+
+impl MemberSignature {
+    fn bytes(&self) -> Option<[u8; 64]> {
+        let mut bytes = [0; 64];
+        hex::decode_to_slice(&self.signature, &mut bytes).ok().map(|()| bytes)
+    }
+
+    /// Adds it to a list, in place of an earlier one of its validator.
+    fn put(self, list: &mut Vec<Self>) {
+        list.retain(|it| it.validator != self.validator);
+        list.push(self);
+    }
+}
+
+fn power_of(validators: Vec<&Validator>) -> u64 {
+    validators.into_iter().fold(0, |sum, it| sum.saturating_add(it.power))
+}
+
+fn approval_bytes(header: &Header, Terms { round, without, discards }: &Terms) -> Vec<u8> {
+    let mut writer = Writer::tagged(APPROVAL_TAG);
+    writer.raw(&header.chain.0).u64(header.height.0).u32(*round).raw(&header.id().0);
+    writer.u64(without.len() as u64);
+    for name in without {
+        writer.bytes(name.as_bytes());
+    }
+    for block in discards {
+        writer.raw(&block.0);
+    }
+    writer.finish()
+}
+
+fn damaged(what: &str) -> RecoveryError {
+    RecoveryError::Damaged(what.to_owned())
+}
+
+/// The consensus keys that a recovery registers, with the names of their validators.
+fn registrations(block: &Block) -> Result<Vec<(String, PublicKey)>, RecoveryError> {
+    let read = parse_all(&block.body, Strictness::Strict).into_iter().map(|parsed| {
+        let registration = parsed.ok().and_then(|parsed| parsed.registration());
+        registration.ok_or_else(|| damaged("a transaction of its block registers no key"))
+    });
+    read.collect()
+}

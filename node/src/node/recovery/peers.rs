@@ -1,0 +1,120 @@
+//! The requests that validators send each other in a recovery.
+//!
+//! What one liar gains, by a request or by an answer:
+//!
+//! | message | gain |
+//! |---|---|
+//! | any, from a guest | nothing: it is refused |
+//! | `Report` | a false height or registration, or silence, stops the document and names the liar, who can be left out. A false round is capped. A lock counts only with approvals of a quorum. A false precommit makes the members confirm it |
+//! | `Spare` | while there is no quorum, a registration for a key that the validator has, and uses once it counts |
+//! | `Approve` | nothing without approvals of a quorum; where recovery is automatic and due, a promise not to vote in a chain that decides nothing, and one of the first rounds |
+//! | `Sign` | nothing without the approvals of all who are not left out |
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cairn_ledger::{
+    ids::{BlockId, Height},
+    recovery::Document,
+};
+use cairn_mesh::{AskError, Channel, Peer, Service};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use tokio::task::block_in_place;
+
+use super::{ChainRecovery, RecoveryEra};
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(12);
+
+/// The longest reason of a peer that is passed on, in characters.
+const REASON_CHARS_MAX: usize = 300;
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Request {
+    /// Answered with a [`Report`].
+    Report { without: Vec<String> },
+    /// Answered with the registration of a spare key, in hexadecimal digits.
+    Spare { without: Vec<String> },
+    /// Answered with the document and one more approval.
+    Approve(Document),
+    /// Answered with the document and one more signature.
+    Sign(Document),
+}
+
+/// The state of a validator, as far as a recovery depends on it.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Report {
+    /// Its last block.
+    pub(super) height: Height,
+    pub(super) block: BlockId,
+    /// Whether it sees a quorum.
+    pub(super) quorum: bool,
+    /// The registration of its consensus key in hexadecimal digits, if the chain knows another one.
+    pub(super) registration: Option<String>,
+    /// The latest round of a recovery of the next block in which it took part.
+    pub(super) round: Option<u32>,
+    /// The last document whose certificate it signed.
+    pub(super) lock: Option<Document>,
+    /// The ordinary blocks that it has precommitted at the next height.
+    pub(super) precommitted: Vec<BlockId>,
+    /// Whether it approves a recovery without its member now.
+    pub(super) is_due: bool,
+}
+
+impl ChainRecovery {
+    /// Asks a validator, which may be this one. The error begins with its name.
+    pub(super) async fn ask<T: DeserializeOwned>(
+        &self,
+        era: &RecoveryEra,
+        peer: Peer,
+        request: &Request,
+    ) -> Result<T, String> {
+        let name = &era.set.validators()[usize::from(peer)].name;
+        let request = Bytes::from(serde_json::to_vec(request).expect("plain fields serialise"));
+        let answer = if peer == era.me {
+            self.answer(peer, request).await
+        } else {
+            let answer = era.mesh.ask(peer, Channel::Recovery, request, ANSWER_WITHIN).await;
+            answer.map_err(|error| match error {
+                AskError::Declined { reason, .. } => {
+                    reason.chars().filter(|it| !it.is_control()).take(REASON_CHARS_MAX).collect()
+                }
+                AskError::Disconnected(_) => "it is not connected".to_owned(),
+                AskError::Silent(_) => "it does not answer".to_owned(),
+            })
+        };
+        let answer = answer.map_err(|why| format!("{name}: {why}"))?;
+        serde_json::from_slice(&answer).map_err(|_| format!("{name}: its answer is malformed"))
+    }
+
+    fn answer_request(&self, request: Request) -> Result<serde_json::Value, String> {
+        let value = match request {
+            Request::Report { without } => serde_json::to_value(self.report(&without)?),
+            Request::Spare { without } => {
+                serde_json::to_value(hex::encode(self.spare_registration(&without)?))
+            }
+            Request::Approve(document) => {
+                if !document.is_approved() {
+                    self.check_automatic(&document)?;
+                }
+                serde_json::to_value(self.approve_here(document)?)
+            }
+            Request::Sign(document) => serde_json::to_value(self.sign_here(document)?),
+        };
+        value.map_err(|error| error.to_string())
+    }
+}
+
+#[async_trait::async_trait]
+impl Service for ChainRecovery {
+    fn notify(&self, _from: Peer, _message: Bytes) {}
+
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
+        if usize::from(from) >= self.era()?.set.validators().len() {
+            return Err("only validators take part in a recovery".to_owned());
+        }
+        let request = serde_json::from_slice(&request)
+            .map_err(|_| "its program recovers in another way: install the same version")?;
+        Ok(block_in_place(|| self.answer_request(request))?.to_string().into())
+    }
+}

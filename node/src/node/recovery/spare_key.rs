@@ -1,0 +1,39 @@
+//! A second consensus key of an intact validator. A recovery registers it when the rules ask for more new
+//! keys than were lost. Until then the first key counts, and the spare one signs nothing.
+
+use std::path::Path;
+
+use cairn_base::files::sync_directory_of;
+use cairn_ledger::ids::PublicKey;
+use cairn_mesh::Peer;
+use parking_lot::Mutex;
+
+use crate::{exit::Failure, history::History, keys};
+
+const FILE: &str = "consensus.key.spare";
+
+/// The spare key, which is made if there is none.
+pub(super) fn make(data: &Path) -> Result<PublicKey, String> {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _alone = ONE_AT_A_TIME.lock();
+    Ok(keys::read_or_make(&data.join(FILE)).map_err(|failure| failure.message)?.public())
+}
+
+pub(super) fn read(data: &Path) -> Option<PublicKey> {
+    Some(keys::read(&data.join(FILE)).ok()?.public())
+}
+
+/// Replaces the consensus key by the spare one, if the chain names that.
+pub(in crate::node) fn adopt_spare_key(
+    data: &Path,
+    history: &History,
+    me: Peer,
+) -> Result<(), Failure> {
+    let own = history.era().set.validators().get(usize::from(me));
+    if own.is_none_or(|own| read(data) != Some(own.consensus_key)) {
+        return Ok(());
+    }
+    let path = data.join("consensus.key");
+    let renamed = std::fs::rename(data.join(FILE), &path).and_then(|()| sync_directory_of(&path));
+    renamed.map_err(|error| Failure::general(format!("{FILE} cannot be renamed: {error}")))
+}
