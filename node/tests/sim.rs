@@ -33,6 +33,8 @@ mod plants;
 mod proposals;
 #[path = "sim/random.rs"]
 mod random;
+#[path = "sim/recovery.rs"]
+mod recovery;
 #[path = "sim/roster.rs"]
 mod roster;
 #[cfg(feature = "tikv")]
@@ -111,8 +113,18 @@ fn changes_of_the_federation_are_safe_and_finally_live() {
     });
     let made = made.into_inner();
     println!("{made:?}");
-    let kinds =
-        ["add", "flood", "key", "power", "protocol", "recovery", "remove", "replay", "volume"];
+    let kinds = [
+        "add",
+        "flood",
+        "key",
+        "power",
+        "protocol",
+        "recovery",
+        "recovery beside a liar",
+        "remove",
+        "replay",
+        "volume",
+    ];
     assert!(made.keys().eq(&kinds), "the runs must contain each kind of change: {made:?}");
 }
 

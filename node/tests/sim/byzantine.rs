@@ -1,16 +1,20 @@
 //! A malicious validator: it runs the real machine and changes its messages. It votes and proposes
-//! twice, differently to each peer, and serves blocks with invalid certificates.
+//! twice, differently to each peer, claims blocks and votes that it lacks, and serves blocks with invalid
+//! certificates. Its member lies too: see `proposals` and `recovery`.
 
 use std::sync::Arc;
 
 use cairn_ledger::{
     block::Block,
-    ids::Hash,
+    ids::{Hash, Height},
     signature::SigningKey,
     vote::{proposal_sign_bytes, vote_sign_bytes},
 };
 use cairn_mesh::Peer;
-use cairn_node::chain::message::{Message, SignedProposal, SignedVote};
+use cairn_node::chain::{
+    message::{Message, SignedProposal, SignedVote, Status},
+    reports::{Report, ReportResponse},
+};
 
 use crate::network::Network;
 
@@ -50,6 +54,10 @@ pub(crate) fn twist(
                 ..(**proposal).clone()
             })))
         }
+        Message::Status(status) if network.random.permille(100) => Some(Message::Status(Status {
+            height: false_height(status.height, network),
+            ..status.clone()
+        })),
         _ => None,
     };
     match (other, network.random.below(4)) {
@@ -58,6 +66,18 @@ pub(crate) fn twist(
         (Some(_), 2) => Vec::new(),
         _ => vec![message],
     }
+}
+
+/// The report that a peer receives instead of a correct one.
+pub(crate) fn report(answer: ReportResponse, network: &mut Network) -> ReportResponse {
+    let ReportResponse::Report(report) = answer else { return answer };
+    let (height, voted) =
+        (false_height(report.height, network), false_height(report.voted, network));
+    ReportResponse::Report(Report { height, voted, votes: network.random.permille(500), ..report })
+}
+
+fn false_height(own: Height, network: &mut Network) -> Height {
+    Height(network.random.pick(&[0, own.0 + 1, own.0 + 1000, u64::MAX]))
 }
 
 /// A block as the malicious validator serves it.

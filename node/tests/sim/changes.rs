@@ -173,6 +173,12 @@ impl Changes {
         self.made.push(kind);
     }
 
+    /// The keys that a recovery beside a liar registers are expected from now on.
+    pub(crate) fn expect_recovery(&mut self, validators: &[Validator]) {
+        self.expected = validators.iter().map(|it| (node_of(it), it.clone())).collect();
+        self.made.push("recovery beside a liar");
+    }
+
     /// Validators lose their keys, one after the other, and the members try a recovery each time.
     /// The chain is idle. Returns the first recovery that a validator accepts.
     pub(crate) fn recover(&mut self, nodes: &mut [Node], scene: &mut Scene<'_>) -> Block {
@@ -203,7 +209,7 @@ impl Changes {
     }
 }
 
-fn new_key(node: &mut Node, scene: &mut Scene<'_>) -> PublicKey {
+pub(crate) fn new_key(node: &mut Node, scene: &mut Scene<'_>) -> PublicKey {
     let mut seed = [0; 32];
     seed[..8].copy_from_slice(&scene.network.random.next().to_be_bytes());
     let key = SigningKey::from_seed(seed);
@@ -212,7 +218,7 @@ fn new_key(node: &mut Node, scene: &mut Scene<'_>) -> PublicKey {
     public
 }
 
-fn registration(node: Peer, key: PublicKey, scene: &Scene<'_>) -> Arc<[u8]> {
+pub(crate) fn registration(node: Peer, key: PublicKey, scene: &Scene<'_>) -> Arc<[u8]> {
     let (record, height) = (scene.invariants.federation().record(), scene.invariants.height());
     record.registration(&key, height, &member_key(node)).unwrap().into()
 }

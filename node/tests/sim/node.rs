@@ -120,7 +120,6 @@ struct Process {
     /// The report of this process: the height of its last vote, and whether it takes part.
     voted: Height,
     missed: MissedBlocks,
-    best_peer: Height,
 }
 
 impl Node {
@@ -309,7 +308,6 @@ impl Node {
             peers: ReportedPeers::new(&set, me),
             voted: Height(0),
             missed: MissedBlocks::default(),
-            best_peer: Height(0),
         });
         scene.network.at(0, Event::AskReports { node: self.me, life: self.life });
         self.step(Input::Start { journal: Vec::new() }, scene);
@@ -394,6 +392,19 @@ impl Node {
         inputs.clear();
         inputs.push_back(Input::Start { journal });
         inputs.extend(self.peers(scene).map(|it| Input::PeerConnected(self.roster.index(it))));
+    }
+
+    /// Casts no further vote at the height after the tip, like the shell for a recovery.
+    pub(crate) fn abstain(&mut self, scene: &mut Scene<'_>) {
+        let tip = self.process.as_ref().unwrap().store.tip().0;
+        let machine = self.machine(tip.clone(), false);
+        let process = self.process.as_mut().unwrap();
+        process.journal.abstain(tip.height.next()).unwrap();
+        process.signs_from = process.journal.may_sign_from();
+        (process.machine, process.signing) = (machine, false);
+        let mut inputs = VecDeque::from([Input::Start { journal: Vec::new() }]);
+        inputs.extend(self.peers(scene).map(|it| Input::PeerConnected(self.roster.index(it))));
+        self.steps(inputs, scene);
     }
 
     fn machine(&self, tip: Tip, signs: bool) -> Machine {
@@ -638,7 +649,11 @@ impl Node {
         process.peers.received(&message);
         process.newest_signatures.remember(&message);
         if let Message::Status(status) = &message {
-            process.best_peer = process.best_peer.max(status.height);
+            process.peers.claimed(from, status.height);
+            let believed = scene.planted.believed_height(&process.peers, status.height);
+            // A validator may have crashed between storing a block and showing it to the invariants.
+            let decided = scene.invariants.height().next();
+            assert!(believed <= decided, "validator {} believes in block {believed}", self.me);
         }
         self.step(Input::Received { from, message }, scene);
     }

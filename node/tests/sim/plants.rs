@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cairn_ledger::{genesis::Validator, ids::Height, validator_set::ValidatorSet};
 use cairn_node::{
-    chain::{executor::Executor, machine::Machine},
+    chain::{executor::Executor, machine::Machine, reports::ReportedPeers},
     history::History,
 };
 
@@ -50,11 +50,20 @@ pub(crate) enum Planted {
     /// A validator with an empty volume is a member of the Raft group under its old id.
     #[cfg(feature = "planted-bugs")]
     RaftIdReused,
+    /// A validator believes the height in the status of one peer.
+    #[cfg(feature = "planted-bugs")]
+    OnePeerSetsHeight,
+    /// A validator goes on voting after it has approved a recovery.
+    #[cfg(feature = "planted-bugs")]
+    VotesAfterApproval,
+    /// A new recovery document ignores a block that may be complete, so the chain stays stuck.
+    #[cfg(feature = "planted-bugs")]
+    NothingCarriedForward,
 }
 
 #[cfg(feature = "planted-bugs")]
 impl Planted {
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::Machine(Plant::NoLock),
         Self::Machine(Plant::QuorumMinusOne),
         Self::Machine(Plant::CountNil),
@@ -67,16 +76,19 @@ impl Planted {
         Self::VotesWithoutLostEntries,
         Self::OwnClockAlone,
         Self::ReachableVotes,
+        Self::OnePeerSetsHeight,
     ];
 
     /// Those that need a federation that changes.
-    pub(crate) const IN_CHANGES: [Self; 7] = [
+    pub(crate) const IN_CHANGES: [Self; 9] = [
         Self::Federation(plants::Plant::RegistrationOfAnyChain),
         Self::Federation(plants::Plant::ProposalsWithoutRate),
         Self::OldSetVotesTooLong,
         Self::KeyCountsEarly,
         Self::RemovedVoteCounts,
         Self::RaftIdReused,
+        Self::VotesAfterApproval,
+        Self::NothingCarriedForward,
         Self::Executor(ExecutorPlant::RecoveryWithQuorum),
     ];
 
@@ -138,6 +150,19 @@ impl Planted {
     pub(crate) fn counts_reachable(self) -> bool {
         self == Self::ReachableVotes
     }
+
+    /// The height of the chain as a validator believes it, after a status that claims one.
+    pub(crate) fn believed_height(self, peers: &ReportedPeers, claimed: Height) -> Height {
+        if self == Self::OnePeerSetsHeight { claimed } else { peers.height() }
+    }
+
+    pub(crate) fn votes_after_approval(self) -> bool {
+        self == Self::VotesAfterApproval
+    }
+
+    pub(crate) fn carries_nothing_forward(self) -> bool {
+        self == Self::NothingCarriedForward
+    }
 }
 
 #[cfg(not(feature = "planted-bugs"))]
@@ -175,6 +200,18 @@ impl Planted {
     }
 
     pub(crate) fn counts_reachable(self) -> bool {
+        false
+    }
+
+    pub(crate) fn believed_height(self, peers: &ReportedPeers, _: Height) -> Height {
+        peers.height()
+    }
+
+    pub(crate) fn votes_after_approval(self) -> bool {
+        false
+    }
+
+    pub(crate) fn carries_nothing_forward(self) -> bool {
         false
     }
 }

@@ -17,6 +17,7 @@ use crate::{
     network::{Event, Faults, Network},
     node::{Node, Scene},
     plants::Planted,
+    recovery,
     volume::{InMemory, Volumes},
 };
 
@@ -179,12 +180,15 @@ impl World {
 
     /// In some runs the quorum is lost for good, and the members recover the chain.
     fn lose_quorum(&mut self) {
-        if self.invariants.byzantine.is_some() || self.network.random.permille(600) {
+        if self.network.random.permille(400) {
             return;
         }
         self.run_for(2000);
         while !self.all_are_at_the_top() || self.nodes.iter().any(|it| it.executor().has_work()) {
             self.settle(Height(0));
+        }
+        if self.invariants.byzantine.is_some() || self.network.random.permille(300) {
+            return self.recover_beside_a_liar();
         }
         let Self { federation, nodes, log, network, invariants, planted, changes, .. } = self;
         let mut scene = Scene { federation, log, network, invariants, planted: *planted };
@@ -193,6 +197,23 @@ impl World {
         let survivor = nodes.iter_mut().find(|it| it.is_up() && it.is_validator()).unwrap();
         survivor.block(survivor.me, Some(block.into()), &mut scene);
         self.submit(&[0]);
+        self.settle(height);
+    }
+
+    /// The members sign a recovery. Before it is applied, the old keys try to decide a block.
+    fn recover_beside_a_liar(&mut self) {
+        let (nodes, mut scene) = self.scene();
+        let Some(document) = recovery::recover_beside_a_liar(nodes, &mut scene) else { return };
+        self.submit(&[0]);
+        self.run_for(3000);
+        let block = document.block().unwrap();
+        let height = block.header.height;
+        assert!(self.invariants.height() < height, "a block and a recovery have one height");
+        self.changes.expect_recovery(&document.validators);
+        let (nodes, mut scene) = self.scene();
+        let liar = scene.invariants.byzantine;
+        let first = nodes.iter_mut().find(|it| it.is_validator() && Some(it.me) != liar).unwrap();
+        first.block(first.me, Some(block.into()), &mut scene);
         self.settle(height);
     }
 
@@ -357,6 +378,10 @@ impl World {
             }
             Event::ReportWanted { of, by, life, asked } => {
                 if let Some(answer) = nodes[usize::from(of)].report(scene) {
+                    let answer = match scene.invariants.byzantine == Some(of) {
+                        true => byzantine::report(answer, scene.network),
+                        false => answer,
+                    };
                     let event = Event::Reported { node: by, life, from: of, answer, asked };
                     scene.network.send(of, by, event);
                 }

@@ -185,7 +185,7 @@ impl Node {
         (self.stored, self.seen) = (tip.height, tip.height);
         let process = self.process.as_mut().unwrap();
         let decided_here = process.decided.take().is_some();
-        let is_level = process.best_peer <= tip.height;
+        let is_level = process.peers.height() <= tip.height;
         process.missed.stored(tip.height, decided_here, is_level, scene.network.now());
         let signers = block.certificate.signatures.iter().map(|(signer, _)| *signer);
         process.peers.signed(tip.height, signers);
