@@ -57,7 +57,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("ConfigRejected",       "correct spec.config: the message names the field"),
     ("Crashed",              "kubectl cairn logs LEDGER has the last lines; the validator starts again by itself"),
     ("FormatTooNew",         "a newer version wrote these data: put the newer image back"),
-    ("SafetyViolated",       "keep the validator stopped and its volume as it is: kubectl cairn report LEDGER, and report a bug"),
+    ("SafetyViolated",       "keep the validator stopped and its volume as it is. If its log names an abandoned branch, follow \"Old machines\" in the federation guide; otherwise kubectl cairn report LEDGER, and report a bug"),
     ("SignStateLocked",      "another process uses the volume: find it, and never start two with the same keys"),
     // Quorum.
     ("NoQuorum",             "no block is decided: bring back validators until the voting power that is named votes; if their volumes are lost: kubectl cairn recover LEDGER"),
