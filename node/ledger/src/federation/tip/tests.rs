@@ -4,7 +4,7 @@ use crate::{
     ids::{BlockId, Position},
     json::Strictness,
     signature::SigningKey,
-    transaction::{build, parse},
+    transaction::parse,
     upgrade::{Consent, Upgrade},
 };
 
@@ -38,7 +38,7 @@ fn header(tip: &FederationTip, height: u64, federation: Option<FederationLink>) 
 fn recover(tip: &mut FederationTip, height: u64, lost: &[u8]) -> Header {
     let register = |at: &u8| {
         let key = SigningKey::from_seed([at + 50; 32]).public();
-        parsed(build::registration(&format!("v{at}"), &key, Height(height), &member(*at)).unwrap())
+        parsed(tip.record().registration(&key, Height(height), &member(*at)).unwrap())
     };
     let registrations: Vec<_> = lost.iter().map(register).collect();
     let (_, link) = tip.recovered(Height(height), &registrations).unwrap();
@@ -57,7 +57,8 @@ fn headers_of_protocol_3_commit_to_all_recoveries_also_from_before_the_upgrade()
     assert_eq!((upgraded.rules(), link.unwrap().lineage), (Protocol::V3, None));
 
     tip = upgraded;
-    let second = recover(&mut tip, 3, &[]);
+    assert!(tip.recovered(Height(3), []).is_err(), "a recovery replaces a key");
+    let second = recover(&mut tip, 3, &[2]);
     assert!(recovery::is_recovery(&second) && second.changes_federation());
     assert_eq!(Header::decode(&second.encode()).as_ref(), Ok(&second));
     let link = tip.after(Height(4), []).1.unwrap();
