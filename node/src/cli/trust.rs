@@ -86,7 +86,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Add { file, recovery } => {
             let mut trust = read_to_extend(file)?;
             for recovery in recovery {
-                trust.add_recovery(*recovery).map_err(Failure::general)?;
+                trust.add_recovery(*recovery).map_err(|why| Failure::general(why).advise("if the file is wrong, delete that entry of `recoveries` in it, or make it anew with `cairn trust new`"))?;
             }
             write(file, &trust, |draft| fs::rename(draft, file))?;
             Ok(printed(&trust, &[]))
@@ -94,16 +94,26 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Checkpoint { file, height, own, connection } => {
             let (mut trust, validators) =
                 (read_to_extend(file)?, Validators::new(connection, context)?);
-            if validators.urls().len() < 2 && !own {
+            if !own && validators.names()?.len() < 2 {
                 return Err(Failure::general(
                     "one validator could name any checkpoint: give --url those of several members, or add --own if it is yours",
                 ));
             }
             validators.check(&trust)?;
+            let before = trust.clone();
             trust.set_checkpoint(validators.checkpoint(*height)?).map_err(Failure::general)?;
             validators.check(&trust)?;
+            let mut printed = printed(&trust, &validators.urls());
+            if let Some(new) = trust.checkpoint().filter(|_| trust != before) {
+                let kept = file.with_added_extension(format!("before-{}", new.block.height));
+                write(&kept, &before, |draft| fs::rename(draft, &kept))?;
+                printed.table += &format!(
+                    "\nReceipts up to the checkpoint may need the earlier file, which is now {}.\n",
+                    kept.display()
+                );
+            }
             write(file, &trust, |draft| fs::rename(draft, file))?;
-            Ok(printed(&trust, &validators.urls()))
+            Ok(printed)
         }
         Command::Show { file } => Ok(printed(&read(file)?.0, &[])),
         Command::Check { file, connection } => {

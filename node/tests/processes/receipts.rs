@@ -233,9 +233,13 @@ fn chain_and_branch(federation: &mut Federation, shell: &Shell) {
     federation.agrees_on(&[last]);
     run(shell, "trust new trust.json --genesis genesis.json");
     assert!(fails(shell, "trust checkpoint trust.json").contains("--own"));
+    let twice = format!("http://127.0.0.1:{0},http://localhost:{0}", federation.nodes[0].api);
+    assert!(fails(shell, &format!("trust checkpoint trust.json --url {twice}")).contains("--own"));
     let urls =
         federation.ports().iter().map(|it| format!("http://127.0.0.1:{it}")).collect::<Vec<_>>();
     let made = run(shell, &format!("trust checkpoint trust.json --url {}", urls.join(",")));
+    let earlier = format!("trust show trust.json.before-{}", made["checkpoint"]["height"]);
+    assert!(run(shell, &earlier)["checkpoint"].is_null());
     assert_eq!(made["fingerprint"], run(shell, "trust show trust.json")["fingerprint"]);
     let admin = federation.nodes[0].admin;
     run(shell, &format!("backup create --to chain --admin 127.0.0.1:{admin}"));

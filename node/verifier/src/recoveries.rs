@@ -63,7 +63,7 @@ pub(crate) fn confirmed(
 fn are_passed(named: &[BlockReference], passed: &[BlockReference]) -> Result<(), VerifyError> {
     let Some(missed) = named.iter().find(|it| !passed.contains(it)) else { return Ok(()) };
     let wanted = format!(
-        "the receipt does not pass through the recovery {missed}: it is of a branch that the members have abandoned, or it was made for a checkpoint that the trust file lacks"
+        "the receipt does not pass through the recovery {missed}: it is of a branch that the members have abandoned, or it was made for a checkpoint that the trust file lacks, or the trust file is wrong"
     );
     Err(VerifyError::field(FIELD, wanted))
 }

@@ -47,6 +47,10 @@ pub(super) async fn page(State(api): ApiState) -> Response {
         h2 { "Chain" }
         p { "Its id is the hash of the genesis. Compare it with what the members of the federation tell you." }
         (layout::copied(&api.query.genesis().chain().to_string()))
+        p { "It has protocol " (status.protocol) "." }
+        @for height in &status.recoveries {
+            p { "The members recovered it with " a href={ "/explorer/blocks/" (height) } { "block " (height) } "." }
+        }
     };
     respond(&api, Ok(Page::new("Federation", height, content)))
 }

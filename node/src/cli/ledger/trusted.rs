@@ -58,7 +58,7 @@ impl Trusted {
             self.trust.checkpoint().map(|it| it.block.height).filter(|it| *it > last)
         {
             return Err(format!(
-                "ends with block {last}, before the checkpoint at height {height}, so earlier keys could have made it: only a trust file with an earlier checkpoint or none accepts it"
+                "was read up to block {last}, which is before the checkpoint at height {height}, so earlier keys could have made it: only a trust file with an earlier checkpoint or none accepts it"
             ));
         }
         let unconfirmed = audit.recoveries().iter().filter(|it| !self.confirms(it));

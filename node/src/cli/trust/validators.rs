@@ -1,5 +1,7 @@
 //! Asks validators for the trust files of their chains.
 
+use std::collections::BTreeSet;
+
 use cairn_ledger::trust::{Checkpoint, Trust};
 
 use super::how_to_confirm;
@@ -27,6 +29,13 @@ impl Validators {
 
     pub(super) fn urls(&self) -> Vec<&str> {
         self.0.iter().map(Client::url).collect()
+    }
+
+    /// The names that the validators give themselves. Two URLs may lead to the same one.
+    pub(super) fn names(&self) -> Result<BTreeSet<String>, Failure> {
+        let name =
+            |client: &Client| Ok(client.get("/api/v2/status")?.json()?["validator"].to_string());
+        self.0.iter().map(name).collect()
     }
 
     /// Succeeds if every validator has the same trust file.
