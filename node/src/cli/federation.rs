@@ -270,7 +270,7 @@ fn upgrade(to: Protocol, member: &Signing, context: &Context) -> Result<Printed,
         printed.table.insert_str(0, &earlier);
     } else {
         printed.table += &format!(
-            "\nThis member approves protocol {last}. `cairn status` of its validator says what is missing.\n"
+            "\nThis member approves protocol {last}. Until the chain has it, `cairn status` of its validator says what is missing; then this command says so.\n"
         );
     }
     Ok(printed)

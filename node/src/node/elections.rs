@@ -116,7 +116,9 @@ impl RunningMembers<'_> {
             Some(key) if *key != change.consensus_key => {
                 format!("{} has the consensus key {key}, propose that one", change.name)
             }
-            _ if moves => format!("{address} has to answer, or the others have to run"),
+            _ if moves => format!(
+                "{address} has to answer first. Or give the last vote with --force, and then move it there: until then no block is decided"
+            ),
             _ => "start or remove them first".to_owned(),
         };
         let missing: Vec<_> = missing.iter().map(|it| it.name.as_str()).collect();

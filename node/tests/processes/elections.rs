@@ -34,7 +34,8 @@ fn commands_see_each_change_at_once_and_keep_the_quorum() {
     let said = shell.fails(1, &power("3"));
     assert!(said.contains("have 4 voting power, so one election can add at most 1"), "{said}");
     let first = shell.value(&power("2"));
-    let said = String::from_utf8(shell.run(&power("2")).stderr).unwrap();
+    assert_eq!(shell.value(&power("2"))["election"], first["election"], "a repeat ends nothing");
+    let said = String::from_utf8(shell.run(&power("0")).stderr).unwrap();
     assert!(said.contains(&format!("this ends {}", first["election"].as_str().unwrap())), "{said}");
 
     let election = all_but_the_last("validator-3");

@@ -32,8 +32,10 @@ fn members_found_a_federation_by_a_file_that_goes_around() {
     assert!(shell.fails(1, &[&again[..], &[&own]].concat()).contains("[peers]"));
     let late =
         ["federation", "join", "bikes.federation", "--as", "late", "--address", "late.example"];
+    let late = shell.value(&[&late[..], &["--home", "late"]].concat());
+    assert!(text(&late, "propose").contains("propose add late"), "{late}");
     assert!(
-        shell.fails(1, &[&late[..], &["--home", "late"]].concat()).contains("propose add late")
+        scratch.0.join("late/cairn.toml").exists() && scratch.0.join("late/genesis.json").exists()
     );
 
     let mut chains = Vec::new();

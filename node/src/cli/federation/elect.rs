@@ -163,6 +163,10 @@ pub(super) fn propose(
     let bytes = build::proposal(&named, &seed, (chain.chain_id, &known.validators), key);
     let bytes = bytes.map_err(Failure::general)?;
     let open = open_elections(&client)?.0.elections;
+    if let Some(own) = open.iter().find(|it| it.proposer == key.public() && it.change() == change) {
+        note!("this member has proposed that already");
+        return Voter { client: &client, key, member }.vote(&client.transaction(&own.id)?, &change);
+    }
     let proposed = send(&client, &bytes, &member.sending).map_err(|failure| {
         match failure.message.contains("ELECTION_POWER") {
             true => failure.advise(&power_advice(chain.rules(), known.total_power)),

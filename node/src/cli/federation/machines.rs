@@ -198,8 +198,12 @@ fn take_part(file: &mut FederationFile, path: &Path, own: &Own) -> Result<Printe
                 )
             })?;
             let address = with_port(address).map_err(|why| Failure::new(ExitCode::Usage, why))?;
-            add(file, name, MemberEntry { address, consensus_key, member_key })
-                .map_err(|why| named(path, &why))?;
+            let entry = MemberEntry { address, consensus_key, member_key };
+            check_unused(file, name, &entry).map_err(|why| named(path, &why))?;
+            if file.members.len() as u64 >= file.founders {
+                return join_later(file, (name, &entry), home);
+            }
+            add(file, name, entry).map_err(|why| named(path, &why))?;
             name.clone()
         }
     };
@@ -222,7 +226,7 @@ fn take_part(file: &mut FederationFile, path: &Path, own: &Own) -> Result<Printe
         return Ok(Printed { table: said, json: Some(json.into()) });
     }
     let genesis = founded(file).map_err(|why| named(path, &why))?;
-    configure(file, &genesis, &name, home)?;
+    configure(file, &genesis, (&name, &file.members[&name]), home)?;
     hand_over(home).map_err(unmade)?;
     let config = home.join("cairn.toml").display().to_string();
     let said = format!(
@@ -232,6 +236,30 @@ fn take_part(file: &mut FederationFile, path: &Path, own: &Own) -> Result<Printe
     );
     let json =
         json!({ "file": path, "complete": true, "chain_id": genesis.chain(), "config": config });
+    Ok(Printed { table: said, json: Some(json.into()) })
+}
+
+/// Configures a validator that is no founder. The file stays as it is.
+fn join_later(
+    file: &FederationFile,
+    (name, own): (&str, &MemberEntry),
+    home: &Path,
+) -> Result<Printed, Failure> {
+    let genesis = founded(file).map_err(Failure::general)?;
+    let MemberEntry { address, consensus_key, member_key } = own.clone();
+    let validator = Validator { name: name.to_owned(), consensus_key, member_key, power: 1 };
+    genesis.set().with(vec![validator]).map_err(Failure::general)?;
+    configure(file, &genesis, (name, own), home)?;
+    hand_over(home).map_err(|error| named(home, &error.to_string()))?;
+    let config = home.join("cairn.toml").display().to_string();
+    let propose = format!(
+        "cairn federation propose add {name} --consensus-key {consensus_key} --member-key {member_key} --address {address} --key member.key"
+    );
+    let said = format!(
+        "The federation is founded already, so {name} joins by an election. Start your validator:\n\n  \
+         cairn node --config {config}\n\nThen a member proposes it:\n\n  {propose}\n"
+    );
+    let json = json!({ "complete": true, "chain_id": genesis.chain(), "config": config, "propose": propose });
     Ok(Printed { table: said, json: Some(json.into()) })
 }
 
@@ -261,19 +289,18 @@ fn correct(
     Ok(name.to_owned())
 }
 
-fn add(file: &mut FederationFile, name: &str, entry: MemberEntry) -> Result<(), String> {
+fn check_unused(file: &FederationFile, name: &str, entry: &MemberEntry) -> Result<(), String> {
     if file.members.contains_key(name) {
         return Err(format!("another member is named {name}: choose another name"));
     }
     if let Some((other, _)) = file.members.iter().find(|(_, it)| it.address == entry.address) {
         return Err(format!("{other} has the address {} too", entry.address));
     }
-    if file.members.len() as u64 >= file.founders {
-        return Err(format!(
-            "the federation is complete: its members can add {name} with `cairn federation propose add {name} --consensus-key {} --member-key {} --address {}`",
-            entry.consensus_key, entry.member_key, entry.address
-        ));
-    }
+    Ok(())
+}
+
+fn add(file: &mut FederationFile, name: &str, entry: MemberEntry) -> Result<(), String> {
+    check_unused(file, name, &entry)?;
     file.members.insert(name.to_owned(), entry);
     // Names and keys are checked now, when they can still be corrected.
     founded(file).map(drop).inspect_err(|_| drop(file.members.remove(name)))
@@ -299,7 +326,7 @@ fn founded(file: &FederationFile) -> Result<Genesis, String> {
 fn configure(
     file: &FederationFile,
     genesis: &Genesis,
-    name: &str,
+    (name, own): (&str, &MemberEntry),
     home: &Path,
 ) -> Result<(), Failure> {
     let path = home.join("genesis.json");
@@ -333,7 +360,7 @@ fn configure(
          mesh = \"0.0.0.0:{}\"\n\n\
          # The other validators. Connections to them are encrypted, and authenticated by the member keys.\n\
          [peers]\n{peers}",
-        port(&file.members[name].address)
+        port(&own.address)
     );
     replace(&path, &text)
 }
