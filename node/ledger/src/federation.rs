@@ -320,8 +320,11 @@ impl Federation {
         match transaction.operation() {
             Operation::ValidatorElection if is_open => self.open(height, transaction),
             Operation::Vote if is_open => return self.count(transaction),
-            Operation::Create => self.register(height, transaction, before.protocol),
-            Operation::ValidatorElection
+            Operation::Create if !self.is_only_for_recovery(transaction, before.protocol) => {
+                self.register(height, transaction, before.protocol);
+            }
+            Operation::Create
+            | Operation::ValidatorElection
             | Operation::Vote
             | Operation::Transfer
             | Operation::ChainMigrationElection => {}

@@ -188,6 +188,7 @@ impl EraOpener {
             replay,
             not_because,
         } = signing;
+        let can_sign = key.is_some();
         let not_voting_because = watch::Sender::new(not_because);
         self.query.set_history(Arc::clone(&history));
         let member = SigningKey::from_seed(self.member_key.seed());
@@ -228,6 +229,7 @@ impl EraOpener {
             set: Arc::clone(&set),
             me,
             consensus_key,
+            can_sign,
         };
         self.recovery.begin(era, mempool);
         let mut reporter = StatusReporter {

@@ -92,7 +92,9 @@ pub(super) fn check_none_recorded(data: &Path) -> Result<(), Failure> {
     Err(Failure::new(ExitCode::SafetyViolated, format!("{}: {why}", path.display())))
 }
 
-/// Whether the keys that signed have more than a third of the current voting power.
+/// Whether the keys that signed have enough of the current voting power. For a recovery that is more than a
+/// third. An ordinary certificate needs a quorum, because honest validators also precommit blocks that
+/// lose their round.
 fn has_current_signers(other: &CertifiedHeader, then: &ValidatorSet, now: &ValidatorSet) -> bool {
     let key_of = |validator: &Validator| match is_recovery(&other.header) {
         true => validator.member_key,
@@ -102,7 +104,8 @@ fn has_current_signers(other: &CertifiedHeader, then: &ValidatorSet, now: &Valid
     let signers: Vec<PublicKey> =
         signers.map(|(index, _)| key_of(&then.validators()[usize::from(*index)])).collect();
     let current = now.validators().iter().filter(|it| signers.contains(&key_of(it)));
-    u128::from(current.map(|it| it.power).sum::<u64>()) * 3 > u128::from(now.total_power())
+    let thirds = if is_recovery(&other.header) { 1 } else { 2 };
+    u128::from(current.map(|it| it.power).sum::<u64>()) * 3 > u128::from(now.total_power()) * thirds
 }
 
 #[cfg(test)]
@@ -157,7 +160,7 @@ mod tests {
             (own,       signed(recovery, members),       1, Some(Fork::Abandoned),       "two of its signers are left"),
             (own,       signed(recovery, members),       2, Some(Fork::OfOldKeys),       "one of its signers is left"),
             (own,       signed(other, voters),           0, Some(Fork::DecidedTwice),    "two ordinary blocks"),
-            (own,       signed(other, voters),           2, Some(Fork::OfOldKeys),       "replaced consensus keys"),
+            (own,       signed(other, voters),           1, Some(Fork::OfOldKeys),       "a replaced consensus key"),
             (recovered, signed(other, voters),           0, Some(Fork::PeerIsAbandoned), "the recovered side"),
             (recovered, signed(recovery, members),       0, Some(Fork::DecidedTwice),    "two recoveries"),
             (own,       signed(own, voters),             0, None,                        "the same block"),

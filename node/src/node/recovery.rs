@@ -11,10 +11,7 @@ mod peers;
 mod record;
 mod spare_key;
 
-use std::{
-    path::PathBuf,
-    sync::{Arc, atomic::AtomicBool},
-};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_ledger::{
     genesis::Validator,
@@ -32,13 +29,19 @@ use tokio::{sync::watch, task::block_in_place};
 
 pub(crate) use self::record::signed_by_earlier_version;
 pub(super) use self::{automatic::recover_when_due, spare_key::adopt_spare_key};
-use self::{peers::Report, record::PromiseFile};
+use self::{
+    peers::Report,
+    record::{Approver, PromiseFile},
+};
 use crate::{
     api::{ApprovalRequest, NodeStatus, Recovery, RecoveryRequest},
     chain::{executor::Executor, shell::BlockInbox},
     mempool::Mempool,
     query::Query,
 };
+
+/// How long validators that have started together take to check their signatures and elect a leader.
+const QUORUM_AFTER_START_WITHIN: Duration = Duration::from_secs(8);
 
 /// What a recovery needs of the running era.
 pub(super) struct RecoveryEra {
@@ -48,6 +51,8 @@ pub(super) struct RecoveryEra {
     pub(super) me: Peer,
     /// The consensus key on this validator's volume.
     pub(super) consensus_key: PublicKey,
+    /// Whether the chain knows that key, and its signing state is whole.
+    pub(super) can_sign: bool,
 }
 
 impl RecoveryEra {
@@ -65,8 +70,8 @@ pub(super) struct ChainRecovery {
     status: watch::Receiver<NodeStatus>,
     era: RwLock<Option<Arc<RecoveryEra>>>,
     promise: PromiseFile,
-    /// Whether this validator approves a recovery without its member now.
-    is_due: AtomicBool,
+    /// The document that this validator would make now, while it approves one without its member.
+    expected: Mutex<Option<Document>>,
     /// Why the recovery without commands does not go on.
     problem: Mutex<Option<String>>,
 }
@@ -84,16 +89,16 @@ impl ChainRecovery {
         (query, store): (Arc<Query>, Arc<dyn Store>),
         status: watch::Receiver<NodeStatus>,
     ) -> Self {
-        let (era, is_due, problem) = Default::default();
+        let (era, expected, problem) = Default::default();
         let promise = PromiseFile::open(&data);
-        Self { data, member, query, store, status, era, promise, is_due, problem }
+        Self { data, member, query, store, status, era, promise, expected, problem }
     }
 
     /// An era has begun. After a recovery, the transactions of the blocks that it discarded are
     /// submitted again.
     pub(super) fn begin(&self, era: RecoveryEra, mempool: &Mempool) {
         *self.era.write() = Some(Arc::new(era));
-        *self.problem.lock() = None;
+        (*self.expected.lock(), *self.problem.lock()) = (None, None);
         let height = self.query.height();
         if self.query.history().recoveries().last() == Some(&height) {
             let discarded = block_in_place(|| self.promise.discarded_transactions(height));
@@ -138,7 +143,8 @@ impl ChainRecovery {
     }
 
     fn register(&self, key: &PublicKey) -> Option<Vec<u8>> {
-        self.query.history().tip().record().registration(key, self.query.height(), &self.member)
+        let federation = self.query.history().tip();
+        federation.record().registration_for_recovery(key, self.query.height(), &self.member)
     }
 
     /// What a document has to take into account of this validator.
@@ -155,14 +161,15 @@ impl ChainRecovery {
             round: promised.round(),
             lock: promised.lock,
             precommitted,
-            is_due: self.is_due(),
+            can_sign: era.can_sign,
+            is_due: self.expected.lock().is_some(),
         })
     }
 
     /// The registration of a second consensus key, which replaces the first if a recovery names it.
-    fn spare_registration(&self, without: &[String]) -> Result<Vec<u8>, String> {
-        self.check_no_quorum(without)?;
-        let key = spare_key::make(&self.data)?;
+    fn spare_registration(&self) -> Result<Vec<u8>, String> {
+        self.check_no_quorum(&[])?;
+        let key = spare_key::make(&self.data, self.query.history().tip().record())?;
         self.register(&key).ok_or_else(|| "no key can be registered".to_owned())
     }
 
@@ -176,7 +183,12 @@ impl ChainRecovery {
     /// Checks that a document continues the chain as it is here. Returns its terms.
     fn examine<'a>(&self, document: &'a Document) -> Result<&'a Terms, String> {
         let block = document.block().map_err(|error| error.to_string())?;
-        let after = self.executor().recovered_by(&block)?;
+        if document.chain_id != self.query.genesis().chain() {
+            return Err(format!("the document is of another chain: {}", document.chain_id));
+        }
+        let after = self.executor().recovered_by(&block);
+        let after = after
+            .map_err(|why| format!("{why}: if the chain is still stuck, make a new document"))?;
         if after.set().validators() != document.validators {
             return Err("the document names other validators than its block".to_owned());
         }
@@ -186,9 +198,8 @@ impl ChainRecovery {
         })
     }
 
-    /// Promises not to vote, and approves. The caller has checked that the member wants that, or that a
-    /// quorum has approved.
-    fn approve_here(&self, mut document: Document) -> Result<Document, String> {
+    /// Promises not to vote, and approves.
+    fn approve_here(&self, mut document: Document, by: Approver) -> Result<Document, String> {
         let era = self.era()?;
         let terms = self.examine(&document)?;
         if !document.is_approved() {
@@ -197,9 +208,9 @@ impl ChainRecovery {
         if document.proven_round().is_none() {
             self.check_own_key(&era, &document)?;
         }
-        self.promise.approve(&document, &era.chain)?;
+        self.promise.approve(&document, by, &era.chain)?;
         document.approve(&self.member).map_err(|error| error.to_string())?;
-        tracing::warn!(target: "cairn_node::node", height = document.height.next().0, "has approved a recovery, and casts no vote at its height");
+        tracing::warn!(target: "cairn_node::node", height = document.height.next().0, "casts no vote at the height of a recovery");
         Ok(document)
     }
 
@@ -244,7 +255,12 @@ impl Recovery for ChainRecovery {
     }
 
     async fn document(&self, request: RecoveryRequest) -> Result<Document, String> {
-        let reports = self.survey(&request.without).await?;
+        let mut reports = self.survey(&request.without).await?;
+        // Intact validators that have just started see no quorum for a moment.
+        if reports.iter().all(|(_, report)| report.can_sign && report.round.is_none()) {
+            tokio::time::sleep(QUORUM_AFTER_START_WITHIN).await;
+            reports = self.survey(&request.without).await?;
+        }
         self.draft(&reports, request).await
     }
 
@@ -258,7 +274,7 @@ impl Recovery for ChainRecovery {
             if request.replace {
                 self.promise.forget_earlier_version()?;
             }
-            self.approve_here(request.document)
+            self.approve_here(request.document, Approver::Member)
         })
     }
 

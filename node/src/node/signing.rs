@@ -60,7 +60,24 @@ pub(super) fn set_aside_replaced_key(data: &Path, record: &Federation) -> Result
         return Ok(());
     }
     tracing::warn!(target: "cairn_node::node", "the chain has replaced the consensus key: makes a new one");
-    std::fs::rename(&path, data.join("consensus.key.old"))
+    set_aside_key(data)
+}
+
+/// Sets an unused consensus key aside if another member has registered it, so that this one cannot.
+fn set_aside_taken_key(data: &Path, history: &History, me: Peer) -> Result<(), Failure> {
+    let (path, era) = (data.join("consensus.key"), history.era());
+    if era.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
+        return Ok(());
+    }
+    if era.set.index_of(&keys::read(&path)?.public()).is_none_or(|holder| holder == me) {
+        return Ok(());
+    }
+    tracing::warn!(target: "cairn_node::node", "another validator has registered the unused consensus key of this one: makes a new one");
+    set_aside_key(data)
+}
+
+fn set_aside_key(data: &Path) -> Result<(), Failure> {
+    std::fs::rename(data.join("consensus.key"), data.join("consensus.key.old"))
         .map_err(|error| Failure::general(format!("the old key cannot be renamed: {error}")))
 }
 
@@ -93,6 +110,7 @@ pub(super) fn open_signing(
     tip: Height,
 ) -> Result<Signing, Failure> {
     let (path, set) = (data.join("consensus.key"), &history.era().set);
+    set_aside_taken_key(data, history, me)?;
     if !path.exists() {
         keys::write_new(&path, &keys::generate())?;
     }

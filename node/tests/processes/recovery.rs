@@ -5,9 +5,13 @@ use std::{fs, path::PathBuf};
 
 use cairn_ledger::{
     ids::{BlockId, Height, TransactionId},
+    recovery::Document,
     vote::{VoteKind, vote_sign_bytes},
 };
-use cairn_node::chain::{journal::Journal, machine::Record, message::SignedVote};
+use cairn_node::{
+    chain::{journal::Journal, machine::Record, message::SignedVote},
+    keys,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -270,11 +274,98 @@ fn a_recovery_that_was_begun_can_be_completed_when_the_volumes_are_back() {
     }
     let document = drill.document("second.json", &[]);
     assert_eq!(document["new_keys"].as_object().unwrap().len(), 1, "{document}");
-    drill.sign("second.json", &[0, 2, 3]);
+    drill.sign("second.json", &[1, 2, 3]);
     drill.apply("second.json");
     let node = &drill.federation.nodes[0];
+    let receipt =
+        Client::new().json(node.api, &format!("/api/v2/blocks/{}/receipts/0", drill.height + 1));
+    let signers = receipt.unwrap()["certificate"].to_string();
+    assert!(signers.contains("validator-1") && !signers.contains("validator-0"), "{signers}");
     let identity = Client::new().json(node.admin, "/identity").unwrap();
     assert_eq!(identity["consensus_key"], document["new_keys"]["validator-0"]);
+}
+
+/// Nobody signs the document, and the volumes come back.
+#[test]
+fn the_registrations_of_a_document_take_no_key_outside_of_its_recovery() {
+    let mut drill = Drill::start(3, "prepared");
+    drill.replace(&[2, 3]);
+    drill.document("recovery.json", &[]);
+    drill.bring_back(&[2, 3]);
+    let text = fs::read_to_string(drill.shell.home.join("recovery.json")).unwrap();
+    let document: Document = serde_json::from_str(&text).unwrap();
+    let node = &drill.federation.nodes[0];
+    node.commits();
+    for registration in document.block().unwrap().body {
+        let (status, said) = Client::new().commit(node.api, &registration).unwrap();
+        assert!(status == 400 && said.contains("belongs to a recovery"), "{said}");
+    }
+    until("all four vote", || node.status().filter(|it| it["quorum_margin"] == 1));
+}
+
+/// Dave registers the new key of carol as his own. Bob has lost his journal, and keeps his key.
+#[test]
+fn a_recovery_gives_keys_to_all_that_cannot_sign() {
+    let mut drill = Drill::start(3, "cannot-sign");
+    let nodes = &mut drill.federation.nodes;
+    nodes[2].kill();
+    fs::remove_dir_all(nodes[2].data()).unwrap();
+    fs::create_dir(nodes[2].data()).unwrap();
+    let taken = keys::generate();
+    keys::write_new(&nodes[2].data().join("consensus.key"), &taken).unwrap();
+    let dave = keys::read(&nodes[3].directory.join("member.key")).unwrap();
+    let record = cairn_ledger::federation::Federation::founded(&drill.federation.genesis);
+    let theft = record.registration(&taken.public(), Height(0), &dave).unwrap();
+    until("it is committed", || {
+        Client::new().commit(nodes[0].api, &theft).filter(|it| it.0 == 202)
+    });
+    drill.height += 1;
+    until("bob has it", || nodes[1].height().filter(|it| *it == drill.height));
+    nodes[3].kill();
+    nodes[1].kill();
+    fs::remove_file(nodes[1].data().join("journal")).unwrap();
+    nodes[1..3].iter_mut().for_each(Node::start_and_serve);
+    drill.replace(&[]);
+    let document = drill.document("recovery.json", &["--without", "validator-3"]);
+    let renewed: Vec<_> = document["new_keys"].as_object().unwrap().keys().cloned().collect();
+    assert_eq!(renewed, ["validator-1", "validator-2"]);
+    drill.sign("recovery.json", &[0, 1, 2]);
+    drill.apply("recovery.json");
+}
+
+/// Validator 0 waits for its member, so the others only answer. Anybody can reach an admin port.
+#[test]
+fn automatic_validators_approve_only_what_they_would_propose() {
+    let mut drill = Drill::start(3, "automatic");
+    for node in &mut drill.federation.nodes[1..] {
+        node.kill();
+        let text = fs::read_to_string(node.config()).unwrap();
+        let text = text.replace("[listen]", "federation.recover = \"automatic\"\n[listen]");
+        fs::write(node.config(), text).unwrap();
+        node.start_and_serve();
+    }
+    drill.replace(&[2, 3]);
+    for node in &drill.federation.nodes[1..] {
+        until("it is due", || {
+            node.status()?["no_quorum_because"]
+                .as_str()?
+                .contains("must recover automatically")
+                .then_some(())
+        });
+    }
+    let put = |file: &str| {
+        let text = fs::read_to_string(drill.shell.home.join(file)).unwrap();
+        let mut document: Value = serde_json::from_str(&text).unwrap();
+        document["round"]["terms"]["without"] = json!([]);
+        ureq::put(format!("http://{}/recovery", drill.admin(0))).send(document.to_string()).is_ok()
+    };
+    drill.document("partial.json", &["--without", "validator-2"]);
+    assert!(!put("partial.json"), "a recovery that leaves carol without a vote");
+    drill.document("whole.json", &[]);
+    assert!(put("whole.json"));
+    until("all four vote", || {
+        drill.federation.nodes[0].status().filter(|it| it["quorum_margin"] == 1)
+    });
 }
 
 /// Alice has precommitted a block and has not stored it. Carol, who is lost, may have acknowledged it.
@@ -283,7 +374,7 @@ fn a_block_that_a_survivor_has_precommitted_is_given_up_only_when_the_members_sa
     let mut drill = Drill::start(3, "precommitted");
     drill.federation.nodes[0].stop();
     let data = drill.federation.nodes[0].data();
-    let key = cairn_node::keys::read(&data.join("consensus.key")).unwrap();
+    let key = keys::read(&data.join("consensus.key")).unwrap();
     let (chain, tip) = (drill.federation.genesis.chain(), Height(drill.height));
     let (mut journal, _) = Journal::open(&data.join("journal"), chain, key.public(), tip).unwrap();
     let (kind, height, block) = (VoteKind::Precommit, tip.next(), Some(BlockId([7; 32])));

@@ -3,6 +3,9 @@
 //! A registration is a CREATE by the member key. It names its chain and the key that it replaces, so it
 //! takes effect once, and on one chain. In protocol 2 these two are in the metadata, and only the
 //! admission checks them. From protocol 3 on they are in `asset.data`, and a rule.
+//!
+//! A recovery document is passed around before anybody has agreed to it. So its registrations are marked,
+//! and count in no other block: in protocol 2 by the admission, from protocol 3 on by a rule.
 
 use super::{Details, Federation};
 use crate::{
@@ -33,13 +36,33 @@ impl Federation {
         height: Height,
         member: &SigningKey,
     ) -> Option<Vec<u8>> {
+        self.signed_registration(key, &format!(r#""height":{height}"#), member)
+    }
+
+    /// The same for a recovery after the block at `height`.
+    pub fn registration_for_recovery(
+        &self,
+        key: &PublicKey,
+        height: Height,
+        member: &SigningKey,
+    ) -> Option<Vec<u8>> {
+        self.signed_registration(key, &format!(r#""height":{height},"recovery":true"#), member)
+    }
+
+    /// `fields` are those of its metadata.
+    fn signed_registration(
+        &self,
+        key: &PublicKey,
+        fields: &str,
+        member: &SigningKey,
+    ) -> Option<Vec<u8>> {
         let known = self.set.validators().iter().find(|it| it.member_key == member.public())?;
         let (name, chain, old) = (&known.name, self.set.chain(), known.consensus_key);
         let new = format!(r#""consensus_key":"{key}","validator":"{name}""#);
         let binding = format!(r#""chain_id":"{chain}","replaces":"{old}""#);
         let (data, metadata) = match self.protocol.binds_governance_to_chain() {
-            true => (format!("{{{new},{binding}}}"), format!(r#"{{"height":{height}}}"#)),
-            false => (format!("{{{new}}}"), format!(r#"{{"height":{height},{binding}}}"#)),
+            true => (format!("{{{new},{binding}}}"), format!("{{{fields}}}")),
+            false => (format!("{{{new}}}"), format!("{{{fields},{binding}}}")),
         };
         let built = build::create(&data, &metadata, &[Share::to(member.public(), 1)], member);
         Some(built.expect("names and keys need no escapes in JSON"))
@@ -86,9 +109,19 @@ impl Federation {
         }
     }
 
+    /// Whether a transaction is a registration that an ordinary block under these rules ignores.
+    pub(super) fn is_only_for_recovery(&self, transaction: &Parsed, rules: Protocol) -> bool {
+        rules.binds_governance_to_chain()
+            && self.own_registration(transaction).is_some_and(|(_, it)| it.is_for_recovery)
+    }
+
     pub(super) fn admits_registration(&self, transaction: &Parsed) -> Result<(), Refusal> {
-        let registration = self.own_registration(transaction);
-        registration.map_or(Ok(()), |(_, registration)| self.check_chain(registration.chain))
+        let Some((_, registration)) = self.own_registration(transaction) else { return Ok(()) };
+        if registration.is_for_recovery {
+            let why = "this registration of a key belongs to a recovery, and counts only there";
+            return Err(Refusal::ElectionChange(why.to_owned()));
+        }
+        self.check_chain(registration.chain)
     }
 
     /// The registration in a transaction and the index of its validator, if its member has signed it.

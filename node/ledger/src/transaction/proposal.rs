@@ -32,6 +32,8 @@ pub(crate) struct Registration {
     pub(crate) replaces: Option<PublicKey>,
     /// Whether the last two are in `asset.data`, as from protocol 3 on, or in the metadata.
     pub(crate) is_bound_in_data: bool,
+    /// Whether its metadata has `recovery`: its member wants it only in a recovery.
+    pub(crate) is_for_recovery: bool,
 }
 
 impl Registration {
@@ -47,7 +49,16 @@ impl Registration {
         let replaces = binding.and_then(|binding| field(binding, "replaces"));
         let (validator, key) = (field(data, "validator")?, field(data, "consensus_key")?);
         let is_complete = !is_bound_in_data || chain.is_some() && replaces.is_some();
-        is_complete.then_some(Self { validator, key, chain, replaces, is_bound_in_data })
+        let is_for_recovery =
+            transaction.get("metadata").and_then(|it| it.get("recovery")).is_some();
+        is_complete.then_some(Self {
+            validator,
+            key,
+            chain,
+            replaces,
+            is_bound_in_data,
+            is_for_recovery,
+        })
     }
 }
 

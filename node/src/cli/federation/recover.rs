@@ -201,7 +201,7 @@ fn approve(
         let why =
             "recovery.signed records that an earlier version signed another recovery of this block";
         return Err(Failure::general(why).advise(
-            "apply that one; if it was applied nowhere and all its copies are deleted, sign with --replace",
+            "apply that one if it is fully signed; if it was applied nowhere and all its copies are deleted, sign with --replace",
         ));
     }
     let admins = admins_of(admin, beside);
@@ -250,7 +250,10 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
     let mut all = documents.iter().map(|path| read(path));
     let mut document = all.next().expect("at least one is required")?;
     for other in all {
-        document.merge(other?).map_err(Failure::general)?;
+        document.merge(other?).map_err(|_| {
+            Failure::general("the files are of different recoveries or rounds")
+                .advise("give only the copies of one, that with the highest `round`")
+        })?;
     }
     let (have, total) = document.approved();
     if !is_quorum(have, total) {
@@ -262,11 +265,24 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
     let height = document.height.next();
     wait_for_quorum(port).map_err(|why| {
         Failure::general(format!(
-            "block {height} is stored, and there is still no quorum: {why}; if a validator has another key than the document names, recover again"
+            "block {height} is stored, and there is still no quorum: {why}; if validators have other keys than the document names, recover again: that gives them new ones"
         ))
     })?;
-    let fields = [("recovered", format!("the chain continues with block {height}"))];
-    Ok(Printed::fields(&fields, json!({ "height": height })))
+    let block = document.block().map_err(Failure::general)?.header.id();
+    let mut fields = vec![
+        ("recovered", format!("the chain continues with block {height}")),
+        (
+            "next",
+            format!(
+                "all who verify receipts: cairn trust add trust.json --recovery {height}:{block}"
+            ),
+        ),
+    ];
+    let without = document.terms().into_iter().flat_map(|terms| &terms.without);
+    fields.extend(without.map(|name| {
+        ("next", format!("if {name} is gone for good: cairn federation propose remove {name} --key member.key"))
+    }));
+    Ok(Printed::fields(&fields, json!({ "height": height, "block_id": block })))
 }
 
 /// The error is the validator's last reason.

@@ -1,12 +1,10 @@
 //! Recovers the chain without commands, where its members have configured that. The first validator
-//! makes the document. Each one decides by itself whether to approve it.
+//! makes the document. Each one approves it only if its own questions to all lead to the same block.
 
-use std::{
-    sync::{Arc, atomic::Ordering::Relaxed},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::recovery::{Document, Terms};
+use cairn_mesh::Peer;
 
 use super::{ChainRecovery, RecoveryEra};
 use crate::api::RecoveryRequest;
@@ -26,15 +24,19 @@ const ROUNDS: u32 = 100;
 /// Runs as long as an era lasts.
 pub(in crate::node) async fn recover_when_due(recovery: Arc<ChainRecovery>) {
     let mut looks = 0;
-    recovery.is_due.store(false, Relaxed);
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let Ok(era) = recovery.era() else { continue };
         looks = if recovery.is_stuck(&era) { LOOKS.min(looks + 1) } else { 0 };
-        recovery.is_due.store(looks == LOOKS, Relaxed);
-        let problem = match looks == LOOKS {
-            true => recovery.recover(&era).await.err(),
-            false => None,
+        let expected = match looks == LOOKS {
+            true => recovery.expect(&era).await,
+            false => Ok(None),
+        };
+        *recovery.expected.lock() = expected.iter().flatten().map(|(it, _)| it.clone()).next();
+        let problem = match expected {
+            Ok(Some((document, due))) => recovery.recover(&era, document, &due).await.err(),
+            Ok(None) => None,
+            Err(why) => Some(why),
         };
         let known = std::mem::replace(&mut *recovery.problem.lock(), problem.clone());
         if let Some(why) = problem {
@@ -47,10 +49,6 @@ pub(in crate::node) async fn recover_when_due(recovery: Arc<ChainRecovery>) {
 }
 
 impl ChainRecovery {
-    pub(super) fn is_due(&self) -> bool {
-        self.is_due.load(Relaxed)
-    }
-
     /// Whether all validators are connected, and those that vote are no quorum.
     fn is_stuck(&self, era: &RecoveryEra) -> bool {
         let connected = era.mesh.connected();
@@ -61,33 +59,48 @@ impl ChainRecovery {
 
     /// Whether this validator approves a document without its member.
     pub(super) fn check_automatic(&self, document: &Document) -> Result<(), String> {
-        let needs_member = |Terms { round, without, discards }: &Terms| {
-            *round >= ROUNDS || !without.is_empty() || !discards.is_empty()
+        let expected = self.expected.lock().clone();
+        let expected = expected.filter(|_| self.era().is_ok_and(|era| self.is_stuck(&era)));
+        let expected = expected.ok_or("its member has not signed")?;
+        let header = |it: &Document| it.block().map(|block| block.header).ok();
+        let latest = expected.terms().map_or(0, |terms| terms.round);
+        let is_expected = |Terms { round, without, discards }: &Terms| {
+            *round <= latest && without.is_empty() && discards.is_empty()
         };
-        if !self.is_due() || !self.is_stuck(&*self.era()?) {
-            Err("its member has not signed".to_owned())
-        } else if document.terms().is_none_or(needs_member) {
-            Err("this recovery needs its member: recover by command".to_owned())
-        } else {
-            Ok(())
+        match header(document) == header(&expected) && document.terms().is_some_and(is_expected) {
+            true => Ok(()),
+            false => Err("its own questions to the validators lead to another document".to_owned()),
         }
     }
 
-    /// Every validator looks, so that its status says what is missing. Only the first one acts.
-    async fn recover(&self, era: &RecoveryEra) -> Result<(), String> {
+    /// The document that this validator would make, and the validators that have one too. `None` if no key
+    /// is lost and no recovery was begun.
+    async fn expect(&self, era: &RecoveryEra) -> Result<Option<(Document, Vec<Peer>)>, String> {
         let reports = self.survey(&[]).await?;
-        if reports.iter().all(|(_, it)| it.registration.is_none() && it.round.is_none()) {
-            return Ok(());
+        if reports.iter().all(|(_, report)| report.can_sign && report.round.is_none()) {
+            return Ok(None);
         }
-        let due = reports.iter().filter(|(_, report)| report.is_due).map(|(peer, _)| *peer);
-        if !due.clone().any(|peer| peer == 0) || !era.is_quorum(due) {
+        let document = self.draft(&reports, RecoveryRequest::default()).await?;
+        if document.terms().is_none_or(|terms| terms.round >= ROUNDS) {
+            return Err(format!("{ROUNDS} rounds have failed: recover by command"));
+        }
+        let due = reports.iter().filter(|(peer, report)| report.is_due || *peer == era.me);
+        Ok(Some((document, due.map(|(peer, _)| *peer).collect())))
+    }
+
+    /// Every validator looks, so that its status says what is missing. Only the first one acts.
+    async fn recover(
+        &self,
+        era: &RecoveryEra,
+        document: Document,
+        due: &[Peer],
+    ) -> Result<(), String> {
+        if !due.contains(&0) || !era.is_quorum(due.iter().copied()) {
             let first = &era.set.validators()[0].name;
             return Err(format!(
                 "{first} and validators with more than two thirds of the voting power must recover automatically, and have had no quorum for {LOOKS} s"
             ));
         }
-        let document = self.draft(&reports, RecoveryRequest::default()).await?;
-        self.check_automatic(&document)?;
         if era.me == 0 {
             self.complete(document).await?;
         }

@@ -33,7 +33,7 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 const DISCARDS_MAX: usize = 64;
 
 /// The risk of `--without`, and how to use it.
-const LEAVE_OUT: &str = "Every validator is asked, because it may have a later block or go on voting. Start it, with an empty volume if it lost its own. `--without NAME` leaves out one that is gone for good or lies: blocks that only it has are lost then, acknowledged ones too";
+const LEAVE_OUT: &str = "Every validator is asked, because it may have a later block or go on voting. Start it with this version of the program, and with an empty volume if it lost its own. `--without NAME` leaves out one that is gone for good or lies: blocks that only it has are lost then, acknowledged ones too";
 
 /// The reports of the validators that are not left out.
 pub(super) type Reports = Vec<(Peer, Report)>;
@@ -145,45 +145,43 @@ impl ChainRecovery {
         let newest = locks.filter(|lock| lock.is_approved()).max_by_key(|lock| lock.proven_round());
         let document = match newest {
             Some(lock) => lock.clone(),
-            None => self.new_block(&era, reports, &without).await?,
+            None => self.new_block(&era, reports).await?,
         };
         without.sort();
         without.dedup();
+        // Two validators may have named one key.
+        document.block().map_err(|_| {
+            let names = names(|report| report.registration.is_some());
+            format!("two of {names} register the same key, so one of them lies. {LEAVE_OUT}")
+        })?;
         Ok(document.on_terms(Terms { round, without, discards }))
     }
 
-    /// A block with the keys of all that lost theirs. If the rules need more new keys, intact validators
-    /// register spare ones.
-    async fn new_block(
-        &self,
-        era: &RecoveryEra,
-        reports: &Reports,
-        without: &[String],
-    ) -> Result<Document, String> {
+    /// A block with new keys for all that cannot sign. If the rules need more new keys, intact validators
+    /// register spare ones. The same reports give the same block, whoever asks and however often.
+    async fn new_block(&self, era: &RecoveryEra, reports: &Reports) -> Result<Document, String> {
         let (mut registrations, mut intact) = (Body::new(), Vec::new());
         for (peer, report) in reports {
             match &report.registration {
-                Some(registration) => {
-                    registrations.push(self.registration_of(era, *peer, registration)?)
-                }
-                None => intact.push(*peer),
+                Some(text) => registrations.push(self.registration_of(era, *peer, text)?),
+                None if report.can_sign => intact.push(*peer),
+                None => registrations.push(self.spare_of(era, *peer).await?),
             }
         }
-        // This validator comes first, because the others may lie.
-        intact.sort_by_key(|peer| *peer != era.me);
         let mut intact = intact.into_iter();
         loop {
-            // The same keys give the same block, whoever asks and however often.
             registrations.sort();
             let why = match block_in_place(|| self.executor().recovery(&registrations)) {
                 Ok((block, after)) => return Ok(Document::new(&block, after.set())),
                 Err(why) => why,
             };
-            let peer = intact.next().ok_or(why)?;
-            let spare = self.ask(era, peer, &Request::Spare { without: without.to_vec() }).await;
-            let spare: String = spare.map_err(|why| format!("{why}. {LEAVE_OUT}"))?;
-            registrations.push(self.registration_of(era, peer, &spare)?);
+            registrations.push(self.spare_of(era, intact.next().ok_or(why)?).await?);
         }
+    }
+
+    async fn spare_of(&self, era: &RecoveryEra, peer: Peer) -> Result<Arc<[u8]>, String> {
+        let spare: String = self.ask(era, peer, &Request::Spare).await?;
+        self.registration_of(era, peer, &spare)
     }
 
     /// The transaction, if it gives that validator a new key.
@@ -285,7 +283,7 @@ impl ChainRecovery {
             }
         }
         Err(format!(
-            "too few validators signed the block{}. Make a new document: it carries forward what may be complete",
+            "too few validators signed the block{}. Let more members sign this document, or make a new one: it carries forward what may be complete",
             reasons(&refusals)
         ))
     }

@@ -6,8 +6,8 @@
 //! |---|---|
 //! | any, from a guest | nothing: it is refused |
 //! | `Report` | a false height or registration, or silence, stops the document and names the liar, who can be left out. A false round is capped. A lock counts only with approvals of a quorum. A false precommit makes the members confirm it |
-//! | `Spare` | while there is no quorum, a registration for a key that the validator has, and uses once it counts |
-//! | `Approve` | nothing without approvals of a quorum; where recovery is automatic and due, a promise not to vote in a chain that decides nothing, and one of the first rounds |
+//! | `Spare` | while there is no quorum, a registration that counts only in a recovery. In protocol 2 a liar can put it into a block, and the validator then uses that key |
+//! | `Approve` | nothing without approvals of a quorum; where recovery is automatic and due, a promise not to vote in a chain that decides nothing, for the block that the validator would propose itself |
 //! | `Sign` | nothing without the approvals of all who are not left out |
 
 use std::time::Duration;
@@ -21,7 +21,7 @@ use cairn_mesh::{AskError, Channel, Peer, Service};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::task::block_in_place;
 
-use super::{ChainRecovery, RecoveryEra};
+use super::{ChainRecovery, RecoveryEra, record::Approver};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(12);
 
@@ -34,7 +34,7 @@ pub(super) enum Request {
     /// Answered with a [`Report`].
     Report { without: Vec<String> },
     /// Answered with the registration of a spare key, in hexadecimal digits.
-    Spare { without: Vec<String> },
+    Spare,
     /// Answered with the document and one more approval.
     Approve(Document),
     /// Answered with the document and one more signature.
@@ -51,6 +51,8 @@ pub(super) struct Report {
     pub(super) quorum: bool,
     /// The registration of its consensus key in hexadecimal digits, if the chain knows another one.
     pub(super) registration: Option<String>,
+    /// Whether it can vote with the key that the chain knows.
+    pub(super) can_sign: bool,
     /// The latest round of a recovery of the next block in which it took part.
     pub(super) round: Option<u32>,
     /// The last document whose certificate it signed.
@@ -90,14 +92,14 @@ impl ChainRecovery {
     fn answer_request(&self, request: Request) -> Result<serde_json::Value, String> {
         let value = match request {
             Request::Report { without } => serde_json::to_value(self.report(&without)?),
-            Request::Spare { without } => {
-                serde_json::to_value(hex::encode(self.spare_registration(&without)?))
-            }
+            Request::Spare => serde_json::to_value(hex::encode(self.spare_registration()?)),
             Request::Approve(document) => {
-                if !document.is_approved() {
-                    self.check_automatic(&document)?;
-                }
-                serde_json::to_value(self.approve_here(document)?)
+                let by = match self.check_automatic(&document) {
+                    Ok(()) => Approver::Member,
+                    Err(_) if document.is_approved() => Approver::Quorum,
+                    Err(why) => return Err(why),
+                };
+                serde_json::to_value(self.approve_here(document, by)?)
             }
             Request::Sign(document) => serde_json::to_value(self.sign_here(document)?),
         };

@@ -23,6 +23,15 @@ const FILE: &str = "recovery.promise";
 /// Where commit fca89d8 recorded height and id of the last certificate that a member signed.
 const EARLIER_FILE: &str = "recovery.signed";
 
+/// On whose word a validator approves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Approver {
+    /// Its member, by command or by configuration.
+    Member,
+    /// Other members with more than two thirds of the voting power.
+    Quorum,
+}
+
 /// The content of the file.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -32,6 +41,8 @@ pub(super) struct Promised {
     latest: Option<(u32, BlockId)>,
     /// The last document whose certificate it signed.
     pub(super) lock: Option<Document>,
+    /// The last block that its member approved. A validator that only follows a quorum signs no certificate.
+    wanted: Option<BlockId>,
     /// The ordinary blocks that it had precommitted.
     pub(super) precommitted: Vec<BlockId>,
     /// Their transactions, in hexadecimal digits.
@@ -46,16 +57,23 @@ impl Promised {
         self.latest.map(|(round, _)| round).or(self.earlier.map(|_| 0))
     }
 
-    fn promise(&self) -> Result<Promise, String> {
+    /// Takes one step of the rules. The caller keeps the document of a new lock.
+    fn step(
+        &mut self,
+        step: impl FnOnce(&mut Promise) -> Result<(), PromiseError>,
+    ) -> Result<(), String> {
         let earlier = self.earlier.map(|block| (0, block));
         let locked = self.lock.as_ref().map(subject_of).transpose()?;
-        Ok(Promise { latest: self.latest.or(earlier), locked: locked.or(earlier) })
+        let mut promise = Promise { latest: self.latest.or(earlier), locked: locked.or(earlier) };
+        step(&mut promise).map_err(|error| self.explain(error))?;
+        self.latest = promise.latest;
+        Ok(())
     }
 
     fn explain(&self, error: PromiseError) -> String {
         match (error, self.earlier) {
             (PromiseError::Locked(0) | PromiseError::Superseded(0), Some(_)) => format!(
-                "{EARLIER_FILE} records that an earlier version signed another recovery: apply that one; if it was applied nowhere and all its copies are deleted, sign with --replace"
+                "{EARLIER_FILE} records that an earlier version signed another recovery: apply that one if it is fully signed; if it was applied nowhere and all its copies are deleted, sign with --replace"
             ),
             _ => format!("{error}: make a new document"),
         }
@@ -101,29 +119,42 @@ impl PromiseFile {
     }
 
     /// Makes the approval of a document durable, and the end of the votes at its height.
-    pub(super) fn approve(&self, document: &Document, chain: &BlockInbox) -> Result<(), String> {
+    pub(super) fn approve(
+        &self,
+        document: &Document,
+        by: Approver,
+        chain: &BlockInbox,
+    ) -> Result<(), String> {
         let (round, block) = subject_of(document)?;
-        let approve = |it: &mut Promise| it.approve(round, block, document.proven_round());
-        self.update(document, chain, approve, false)
+        self.update(document, chain, |promised| {
+            promised.step(|it| it.approve(round, block, document.proven_round()))?;
+            promised.wanted = if by == Approver::Member { Some(block) } else { promised.wanted };
+            Ok(())
+        })
     }
 
     /// The same for the signature of its certificate.
     pub(super) fn sign(&self, document: &Document, chain: &BlockInbox) -> Result<(), String> {
         let (round, block) = subject_of(document)?;
-        self.update(document, chain, |it| it.sign(round, block), true)
+        self.update(document, chain, |promised| {
+            promised.step(|it| it.sign(round, block))?;
+            promised.lock = Some(document.clone());
+            let is_wanted = promised.wanted == Some(block);
+            is_wanted
+                .then_some(())
+                .ok_or_else(|| "its member has not signed this document".to_owned())
+        })
     }
 
     fn update(
         &self,
         document: &Document,
         chain: &BlockInbox,
-        step: impl FnOnce(&mut Promise) -> Result<(), PromiseError>,
-        locks: bool,
+        change: impl FnOnce(&mut Promised) -> Result<(), String>,
     ) -> Result<(), String> {
         let (data, height) = (self.data.lock(), document.height.next());
         let mut promised = read(&data, height)?;
-        let mut promise = promised.promise()?;
-        step(&mut promise).map_err(|error| promised.explain(error))?;
+        change(&mut promised)?;
         let discards = document.terms().map(|terms| terms.discards.clone()).unwrap_or_default();
         let precommitted = match promised.precommitted.iter().find(|it| !discards.contains(it)) {
             Some(block) => Err(AbstainError::Precommitted(*block)),
@@ -139,10 +170,6 @@ impl PromiseFile {
                 promised.precommitted.push(block);
                 promised.transactions.extend(body.iter().flatten().map(hex::encode));
             }
-        }
-        promised.latest = promise.latest;
-        if locks {
-            promised.lock = Some(document.clone());
         }
         let bytes = serde_json::to_vec(&promised).expect("plain fields serialise");
         replace(&data.join(FILE), |file| file.write_all(&bytes)).map_err(|error| error.to_string())

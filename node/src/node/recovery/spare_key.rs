@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use cairn_base::files::sync_directory_of;
-use cairn_ledger::ids::PublicKey;
+use cairn_ledger::{federation::Federation, ids::PublicKey};
 use cairn_mesh::Peer;
 use parking_lot::Mutex;
 
@@ -12,11 +12,19 @@ use crate::{exit::Failure, history::History, keys};
 
 const FILE: &str = "consensus.key.spare";
 
-/// The spare key, which is made if there is none.
-pub(super) fn make(data: &Path) -> Result<PublicKey, String> {
+/// The spare key. It is made if there is none, or if another member has registered it.
+pub(super) fn make(data: &Path, record: &Federation) -> Result<PublicKey, String> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _alone = ONE_AT_A_TIME.lock();
+    if read(data).is_some_and(|key| is_taken(&key, record)) {
+        let removed = std::fs::remove_file(data.join(FILE));
+        removed.map_err(|error| format!("{FILE} cannot be removed: {error}"))?;
+    }
     Ok(keys::read_or_make(&data.join(FILE)).map_err(|failure| failure.message)?.public())
+}
+
+fn is_taken(key: &PublicKey, record: &Federation) -> bool {
+    record.is_retired(key) || record.set().index_of(key).is_some()
 }
 
 pub(super) fn read(data: &Path) -> Option<PublicKey> {

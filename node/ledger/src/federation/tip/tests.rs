@@ -72,3 +72,16 @@ fn headers_of_protocol_3_commit_to_all_recoveries_also_from_before_the_upgrade()
         assert_eq!(tip.follow(&header, []).is_some(), is_valid, "{recoveries:?}");
     }
 }
+
+#[test]
+fn a_registration_of_a_recovery_counts_in_no_other_block() {
+    for (protocol, counts_in_a_block) in [(2, true), (3, false)] {
+        let tip = FederationTip::founded(&founders_of(protocol, &[1; 4]).0);
+        let key = SigningKey::from_seed([50; 32]).public();
+        let registration = tip.record().registration_for_recovery(&key, Height(0), &member(1));
+        let registration = parsed(registration.unwrap());
+        assert!(tip.registers(Height(1), &registration));
+        assert!(tip.record().admits(Height(1), &registration).is_err());
+        assert_eq!(tip.after(Height(1), [&registration]).0.set() != tip.set(), counts_in_a_block);
+    }
+}
