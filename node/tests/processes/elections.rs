@@ -35,7 +35,8 @@ fn commands_see_each_change_at_once_and_keep_the_quorum() {
     assert!(said.contains("have 4 voting power, so one election can add at most 1"), "{said}");
     let first = shell.value(&power("2"));
     assert_eq!(shell.value(&power("2"))["election"], first["election"], "a repeat ends nothing");
-    let said = String::from_utf8(shell.run(&power("0")).stderr).unwrap();
+    let other = ["federation", "propose", "remove", "validator-1", "--key", &key(0)];
+    let said = String::from_utf8(shell.run(&other).stderr).unwrap();
     assert!(said.contains(&format!("this ends {}", first["election"].as_str().unwrap())), "{said}");
 
     let election = all_but_the_last("validator-3");
