@@ -188,7 +188,7 @@ impl EraOpener {
             replay,
             not_because,
         } = signing;
-        let can_sign = key.is_some();
+        let signs_from = key.is_some().then_some(from);
         let not_voting_because = watch::Sender::new(not_because);
         self.query.set_history(Arc::clone(&history));
         let member = SigningKey::from_seed(self.member_key.seed());
@@ -229,7 +229,8 @@ impl EraOpener {
             set: Arc::clone(&set),
             me,
             consensus_key,
-            can_sign,
+            signs_from,
+            highest_stored_height,
         };
         self.recovery.begin(era, mempool);
         let mut reporter = StatusReporter {

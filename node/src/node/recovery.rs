@@ -51,8 +51,10 @@ pub(super) struct RecoveryEra {
     pub(super) me: Peer,
     /// The consensus key on this validator's volume.
     pub(super) consensus_key: PublicKey,
-    /// Whether the chain knows that key, and its signing state is whole.
-    pub(super) can_sign: bool,
+    /// The first height at which it may sign with that key; `None` if there is none.
+    pub(super) signs_from: Option<Height>,
+    /// The highest block that was ever stored here, by the journal.
+    pub(super) highest_stored_height: Height,
 }
 
 impl RecoveryEra {
@@ -70,8 +72,9 @@ pub(super) struct ChainRecovery {
     status: watch::Receiver<NodeStatus>,
     era: RwLock<Option<Arc<RecoveryEra>>>,
     promise: PromiseFile,
-    /// The document that this validator would make now, while it approves one without its member.
-    expected: Mutex<Option<Document>>,
+    /// The document that this validator would make now, while it approves one without its member; and
+    /// the validators that do so too.
+    expected: Mutex<Option<(Document, Vec<Peer>)>>,
     /// Why the recovery without commands does not go on.
     problem: Mutex<Option<String>>,
 }
@@ -153,6 +156,9 @@ impl ChainRecovery {
         let promised = self.promise.read(tip.height.next())?;
         let mut precommitted = era.chain.precommitted().map_err(|error| error.to_string())?;
         precommitted.extend(&promised.precommitted);
+        // A promise ends with the next block.
+        let next = tip.height.next();
+        let needed = if self.promised() == Some(next) { next.next() } else { next };
         Ok(Report {
             height: tip.height,
             block: tip.block,
@@ -161,7 +167,9 @@ impl ChainRecovery {
             round: promised.round(),
             lock: promised.lock,
             precommitted,
-            can_sign: era.can_sign,
+            can_sign: era.signs_from.is_some_and(|from| from <= needed),
+            is_retired: self.query.history().tip().record().is_retired(&era.consensus_key),
+            lost_blocks: era.highest_stored_height > tip.height,
             is_due: self.expected.lock().is_some(),
         })
     }

@@ -362,7 +362,7 @@ fn automatic_validators_approve_only_what_they_would_propose() {
     drill.document("partial.json", &["--without", "validator-2"]);
     assert!(!put("partial.json"), "a recovery that leaves carol without a vote");
     drill.document("whole.json", &[]);
-    assert!(put("whole.json"));
+    until("they approve their own document", || put("whole.json").then_some(()));
     until("all four vote", || {
         drill.federation.nodes[0].status().filter(|it| it["quorum_margin"] == 1)
     });

@@ -235,7 +235,8 @@ fn admins_of(given: &[Admin], beside: &Path) -> Vec<Admin> {
         }
     });
     let local = configured.or_else(|| given.is_empty().then(|| "127.0.0.1:9986".to_owned()));
-    given.iter().cloned().chain(local.and_then(|it| it.parse().ok())).collect()
+    let local = local.and_then(|it| it.parse().ok()).filter(|it| !given.contains(it));
+    given.iter().cloned().chain(local).collect()
 }
 
 fn is_validator_of(port: &AdminPort<'_>, member: PublicKey, document: &Document) -> bool {
@@ -263,12 +264,12 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
     }
     port.put("/recovery", text_of(&document).as_bytes())?;
     let height = document.height.next();
+    let block = document.block().map_err(Failure::general)?.header.id();
     wait_for_quorum(port).map_err(|why| {
         Failure::general(format!(
-            "block {height} is stored, and there is still no quorum: {why}; if validators have other keys than the document names, recover again: that gives them new ones"
+            "the recovery {height}:{block} is stored and belongs in every trust file, and there is still no quorum: {why}; if validators have other keys than the document names, recover again: that gives them new ones"
         ))
     })?;
-    let block = document.block().map_err(Failure::general)?.header.id();
     let mut fields = vec![
         ("recovered", format!("the chain continues with block {height}")),
         (

@@ -32,7 +32,7 @@ pub(in crate::node) async fn recover_when_due(recovery: Arc<ChainRecovery>) {
             true => recovery.expect(&era).await,
             false => Ok(None),
         };
-        *recovery.expected.lock() = expected.iter().flatten().map(|(it, _)| it.clone()).next();
+        *recovery.expected.lock() = expected.clone().ok().flatten();
         let problem = match expected {
             Ok(Some((document, due))) => recovery.recover(&era, document, &due).await.err(),
             Ok(None) => None,
@@ -59,9 +59,11 @@ impl ChainRecovery {
 
     /// Whether this validator approves a document without its member.
     pub(super) fn check_automatic(&self, document: &Document) -> Result<(), String> {
-        let expected = self.expected.lock().clone();
-        let expected = expected.filter(|_| self.era().is_ok_and(|era| self.is_stuck(&era)));
-        let expected = expected.ok_or("its member has not signed")?;
+        let (era, expected) = (self.era()?, self.expected.lock().clone());
+        // Promises of fewer than a quorum would only keep the chain from going on.
+        let expected =
+            expected.filter(|(_, due)| self.is_stuck(&era) && era.is_quorum(due.iter().copied()));
+        let (expected, _) = expected.ok_or("its member has not signed")?;
         let header = |it: &Document| it.block().map(|block| block.header).ok();
         let latest = expected.terms().map_or(0, |terms| terms.round);
         let is_expected = |Terms { round, without, discards }: &Terms| {
@@ -79,6 +81,12 @@ impl ChainRecovery {
         let reports = self.survey(&[]).await?;
         if reports.iter().all(|(_, report)| report.can_sign && report.round.is_none()) {
             return Ok(None);
+        }
+        if let Some((peer, _)) = reports.iter().find(|(_, report)| report.is_retired) {
+            let name = &era.set.validators()[usize::from(*peer)].name;
+            return Err(format!(
+                "{name} runs with a key that was replaced: start its replacement, or restart it if it has none"
+            ));
         }
         let document = self.draft(&reports, RecoveryRequest::default()).await?;
         if document.terms().is_none_or(|terms| terms.round >= ROUNDS) {

@@ -139,6 +139,12 @@ impl ChainRecovery {
                 self.query.height().next()
             ));
         }
+        let lost = names(|report| report.lost_blocks);
+        if !lost.is_empty() && !discard_undecided {
+            return Err(format!(
+                "{lost} once stored later blocks than any validator has, and they may have been acknowledged. Restore them if you can. Otherwise `cairn federation recover --discard-undecided` gives them up"
+            ));
+        }
         let round = next_round(reports.iter().map(|(_, report)| report.round));
         let locks = reports.iter().filter_map(|(_, report)| report.lock.as_ref());
         let locks = locks.filter(|lock| block_in_place(|| self.examine(lock).is_ok()));

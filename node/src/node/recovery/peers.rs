@@ -53,6 +53,10 @@ pub(super) struct Report {
     pub(super) registration: Option<String>,
     /// Whether it can vote with the key that the chain knows.
     pub(super) can_sign: bool,
+    /// Whether the chain has replaced its key, so that it may be an old machine.
+    pub(super) is_retired: bool,
+    /// Whether it once stored later blocks than it has.
+    pub(super) lost_blocks: bool,
     /// The latest round of a recovery of the next block in which it took part.
     pub(super) round: Option<u32>,
     /// The last document whose certificate it signed.

@@ -140,9 +140,9 @@ impl PromiseFile {
             promised.step(|it| it.sign(round, block))?;
             promised.lock = Some(document.clone());
             let is_wanted = promised.wanted == Some(block);
-            is_wanted
-                .then_some(())
-                .ok_or_else(|| "its member has not signed this document".to_owned())
+            is_wanted.then_some(()).ok_or_else(|| {
+                "its member has not signed this document through this volume".to_owned()
+            })
         })
     }
 
