@@ -133,6 +133,10 @@ impl State {
                 .map(|other| (*other, self.members[usize::from(*other)].knows_of(peer)))
                 .collect();
             let waits = self.random.permille(100);
+            // A member that lost its record too may deny an entry that it had. While another one is
+            // away, that is a limit: see the decision on lost log entries.
+            let count = self.members.len();
+            let are_answers_exact = self.members.iter().all(|member| !member.is_forgetful);
             let member = self.of(peer);
             let (last, is_old) = (member.last(), member.is_forgetful);
             let Some(recovery) = &mut member.recovery else { continue };
@@ -147,7 +151,8 @@ impl State {
             if recovery.may_follow() {
                 member.vote = member.vote.max(recovery.newest_vote());
             }
-            if recovery.give_up_lost().is_some() {
+            let have_all_answered = recovery.answered_by().len() + 1 == count;
+            if (are_answers_exact || have_all_answered) && recovery.give_up_lost().is_some() {
                 member.newest = last.max(recovery.had());
             }
             if recovery.is_over(last) {
