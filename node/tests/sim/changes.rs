@@ -95,7 +95,12 @@ impl Changes {
         {
             return self.upgrade(next, scene);
         }
-        let node = &mut nodes[scene.network.random.below(nodes.len() as u64) as usize];
+        let chosen = scene.network.random.below(nodes.len() as u64) as usize;
+        // Losing the only copy of the last block may take a recovery, which comes later in a run.
+        let has_last_block = |it: &Node| it.height() >= scene.invariants.height();
+        let is_only_copy =
+            nodes.iter().all(|it| usize::from(it.me) == chosen || !has_last_block(it));
+        let node = &mut nodes[chosen];
         let Some(known) = self.expected.get(&node.me).cloned() else {
             let consensus_key = new_key(node, scene);
             return self.elect("add", Validator { consensus_key, ..validator(node.me) }, scene);
@@ -109,7 +114,7 @@ impl Changes {
                 self.elect("remove", Validator { power: 0, ..known }, scene);
             }
             2 if may_register => self.register("key", node, scene),
-            3 if may_register && is_quorum(self.power(&away), total) => {
+            3 if may_register && !is_only_copy && is_quorum(self.power(&away), total) => {
                 scene.log.keeper.loses_volume(node.me);
                 node.lose_keys(scene);
                 node.put_back();
