@@ -126,6 +126,24 @@ pub struct Page {
     pub explained: Explained,
 }
 
+/// The transactions that a text search found, the best first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Matches {
+    /// Their positions.
+    pub places: Vec<Place>,
+    /// Whether there are certainly no others.
+    pub is_complete: bool,
+}
+
+impl Matches {
+    /// The first `most` of `places`. `is_complete` says whether those are all that match.
+    fn first(most: usize, mut places: Vec<Place>, is_complete: bool) -> Self {
+        let is_complete = is_complete && places.len() <= most;
+        places.truncate(most);
+        Self { places, is_complete }
+    }
+}
+
 /// How a page was found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Explained {
@@ -242,13 +260,13 @@ impl Search {
         collection: Collection,
         words: &str,
         most: usize,
-    ) -> Result<At<Vec<Place>>, StoreError> {
+    ) -> Result<At<Matches>, StoreError> {
         if let Some(index) = &self.index {
             return index.text(collection, words, most);
         }
         let height = self.store.tip().0.height;
-        let found = naive::text(&*self.store, height, collection, words, most)?;
-        Ok(At { height, found })
+        let found = naive::text(&*self.store, height, collection, words, most.saturating_add(1))?;
+        Ok(At { height, found: Matches::first(most, found, true) })
     }
 
     /// Finds a page of rows. Blocks the thread.

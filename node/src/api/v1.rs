@@ -18,7 +18,8 @@
 //! * The status is 429 when the mempool is full, and 503 without a decision in time. BigchainDB has
 //!   no equivalent.
 //! * Results of a search end after [`crate::query::ROWS_MAX`] rows or
-//!   [`crate::query::ROWS_BYTES_MAX`] bytes. Other lists are complete, or an error.
+//!   [`crate::query::ROWS_BYTES_MAX`] bytes, with the header `Cairn-Incomplete`. Other lists are
+//!   complete, or an error.
 //! * Messages contain at most 100 bytes of an invalid parameter.
 
 use std::sync::Arc;

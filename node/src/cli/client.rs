@@ -86,6 +86,8 @@ pub(super) struct ApiResponse {
     retry_after: Option<Duration>,
     /// Whether it has the header of an API of Cairn.
     has_height: bool,
+    /// Whether its list ended at a limit.
+    pub(super) is_incomplete: bool,
     pub(super) body: Vec<u8>,
 }
 
@@ -375,13 +377,14 @@ fn read(url: &str, mut response: Response<Body>) -> Result<ApiResponse, ureq::Er
     let number = |name: &str| response.headers().get(name)?.to_str().ok()?.parse().ok();
     let later = number("retry-after");
     let has_height = response.headers().contains_key(HEIGHT);
+    let is_incomplete = response.headers().contains_key("cairn-incomplete");
     let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec()?;
     let status = response.status().as_u16();
     // The transaction was taken: the user decides how long to wait for it.
     let is_pending =
         status >= 500 && Json::parse(&body).is_ok_and(|problem| problem["outcome"] == "unknown");
     let retry_after = later.filter(|_| !is_pending).map(Duration::from_secs);
-    Ok(ApiResponse { url: url.to_owned(), status, retry_after, has_height, body })
+    Ok(ApiResponse { url: url.to_owned(), status, retry_after, has_height, is_incomplete, body })
 }
 
 impl ApiResponse {

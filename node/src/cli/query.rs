@@ -5,7 +5,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::{
     Context,
-    asset::owners,
+    asset::required_signers,
     client::{Client, query, text},
     dates::{self, Moment},
     json::Json,
@@ -34,7 +34,7 @@ pub(super) enum Command {
     /// Find outputs by their fields, owner or asset
     #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
         cairn query outputs --public-key PUBLICKEY --unspent\n  \
-        cairn query outputs --asset ID --all --output json | jq -r .amount"))]
+        cairn query outputs --asset ID --unspent --all --output json | jq -r .amount"))]
     Outputs(Outputs),
     /// Find assets or metadata by words, best matches first
     #[command(after_help = "Words match in any inflected form, regardless of case and accents; \
@@ -218,7 +218,7 @@ fn output(item: &Json) -> Vec<Vec<String>> {
         format!("{}:{}", text(&item["transaction_id"]), item["output_index"]),
         text(&item["asset_id"]),
         cell(&item["amount"]),
-        owners(&item["public_keys"]),
+        required_signers(&item["condition"]["details"]),
         cell(&item["spent_by"]),
     ];
     vec![cells]
@@ -251,16 +251,32 @@ fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
     let mut pairs = vec![("search", words.words.clone())];
     // One more shows whether there are more.
     pairs.extend(words.limit.map(|limit| ("limit", (limit.min(1 << 32) + 1).to_string())));
-    let found = client.get(&format!("{path}{}", query(pairs)))?.json()?;
+    let answer = client.get(&format!("{path}{}", query(pairs)))?;
+    let found = answer.json()?;
     let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&item[field])], item);
     let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
     let rows = found.elements().iter().take(most).map(row).collect();
-    if Rows::new(context.output, &["transaction", field]).print(rows)?
-        && found.elements().len() > most
-    {
-        note!("there are more: a greater --limit shows them");
+    if Rows::new(context.output, &["transaction", field]).print(rows)? {
+        check_end(found.elements().len(), most, answer.is_incomplete)?;
     }
     Ok(Printed::nothing())
+}
+
+/// Fails if the server ended a search with fewer results than were wanted.
+fn check_end(found: usize, wanted: usize, is_incomplete: bool) -> Result<(), Failure> {
+    if found > wanted {
+        note!("there are more: a greater --limit shows them");
+    } else if is_incomplete {
+        let why = format!(
+            "the search ended at its limit after {found} results, and there may be more: use rarer words, or \
+             cairn query assets --filter EXPR --all"
+        );
+        if found < wanted {
+            return Err(Failure::general(why));
+        }
+        note!("{why}");
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -270,12 +286,29 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_search_fails_if_the_server_cut_what_was_wanted() {
+        #[rustfmt::skip]
+        let table = [
+            (10_000, usize::MAX, true,  false, "all were wanted"),
+            (10_000, 20_000,     true,  false, "more were wanted"),
+            (3,      5,          true,  false, "a phrase of frequent words"),
+            (10_000, 10_000,     true,  true,  "as many as were wanted"),
+            (6,      5,          true,  true,  "the user's own limit"),
+            (10_000, usize::MAX, false, true,  "there are no more"),
+        ];
+        for (found, wanted, is_incomplete, succeeds, why) in table {
+            assert_eq!(check_end(found, wanted, is_incomplete).is_ok(), succeeds, "{why}");
+        }
+    }
+
+    #[test]
     fn rows_show_the_main_fields_of_an_item() {
         let shown = output(&Json::from(json!({
             "transaction_id": "t", "output_index": 1, "asset_id": "a", "amount": "5",
-            "public_keys": ["X", "Y"], "spent_by": null, "created": { "height": 7 },
+            "condition": { "details": { "threshold": 1, "subconditions": [{ "public_key": "X" }, { "public_key": "Y" }] } },
+            "spent_by": null, "created": { "height": 7 },
         })));
-        assert_eq!(shown, [["7", "t:1", "a", "5", "X and Y", "-"]]);
+        assert_eq!(shown, [["7", "t:1", "a", "5", "1 of 2: X, Y", "-"]]);
         let shown = asset(&Json::from(json!({
             "id": "a", "data": { "k": "v" }, "amount": "5", "created": { "height": 7 },
         })));

@@ -54,7 +54,7 @@ use self::{
     scrub::Scrub,
 };
 use super::{
-    Collection, Rows, Selection, SortBy,
+    Collection, Matches, Rows, Selection, SortBy,
     document::Transaction,
     order::{Order, Position},
     text::Wanted,
@@ -262,11 +262,12 @@ impl Index {
         collection: Collection,
         text: &str,
         most: usize,
-    ) -> Result<At<Vec<Place>>, StoreError> {
+    ) -> Result<At<Matches>, StoreError> {
         let wanted = Wanted::read(text);
         let snapshot = self.snapshot()?;
         let height = snapshot.height;
-        let mut places = self.ask(|| self.candidates(&snapshot, collection, &wanted, most))?;
+        let (mut places, are_all) =
+            self.ask(|| self.candidates(&snapshot, collection, &wanted, most))?;
         // Ids are searchable text too, but are not in the index: they are looked up in the store.
         // They are taken from the original text, because words are stemmed.
         let words = text.split(|c: char| !c.is_ascii_alphanumeric());
@@ -289,18 +290,18 @@ impl Index {
         }
         // The sort is stable: transactions with the same score stay in the order of the chain.
         found.sort_by(|(a, _), (b, _)| b.total_cmp(a));
-        let found = found.into_iter().take(most).map(|(_, place)| place).collect();
-        Ok(At { height, found })
+        let found = found.into_iter().map(|(_, place)| place).collect();
+        Ok(At { height, found: Matches::first(most, found, are_all) })
     }
 
-    /// Transactions that contain one of the words: all of them, or the highest ranked.
+    /// Transactions that contain one of the words, and whether these are all or only the highest ranked.
     fn candidates(
         &self,
         snapshot: &Snapshot,
         collection: Collection,
         wanted: &Wanted,
         most: usize,
-    ) -> tantivy::Result<Vec<Place>> {
+    ) -> tantivy::Result<(Vec<Place>, bool)> {
         let field = self.shared.fields.words(collection);
         let has = |word: &String, option| -> Box<dyn Query> {
             let term = |term: String| -> Box<dyn Query> {
@@ -329,12 +330,13 @@ impl Index {
         let by_phrase = !wanted.phrases.is_empty() || !wanted.not_phrases.is_empty();
         let read = if by_phrase { READ_MAX } else { most.clamp(SCORED_MAX, READ_MAX) };
         let best =
-            snapshot.searcher.search(&*query, &TopDocs::with_limit(read).order_by_score())?;
+            snapshot.searcher.search(&*query, &TopDocs::with_limit(read + 1).order_by_score())?;
+        let are_all = best.len() <= read;
         let segments = snapshot.searcher.segment_readers().iter();
         let places = segments.map(|segment| segment.fast_fields().u64("place"));
         let places = places.collect::<tantivy::Result<Vec<_>>>()?;
         let place = |(_, at): (f32, DocAddress)| places[at.segment_ord as usize].first(at.doc_id);
-        Ok(best.into_iter().filter_map(place).map(unpack).collect())
+        Ok((best.into_iter().take(read).filter_map(place).map(unpack).collect(), are_all))
     }
 
     /// The first documents that may match the selection, beginning with a position.

@@ -74,7 +74,7 @@ impl Origins {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
         headers.insert(
             header::ACCESS_CONTROL_EXPOSE_HEADERS,
-            HeaderValue::from_static("cairn-height, retry-after, x-request-id"),
+            HeaderValue::from_static("cairn-height, retry-after, x-request-id, cairn-incomplete"),
         );
     }
 }

@@ -70,14 +70,17 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
     let (shared, words) = (Arc::clone(api), asked.clone());
     let search = tokio::task::spawn_blocking(move || results(&shared, &words, height));
     let found = search.await.map_err(|_| ApiError::Trouble("a search was given up".to_owned()))?;
-    let found = found?;
+    let (found, is_complete) = found?;
     let content = html! {
         h1 { "Search" }
         p {
             @match found.len() {
+                some if !is_complete => {
+                    "The first " (count(some, "result", "results")) "; there may be more. "
+                    "Other words or a condition find fewer, and " code { "cairn query" } " lists more. You searched for "
+                }
                 0 if block.is_some() => "One block, and no asset, was found for ",
                 0 => "Nothing was found for ",
-                RESULTS => { "The first " (RESULTS) " results; more words or a condition find fewer. You searched for " }
                 some => { (count(some, "result", "results")) " for " }
             }
             b { bdi { (data::visible(&asked)) } } "."
@@ -111,9 +114,9 @@ async fn path_of(api: &Arc<Api>, id: TransactionId) -> Result<Option<String>, Ap
     Ok(Some(format!("{PATH}/{kind}/{id}")))
 }
 
-/// What matches a condition, or contains the words.
-fn results(api: &Api, asked: &str, height: Height) -> Result<Vec<Line>, ApiError> {
-    let places: Vec<Place> = match Filter::parse(asked) {
+/// What matches a condition, or contains the words, and whether that is all.
+fn results(api: &Api, asked: &str, height: Height) -> Result<(Vec<Line>, bool), ApiError> {
+    let (mut places, is_complete): (Vec<Place>, bool) = match Filter::parse(asked) {
         Ok(filter) => {
             let selection = Selection {
                 rows: Rows::Assets,
@@ -127,7 +130,8 @@ fn results(api: &Api, asked: &str, height: Height) -> Result<Vec<Line>, ApiError
                 as_of: height,
                 most: RESULTS,
             };
-            api.search.select(&selection)?.found.rows.iter().map(|row| row.place).collect()
+            let page = api.search.select(&selection)?.found;
+            (page.rows.iter().map(|row| row.place).collect(), page.next.is_none())
         }
         // It is meant as a condition.
         Err(error)
@@ -139,14 +143,16 @@ fn results(api: &Api, asked: &str, height: Height) -> Result<Vec<Line>, ApiError
         }
         Err(_) => {
             let mut found = api.search.text(Collection::Assets, asked, RESULTS)?.found;
-            if found.len() < RESULTS {
-                found.extend(api.search.text(Collection::Metadata, asked, RESULTS)?.found);
+            if found.is_complete || found.places.len() < RESULTS {
+                let others = api.search.text(Collection::Metadata, asked, RESULTS)?.found;
+                found.places.extend(others.places);
+                found.is_complete &= others.is_complete;
             }
-            found
+            (found.places, found.is_complete)
         }
     };
     let mut seen = HashSet::new();
-    let places = places.into_iter().filter(|place| seen.insert((place.height, place.index)));
-    let lines = places.take(RESULTS).map(|place| Line::at(&api.query, place, None));
-    Ok(lines.collect::<Result<_, _>>()?)
+    places.retain(|place| seen.insert((place.height, place.index)));
+    let lines = places.iter().take(RESULTS).map(|place| Line::at(&api.query, *place, None));
+    Ok((lines.collect::<Result<_, _>>()?, is_complete && places.len() <= RESULTS))
 }

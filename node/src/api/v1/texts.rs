@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::{
     extract::State,
-    http::{StatusCode, Uri},
+    http::{HeaderName, HeaderValue, StatusCode, Uri},
     response::Response,
 };
 
@@ -22,6 +22,9 @@ use crate::{
 /// How long a search waits until the index has all stored blocks, so that a client finds the asset
 /// that it just committed. BigchainDB updates its index in the commit.
 const INDEX_PATIENCE: Duration = Duration::from_secs(5);
+
+/// Marks a list that ended at a limit, so that other rows may match too.
+const INCOMPLETE: HeaderName = HeaderName::from_static("cairn-incomplete");
 
 /// `GET /api/v1/assets?search&limit`.
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
@@ -54,9 +57,10 @@ async fn with_words(
     let search = Arc::clone(&api.search);
     let answer = api.read(move |query| {
         let At { height, found } = search.text(collection, &words, most)?;
-        let mut text = vec![b'['];
-        for place in found {
+        let (mut text, mut is_complete) = (vec![b'['], found.is_complete);
+        for place in found.places {
             if text.len() >= ROWS_BYTES_MAX {
+                is_complete = false;
                 break;
             }
             if let Some(row) = row(collection, &query.body_of(place)?) {
@@ -67,10 +71,14 @@ async fn with_words(
             }
         }
         text.push(b']');
-        Ok(At { height, found: text })
+        Ok(At { height, found: (text, is_complete) })
     });
-    let answer = answer.await?;
-    Ok(at(answer.height, json_text(StatusCode::OK, answer.found)))
+    let At { height, found: (text, is_complete) } = answer.await?;
+    let mut response = at(height, json_text(StatusCode::OK, text));
+    if !is_complete {
+        response.headers_mut().insert(INCOMPLETE, HeaderValue::from_static("true"));
+    }
+    Ok(response)
 }
 
 /// The document in BigchainDB's collection for a transaction; `None` if it cannot be parsed.

@@ -490,7 +490,8 @@ fn long_words_that_begin_alike_are_told_apart() {
     }
     let search = ledger.search(&scratch);
     wait(&search, ledger.tip());
-    let found = |words: &str| search.text(Collection::Assets, words, 10).unwrap().found.len();
+    let found =
+        |words: &str| search.text(Collection::Assets, words, 10).unwrap().found.places.len();
     assert_eq!([found("cake"), found(&word('b')), found(&word('d'))], [2, 1, 0]);
     assert_eq!(found(&format!("cake -{}", word('c'))), 1);
     assert_eq!(found(&format!("cake -{}", word('d'))), 2);
@@ -539,7 +540,7 @@ fn assert_whole(ledger: &Ledger, search: &Search) {
     let found = search.select(&everything()).unwrap().found;
     assert_eq!(found.rows.len(), ledger.assets.len());
     let last = format!("number{}", ledger.assets.len() - 1);
-    assert_eq!(search.text(Collection::Assets, &last, 10).unwrap().found.len(), 1);
+    assert_eq!(search.text(Collection::Assets, &last, 10).unwrap().found.places.len(), 1);
 }
 
 /// The files of an index with documents.
