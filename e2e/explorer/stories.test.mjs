@@ -1,12 +1,13 @@
 // What people do with the explorer of a running federation: look, prove, try.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import axe from 'axe-core'
 import jsQR from 'jsqr'
 import { chromium } from 'playwright-core'
+import { PREFIX, startProxy } from './proxy.mjs'
 
 const { CAIRN, CAIRN_URL, CHROMIUM, DATA, PICTURES } = process.env
 const PHONE = { width: 390, height: 844 }
@@ -16,11 +17,12 @@ const HOSTILE = PICTURES ? { model: 'Roadster 3', serial: 'A-17' } : {
   name: '"><img src=x onerror=alert(1)>',
   '<script>alert(1)</script>': 'javascript:alert(1)',
   hidden: 'invoice\u202egpj.exe',
-  long: 'x'.repeat(60_000)
+  long: 'x'.repeat(60_000),
+  ['W'.repeat(200)]: 'ab'.repeat(32)
 }
 
 /** Runs a command. Returns its result. */
-const cairn = (...line) => JSON.parse(execFileSync(CAIRN, ['--output', 'json', ...line], { cwd: DATA, encoding: 'utf8' }))
+const cairn = (...line) => JSON.parse(execFileSync(CAIRN, ['--output', 'json', ...line], { cwd: DATA, encoding: 'utf8', stdio: 'pipe' }))
 const key = (name) => cairn('key', 'new', '--out', `${name}.key`).public_key
 const create = (name, data, ...rest) =>
   cairn('asset', 'create', '--key', `${name}.key`, '--data', JSON.stringify(data), ...rest).asset_id
@@ -29,6 +31,19 @@ const transfer = (name, asset, ...to) =>
 
 let browser
 let ledger
+let proxy
+
+/** Sends two transfers of one output together. Returns the report on the one that a block refuses. */
+async function refusedTransfer (owner, recipients) {
+  const asset = create('alice', { name: 'Sold twice' })
+  const transfers = recipients.map((to) => {
+    writeFileSync(join(DATA, 'prepared.json'), JSON.stringify(cairn('tx', 'prepare', '--owner', owner, '--asset', asset, '--to', to)))
+    return cairn('tx', 'sign', 'prepared.json', '--key', 'alice.key')
+  })
+  const options = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(transfers) }
+  const reports = await (await fetch(`${CAIRN_URL}/api/v2/transactions?wait=committed`, options)).json()
+  return reports.find(({ status }) => status === 'refused')
+}
 
 before(async () => {
   browser = await chromium.launch({ executablePath: CHROMIUM })
@@ -39,19 +54,23 @@ before(async () => {
   transfer('carol', shares, `${alice}:370`)
   const joint = create('alice', { name: 'Boat', crew: { 'a name that is much longer than most names of fields are': 1 } }, '--to', `2 of ${alice},${bob},${carol}`)
   ledger = { joint, alice, bob, shares, last, hostile: create('alice', HOSTILE) }
+  proxy = await startProxy(CAIRN_URL)
 })
 
-after(() => browser?.close())
+after(() => {
+  proxy?.stop()
+  return browser?.close()
+})
 
 /** Opens a page of the explorer. A dialog, an error of a script or a refused resource fails the test. */
-async function open (path, options = {}) {
-  const context = await browser.newContext({ viewport: DESK, ...options })
+async function open (path, { root = CAIRN_URL, ...options } = {}) {
+  const context = await browser.newContext({ viewport: DESK, ignoreHTTPSErrors: true, ...options })
   const page = await context.newPage()
   page.faults = []
   page.on('dialog', (dialog) => { page.faults.push(dialog.message()); dialog.dismiss() })
   page.on('pageerror', (error) => page.faults.push(error.message))
   page.on('console', (message) => { if (message.type() === 'error') page.faults.push(message.text()) })
-  await page.goto(CAIRN_URL + path)
+  await page.goto(root + path)
   return page
 }
 
@@ -66,6 +85,32 @@ const pages = () => [
   `/explorer/transactions/${ledger.last}`, `/explorer/receipts/${ledger.last}`, `/explorer/receipts/${ledger.hostile}`,
   '/explorer/try', `/explorer/verify/${ledger.last}`
 ]
+
+/** Opens the page that writes, and returns it with the public key of the browser. */
+async function openTrial (root) {
+  const page = await open('/explorer/try', { root })
+  await page.locator('#trial').waitFor()
+  return [page, await page.locator('#public-key').innerText()]
+}
+
+async function fillPayment (page, amount) {
+  await page.locator('#transfer option').waitFor({ state: 'attached' })
+  await page.getByLabel('To the public key').fill(ledger.bob)
+  await page.locator('#transfer [name=amount]').fill(String(amount))
+}
+
+/** Submits the payment, and returns the outcome that the page shows. */
+async function submitPayment (page) {
+  await page.locator('#transfer').evaluate((form) => form.requestSubmit())
+  await page.locator('#transfer button:enabled').waitFor({ timeout: 120_000 })
+  return page.locator('#transfer .outcome').innerText()
+}
+
+/** The shares of an asset that its page shows for one owner. */
+async function balance (asset, owner) {
+  const page = await (await fetch(`${CAIRN_URL}/explorer/assets/${asset}`)).text()
+  return Number(page.match(`data-owners="${owner}" data-amount="(\\d+)"`)?.[1] ?? 0)
+}
 
 test('pictures for the manual', { skip: !PICTURES }, async () => {
   for (const [name, path, viewport] of [
@@ -86,7 +131,7 @@ test('from the address of a validator to an asset, its owner and a transaction',
   assert.equal(page.url(), `${CAIRN_URL}/explorer/assets/${ledger.shares}`)
   assert.equal(await page.locator('.provenance > li').count(), 4)
   await page.locator('.owners .key').first().click()
-  assert.match(await page.locator('h2').innerText(), /Unspent outputs/)
+  assert.deepEqual(await page.locator('h2').allInnerTexts(), ['Holdings', 'Unspent outputs'])
   await page.getByRole('cell').getByRole('link').nth(1).click()
   await page.getByText('committed').waitFor()
   await close(page)
@@ -169,6 +214,109 @@ test('a key is made in the browser, an asset created and a part of it transferre
   await page.getByRole('heading', { name: 'Lamp ü 漢' }).waitFor()
   assert.deepEqual(await page.locator('.owners .amount').allInnerTexts(), ['6', '4'])
   await close(page)
+})
+
+test('equal payments from several tabs at the same moment are all made', async () => {
+  const [page, own] = await openTrial()
+  const asset = create('alice', { name: 'Tabs' }, '--to', `${own}:100`)
+  const tabs = await Promise.all([1, 2, 3, 4].map(() => page.context().newPage()))
+  for (const tab of tabs) {
+    await tab.goto(page.url())
+    await fillPayment(tab, 5)
+  }
+  for (const outcome of await Promise.all(tabs.map(submitPayment))) assert.match(outcome, /^Committed/)
+  assert.deepEqual([await balance(asset, own), await balance(asset, ledger.bob)], [80, 20])
+  await close(page)
+})
+
+test('a payment whose answers are lost is made once', async () => {
+  const [page, own] = await openTrial(proxy.url)
+  const asset = create('alice', { name: 'Lost' }, '--to', `${own}:100`)
+  await page.reload()
+  for (const [index, faults] of [[0], [502], [504, 429, 0]].entries()) {
+    proxy.posted.length = 0
+    proxy.faults.push(...faults)
+    await fillPayment(page, 5)
+    assert.match(await submitPayment(page), /^Committed/)
+    assert.deepEqual([new Set(proxy.posted).size, await balance(asset, ledger.bob)], [1, 5 * (index + 1)], `${faults}`)
+  }
+  await page.context().close()
+})
+
+test('a payment is chosen from all outputs that the key owns alone', async () => {
+  const [page, own] = await openTrial()
+  const asset = create('alice', { name: 'W'.repeat(200) }, '--to', `${ledger.alice}:1800`, '--to', `${own}+${ledger.alice}:7000`)
+  // They fill a page of the API.
+  for (let round = 0; round < 5; round++) transfer('alice', asset, ...new Array(200).fill(`${own}:1`))
+  transfer('alice', asset, `${own}:800`)
+  await page.setViewportSize(SMALL)
+  await page.reload()
+  assert.match(await page.locator('#transfer option').textContent(), /, 1800 of them$/)
+  for (const [amount, outcome, paid] of [
+    [1801, /has 1800 shares/, 0], [1000, /can move only 984/, 0], [500, /^Committed/, 500], [185, /^Committed/, 685]
+  ]) {
+    await fillPayment(page, amount)
+    assert.match(await submitPayment(page), outcome)
+    assert.equal(await balance(asset, ledger.bob), paid)
+  }
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth))
+  await close(page)
+})
+
+test('pages, redirects and the cookie work below a prefix', async () => {
+  const page = await open('/', { root: proxy.url })
+  assert.equal(page.url(), `${proxy.url}/explorer`)
+  for (const path of pages()) {
+    await page.goto(proxy.url + path)
+    const targets = await page.locator('[href], [src], form').evaluateAll((all) => all.map((it) => it.href ?? it.src ?? it.action))
+    assert.deepEqual(targets.filter((target) => target.startsWith('http') && !target.startsWith(`${proxy.url}/`)), [], path)
+  }
+  await page.goto(`${proxy.url}/explorer/receipts/${ledger.last}`)
+  await page.locator('figcaption').getByText(page.url()).waitFor()
+  await page.getByRole('searchbox').fill(ledger.shares)
+  await page.getByRole('searchbox').press('Enter')
+  await page.waitForURL(`${proxy.url}/explorer/assets/${ledger.shares}`)
+  await page.goto(`${proxy.url}/explorer/sign-in`)
+  await page.getByLabel('API key or token').fill('t'.repeat(6000))
+  await page.getByRole('button', { name: 'Sign in' }).click()
+  await page.waitForURL(`${proxy.url}/explorer`)
+  const cookies = (await page.context().cookies()).map(({ value, path, secure }) => [value.length, path, secure])
+  assert.deepEqual(cookies.sort(), [[2000, `${PREFIX}/`, true], [4000, `${PREFIX}/`, true]])
+  await close(page)
+})
+
+test('the page of the API sends its requests below a prefix', async () => {
+  const page = await open('/api/v2/docs/', { root: proxy.url })
+  await page.locator('[data-path="/api/v2/status"]').click()
+  await page.getByRole('button', { name: 'Try it out' }).click()
+  const [answer] = await Promise.all([page.waitForResponse(/status$/), page.getByRole('button', { name: 'Execute' }).click()])
+  assert.deepEqual([answer.url(), answer.status()], [`${proxy.url}/api/v2/status`, 200])
+  await close(page)
+})
+
+test('long words, large amounts, many owners and refusals fit on a phone', async () => {
+  const { alice, bob, hostile } = ledger
+  const [word, crowd] = ['W'.repeat(200), [alice, ...[...'defghijk'].map(key)]]
+  const wide = create('alice', { name: word }, '--to', `2 of ${crowd}:4000000000000000000`, '--to', `${alice}:5000000000000000000`)
+  const refused = await refusedTransfer(alice, [bob, crowd[1]])
+  const paths = [
+    ...[wide, hostile].map((id) => `assets/${id}`),
+    ...[wide, hostile, refused.id].flatMap((id) => [`transactions/${id}`, `receipts/${id}`, `verify/${id}`]),
+    '', `keys/${alice}`, `blocks/${refused.height}`, `search?q=${word}`, `search?${word}`, `search?q=asset.${word}`
+  ]
+  const page = await open(`/explorer/verify/${wide}`)
+  await page.locator('#genesis').setInputFiles(join(DATA, 'federation', 'genesis.json'))
+  await page.getByText('Proven').waitFor()
+  for (const path of paths) {
+    await page.goto(`${CAIRN_URL}/explorer/${path}`)
+    if (path.startsWith('verify')) await page.getByText('Proven').waitFor()
+    for (const viewport of [PHONE, SMALL]) {
+      await page.setViewportSize(viewport)
+      const needs = await page.evaluate(() => document.documentElement.scrollWidth)
+      assert.ok(needs <= viewport.width, `${path}: ${needs} pixels at ${viewport.width}`)
+    }
+  }
+  await page.context().close()
 })
 
 test('all pages fit on a phone, in the light and in the dark, and have no fault for screen readers', async () => {

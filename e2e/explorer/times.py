@@ -38,7 +38,7 @@ def measure(url: str) -> None:
         return text
 
     def links(path: str, kind: str) -> list[str]:
-        return re.findall(rf'href="/explorer/{kind}/(\w+)', get(path))
+        return re.findall(rf'href="[./]+explorer/{kind}/(\w+)', get(path))
 
     def search(words: str) -> str:
         return f"/search?q={urllib.parse.quote(words)}"

@@ -337,10 +337,14 @@ async fn observe(State(api): ApiState, request: Request, next: Next) -> Response
     let origin = request.headers().get(header::ORIGIN).cloned();
     let is_event_source = event_source::is_one(&request);
     let dialect = Dialect::of(request.uri().path());
+    let page = matches!(dialect, Dialect::Page).then(|| request.uri().clone());
     let mut response =
         within(request_log.current(), answer(&api, &mut request_log, request, next)).await;
     if is_event_source {
         response = event_source::keep(response).await;
+    }
+    if let Some(page) = page {
+        response = explorer::prefix::with_relative_links(page.path(), response).await;
     }
     let headers = response.headers_mut();
     settings.origins.say(origin.as_ref(), headers);

@@ -2,9 +2,10 @@
 //!
 //! The server makes plain HTML. A script keeps the first page current, and another signs in `trial`. `layout`
 //! has the frame and what pages share; `data` shows free-form data; `lines` lists transactions;
-//! `provenance` draws those of an asset; `elections` shows results of votes. `home`, `blocks`,
-//! `transaction`, `receipt`, `asset`, `key`, `federation` and `find` are pages, `verify` serves the verifier of
-//! receipts, `trial` lets people write, and `session` signs them in.
+//! `provenance` draws those of an asset; `holdings` adds up outputs; `elections` shows results of votes;
+//! `prefix` makes links relative. `home`, `blocks`, `transaction`, `receipt`, `asset`, `key`, `federation` and
+//! `find` are pages, `verify` serves the verifier of receipts, `trial` lets people write, and `session` signs
+//! them in.
 //!
 //! What clients wrote into the ledger is only ever text here: in pages, links and file names.
 
@@ -29,10 +30,12 @@ mod data;
 mod elections;
 mod federation;
 mod find;
+mod holdings;
 mod home;
 mod key;
 mod layout;
 mod lines;
+pub(super) mod prefix;
 mod provenance;
 mod receipt;
 pub(super) mod session;
@@ -51,6 +54,8 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; i
 const FILES: &[(&str, &str, &str)] = &[
     ("style.css", "text/css; charset=utf-8", include_str!("explorer/style.css")),
     ("try.js", "text/javascript; charset=utf-8", include_str!("explorer/try.js")),
+    ("payments.js", "text/javascript; charset=utf-8", include_str!("explorer/payments.js")),
+    ("signing.js", "text/javascript; charset=utf-8", include_str!("explorer/signing.js")),
     ("script.js", "text/javascript; charset=utf-8", include_str!("explorer/script.js")),
     ("icon.svg", "image/svg+xml", include_str!("explorer/icon.svg")),
 ];
@@ -104,7 +109,9 @@ async fn root(api: ApiState, request: Request) -> Response {
     let accepted = request.headers().get_all(header::ACCEPT).iter();
     let is_browser = |value: &HeaderValue| value.to_str().is_ok_and(|it| it.contains("text/html"));
     if accepted.into_iter().any(is_browser) {
-        return Redirect::to(PATH).into_response();
+        // A relative address would lose a prefix that the browser wrote without a slash at its end.
+        let root = prefix::forwarded(request.headers()).unwrap_or(".");
+        return Redirect::to(&format!("{root}{PATH}")).into_response();
     }
     v1::root(api, request).await
 }
@@ -125,12 +132,18 @@ impl Page {
     }
 }
 
+/// The number of rows that a page skips: its parameter `from`.
+fn skipped(parameters: &v2::parameters::QueryParameters) -> Result<usize, ApiError> {
+    let from = parameters.height("from")?.map_or(0, |from| from.0);
+    Ok(usize::try_from(from).unwrap_or(usize::MAX))
+}
+
 /// The page, or a page about the failure.
 fn respond(api: &Api, page: Result<Page, ApiError>) -> Response {
     match page {
-        Ok(Page { title, height, content, asked }) => {
-            let text = layout::frame(api, &title, &asked, &content).into_string();
-            at(height, html(StatusCode::OK, text, HeaderValue::from_static(POLICY)))
+        Ok(page) => {
+            let text = layout::frame(api, &page).into_string();
+            at(page.height, html(StatusCode::OK, text, HeaderValue::from_static(POLICY)))
         }
         Err(failure) => respond_failure(api, &failure),
     }

@@ -3,8 +3,8 @@
 //! `batch` submits transactions; `transactions` returns the status of one; `assets` serves one
 //! asset; `select` finds assets and outputs; `blocks`, `federation`, `receipts` and `stream` serve
 //! the rest. `parameters` parses queries, `page` and `cursor` implement lists, and `stored` parses
-//! stored transactions. `openapi` generates the OpenAPI document, with additional types in
-//! `schema`.
+//! stored transactions, with their `owners`. `unspent` lists the unspent outputs of an asset or a key.
+//! `openapi` generates the OpenAPI document, with additional types in `schema`.
 
 use std::sync::Arc;
 
@@ -22,6 +22,7 @@ pub(super) mod blocks;
 mod cursor;
 mod federation;
 pub(crate) mod openapi;
+pub(super) mod owners;
 mod page;
 pub(super) mod parameters;
 mod receipts;
@@ -31,6 +32,7 @@ mod slices;
 pub(super) mod stored;
 mod stream;
 pub(super) mod transactions;
+pub(super) mod unspent;
 
 /// Every documented route, with its path in the OpenAPI document.
 pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {

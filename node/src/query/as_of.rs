@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     block::{Block, Header, Place},
-    ids::{Height, OutputReference, TransactionId},
+    ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads},
     validator_set::ValidatorSet,
 };
@@ -52,6 +52,17 @@ impl Query {
         stretch: &Stretch,
     ) -> Result<Vec<Place>, StoreError> {
         self.store.transactions_along(asset, stretch)
+    }
+
+    /// The outputs that list a key, spent or not, up to `as_of`: all of them, or at least `enough`.
+    pub fn received(
+        &self,
+        owner: &PublicKey,
+        as_of: Height,
+        enough: usize,
+    ) -> Result<Vec<OutputReference>, StoreError> {
+        let found = self.store.outputs_between(owner, Height(0)..=as_of, false, enough)?;
+        Ok(found.into_iter().map(|(_, output)| output).collect())
     }
 
     /// The transaction that had spent each output at `as_of`, in the order of `outputs`.

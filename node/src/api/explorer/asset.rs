@@ -15,21 +15,26 @@ use super::{
         Api, ApiState, PathSegment,
         error::ApiError,
         v2::{
-            assets::{self, AssetNow, AssetTransaction},
+            assets::{self, Asset, AssetTransaction},
+            owners::Owners,
             parameters::QueryParameters,
+            unspent,
         },
     },
-    Page, data,
+    Page, data, holdings,
     layout::{self, count},
-    provenance, respond,
+    provenance, respond, skipped,
 };
-use crate::query::{At, Stretch};
+use crate::query::{At, Query, StoreError, Stretch};
 
 /// Transactions of a page.
 const ROWS: usize = 50;
 
 /// More owners are folded.
-const OWNERS: usize = 12;
+const OWNERS_UNFOLDED: usize = 12;
+
+/// Owners of a page.
+const OWNERS_MAX: usize = if cfg!(test) { 100 } else { 5000 };
 
 pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
     let page = asset(&api, &id, &uri).await;
@@ -37,21 +42,24 @@ pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri
 }
 
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["after"]).await?;
+    let parameters = QueryParameters::ask(api, uri, &["after", "from", "as_of"]).await?;
     let after = parameters.text("after").map(|text| place(text).ok_or(ApiError::Cursor));
-    let after = after.transpose()?;
+    let (after, from) = (after.transpose()?, skipped(&parameters)?);
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    let to = assets::as_of(api, parameters.height("as_of")?).await?;
     let answer = api.read(move |query| {
-        let to = query.height();
         let stretch = Stretch { to, newest_first: true, after, most: ROWS + 1 };
         let steps = assets::transactions_along(query, &id, &stretch)?;
-        Ok(At { height: to, found: assets::now(query, &id, to)?.zip(steps) })
+        let Some((create, (steps, next))) = assets::made(query, &id, to)?.zip(steps) else {
+            return Ok(At { height: to, found: None });
+        };
+        let (asset, _) = Asset::at(query, create, None)?;
+        let owners = after.is_none().then(|| owners(query, &asset, from, to)).transpose()?;
+        let title = data::title(&asset.data).unwrap_or_else(|| "Asset".to_owned());
+        let content = content(&title, &asset, owners, (&steps, next));
+        Ok(At { height: to, found: Some(Page::new(title, to, content)) })
     });
-    let At { height, found } = answer.await?;
-    let (now, (steps, next)) = found.ok_or(ApiError::NotFound)?;
-    let title = data::title(&now.asset.data).unwrap_or_else(|| "Asset".to_owned());
-    let content = content(&title, &now, &steps, (after.is_some(), next));
-    Ok(Page::new(title, height, content))
+    answer.await?.found.ok_or(ApiError::NotFound)
 }
 
 /// Parses `HEIGHT.INDEX`.
@@ -60,69 +68,74 @@ fn place(text: &str) -> Option<Place> {
     Some(Place { height: Height(height.parse().ok()?), index: index.parse().ok()? })
 }
 
-fn content(
-    title: &str,
-    now: &AssetNow,
-    steps: &[AssetTransaction],
-    (is_later_page, next): (bool, Option<Place>),
-) -> Markup {
-    let AssetNow { asset, holders, holders_complete, .. } = now;
-    let total: u128 = asset.amount.parse().unwrap_or_default();
-    let mut owners: Vec<(&[String], usize, u128)> = Vec::new();
-    for holder in holders {
-        let amount: u128 = holder.amount.parse().unwrap_or_default();
-        let same = |(keys, signatures, _): &&mut (&[String], usize, u128)| {
-            *keys == holder.public_keys && *signatures == holder.signatures
-        };
-        match owners.iter_mut().find(same) {
-            Some((.., sum)) => *sum += amount,
-            None => owners.push((&holder.public_keys, holder.signatures, amount)),
-        }
+/// The owners at a height, the largest first, without the first `from`.
+fn owners(query: &Query, asset: &Asset, from: usize, as_of: Height) -> Result<Markup, StoreError> {
+    let (id, total) = (asset.id, asset.amount.parse().unwrap_or_default());
+    let (outputs, is_complete) = unspent::of_asset(query, &id, total, as_of)?;
+    if !is_complete {
+        let command = format!("cairn asset show {id}");
+        return Ok(holdings::not_shown(&command, &format!("asset_id={id}")));
     }
-    owners.sort_by_key(|(.., amount)| std::cmp::Reverse(*amount));
-    let list = |owners: &[(&[String], usize, u128)]| {
+    let mut all = holdings::of(&outputs);
+    all.sort_by_key(|holding| std::cmp::Reverse(holding.amount));
+    let shown: Vec<_> = all.iter().skip(from).take(OWNERS_MAX).collect();
+    let list = |shown: &[&holdings::Holding]| {
         html! {
             ul.owners {
-                @for (keys, signatures, amount) in owners {
-                    li {
-                        (layout::owners(keys, *signatures))
-                        @if total > 1 { " " b.amount { (layout::grouped(&amount.to_string())) } }
-                    }
+                @for holding in shown {
+                    (holding.item(&html! { (layout::owners(&holding.owners)) @if total > 1 { " " (holding.amount()) } }))
                 }
             }
         }
     };
-    let (first, rest) = owners.split_at(owners.len().min(OWNERS));
+    let (first, rest) = shown.split_at(shown.len().min(OWNERS_UNFOLDED));
+    Ok(html! {
+        @if from > 0 { p.muted { "Without the " (count(from, "largest owner", "largest owners")) ":" } }
+        (list(first))
+        @if !rest.is_empty() {
+            details {
+                summary { "and " (all.len() - from - first.len()) " more" }
+                (list(rest))
+                (holdings::more(from + shown.len(), all.len(), as_of))
+            }
+        }
+    })
+}
+
+/// Only the first page of the provenance has the `owners`.
+fn content(
+    title: &str,
+    asset: &Asset,
+    owners: Option<Markup>,
+    (steps, next): (&[AssetTransaction], Option<Place>),
+) -> Markup {
+    let total: u128 = asset.amount.parse().unwrap_or_default();
     html! {
         h1 { bdi { (title) } }
         (layout::copied(&asset.id.to_string()))
-        @if !is_later_page {
+        @if let Some(owners) = &owners {
             div.columns {
                 section {
                     h2 { "Data" }
                     (data::shown(&asset.data))
                     p.muted {
-                        "Created by " (layout::owners(&asset.issuers, asset.issuers.len())) " on " (layout::time(asset.created.time_ms))
+                        "Created by " (layout::owners(&Owners::all_of(&asset.issuers))) " on " (layout::time(asset.created.time_ms))
                         @if total > 1 { ", " (count(&asset.amount, "share", "shares")) }
                         "."
                     }
                 }
                 section {
                     h2 { "Owners" }
-                    (list(first))
-                    @if !rest.is_empty() { details { summary { "and " (rest.len()) " more" } (list(rest)) } }
-                    @if !holders_complete {
-                        p { a href={ "/api/v2/outputs?spent=false&asset_id=" (asset.id) } { "All unspent outputs, as JSON" } }
-                    }
+                    (owners)
                 }
             }
         }
         h2 { "Provenance" }
         p.muted { "The newest transaction is first. A line is an output on its way to the transaction that spent it, in "
-            "the colour of its owner; a wider one has more shares." }
+            "the colour of its owner; a wider one has more shares. At most eight are drawn beside each other." }
         (provenance::picture(steps, total))
         p.pages {
-            @if is_later_page { a href={ "/explorer/assets/" (asset.id) } { "Newest" } }
+            @if owners.is_none() { a href={ "/explorer/assets/" (asset.id) } { "Newest" } }
             @if let Some(Place { height, index }) = next {
                 a href={ "?after=" (height) "." (index) } rel="next" { "Older" }
             }

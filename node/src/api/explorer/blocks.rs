@@ -23,7 +23,7 @@ use super::{
     Page,
     layout::{self, count},
     lines::{self, Line},
-    respond,
+    respond, skipped,
 };
 use crate::query::{At, Query, StoreError};
 
@@ -72,7 +72,7 @@ pub(super) fn summaries(query: &Query, first: Height, most: usize) -> Result<Mar
                             @let refused = header.transactions - header.committed;
                             @if refused > 0 { span.muted { ", " (refused) " refused" } }
                         }
-                        td.extra { (name_of(header.proposer, header.height, query)) }
+                        td.extra { bdi { (name_of(header.proposer, header.height, query)) } }
                     }
                 }
             }
@@ -91,7 +91,7 @@ pub(super) async fn one(
 
 async fn block(api: &Arc<Api>, height: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters = QueryParameters::ask(api, uri, &["from"]).await?;
-    let from = parameters.height("from")?.map_or(0, |from| from.0);
+    let from = skipped(&parameters)?;
     let height = number(height).map(Height).ok_or(ApiError::NotFound)?;
     let answer = api.read(move |query| {
         let block = query.whole_block(height)?;
@@ -112,10 +112,10 @@ pub(super) fn signers(query: &Query, block: &Block) -> String {
     signers.collect::<Vec<_>>().join(", ")
 }
 
-fn content(query: &Query, block: &Block, from: u64) -> Result<Markup, StoreError> {
+fn content(query: &Query, block: &Block, from: usize) -> Result<Markup, StoreError> {
     let Block { header, body, outcomes, .. } = block;
     let height = header.height;
-    let from = usize::try_from(from).unwrap_or(usize::MAX).min(body.len());
+    let from = from.min(body.len());
     let mut rows = Vec::new();
     for (index, (bytes, outcome)) in (0..).zip(body.iter().zip(outcomes)).skip(from).take(ROWS) {
         rows.push(match outcome {

@@ -63,7 +63,7 @@ fn value(data: &Value<'_>, depth: usize) -> Markup {
 fn words(text: &str) -> Markup {
     let is_id = text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     if is_id {
-        return html! { a.id href={ "/explorer/search?q=" (text) } { (text) } };
+        return html! { a.id.long href={ "/explorer/search?q=" (text) } { (text) } };
     }
     match text.char_indices().nth(TEXT_CHARS_MAX) {
         None => html! { bdi { (visible(text)) } },

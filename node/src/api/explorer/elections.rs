@@ -10,15 +10,16 @@ use maud::{Markup, html};
 use super::layout;
 use crate::query::Query;
 
-/// Most concluded elections in the list.
-const CONCLUDED_MAX: usize = 50;
+/// Concluded elections of a page.
+const ROWS: usize = 50;
 
-/// The open elections, then the newest ones that changed the validators.
-pub(super) fn list(query: &Query) -> Markup {
+/// The open elections, then those that changed the validators, without the newest `from`.
+pub(super) fn list(query: &Query, from: usize) -> Markup {
     let history = query.history();
     let tip = history.tip();
     let open = tip.record().elections();
-    let concluded = history.concluded().take(CONCLUDED_MAX);
+    let older = history.concluded().count().saturating_sub(from).saturating_sub(ROWS);
+    let concluded = history.concluded().skip(from).take(ROWS);
     let concluded = concluded.map(|(height, election)| (Some(height), election));
     html! {
         @if open.is_empty() { p { "No election is open." } }
@@ -31,6 +32,9 @@ pub(super) fn list(query: &Query) -> Markup {
                     span.when { (layout::transaction(&election.id)) }
                 }
             }
+        }
+        @if older > 0 {
+            p.pages { a href={ "?from=" (from + ROWS) } rel="next" { (layout::count(older, "older election", "older elections")) } }
         }
     }
 }

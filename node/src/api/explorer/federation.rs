@@ -1,16 +1,17 @@
 //! The validators, and elections.
 
-use axum::{extract::State, response::Response};
+use axum::{extract::State, http::Uri, response::Response};
 use maud::html;
 
 use super::{
-    super::ApiState,
+    super::{ApiState, v2::parameters::QueryParameters},
     Page, elections,
     layout::{self, count},
-    respond,
+    respond, skipped,
 };
 
-pub(super) async fn page(State(api): ApiState) -> Response {
+pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
+    let from = QueryParameters::of(&uri, &["from"]).and_then(|it| skipped(&it)).unwrap_or(0);
     let status = api.status.borrow().clone();
     let height = api.query.height();
     let validators = api.query.validators_at(height.next());
@@ -33,9 +34,9 @@ pub(super) async fn page(State(api): ApiState) -> Response {
                 @for validator in validators.validators() {
                     @let votes = status.voting_validators.contains(&validator.name);
                     tr {
-                        td { (validator.name) }
+                        td { bdi { (validator.name) } }
                         td { @if votes { span.good { "votes" } } @else { span.bad { "does not vote" } } }
-                        td { (validator.power) }
+                        td { (layout::breakable(&validator.power.to_string())) }
                         td.extra { code title=(validator.consensus_key) { (layout::shortened(&validator.consensus_key.to_string())) } }
                     }
                 }
@@ -43,7 +44,7 @@ pub(super) async fn page(State(api): ApiState) -> Response {
         }
         }
         h2 { "Elections" }
-        (elections::list(&api.query))
+        (elections::list(&api.query, from))
         h2 { "Chain" }
         p { "Its id is the hash of the genesis. Compare it with what the members of the federation tell you." }
         (layout::copied(&api.query.genesis().chain().to_string()))

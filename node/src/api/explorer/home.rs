@@ -37,7 +37,9 @@ async fn home(api: &std::sync::Arc<Api>) -> Result<Page, ApiError> {
             div.columns {
                 section {
                     h2 { "Latest transactions" }
-                    @if lines.is_empty() {
+                    @if lines.is_empty() && height > Height(LATEST as u64) {
+                        p { "The last " (LATEST) " blocks committed none." }
+                    } @else if lines.is_empty() {
                         p { "There are none yet. " code { "cairn asset create" } " makes the first one." }
                     } @else {
                         (lines::list(&lines))

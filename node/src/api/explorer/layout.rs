@@ -4,14 +4,17 @@ use cairn_ledger::ids::{Height, TransactionId};
 use jiff::Timestamp;
 use maud::{DOCTYPE, Markup, html};
 
-use super::super::{Api, error::ApiError};
+use super::{
+    super::{Api, error::ApiError, v2::owners::Owners},
+    Page,
+};
 
 /// Most owners, outputs or inputs that are shown for one transaction.
 pub(super) const PARTIES_MAX: usize = 8;
 
-/// The whole document. `asked` stays in the search box.
-pub(super) fn frame(api: &Api, title: &str, asked: &str, content: &Markup) -> Markup {
-    let (chain, height) = (api.query.genesis().name(), api.query.height());
+/// The whole document.
+pub(super) fn frame(api: &Api, Page { title, height, content, asked }: &Page) -> Markup {
+    let chain = api.query.genesis().name();
     let status = api.status.borrow();
     let access = api.settings.access.settings();
     let has_keys = access.keys.is_some() || access.oidc.is_some();
@@ -72,7 +75,7 @@ pub(super) fn failure(api: &Api, failure: &ApiError) -> Markup {
             p { (failure.detail()) }
         }
     };
-    frame(api, title, "", &content)
+    frame(api, &Page::new(title, api.query.height(), content))
 }
 
 /// A time as people read it, in UTC.
@@ -105,17 +108,30 @@ pub(super) fn key(key: &str) -> Markup {
     }
 }
 
-/// The owners of an output, of whom so many have to sign.
-pub(super) fn owners(keys: &[String], signatures: usize) -> Markup {
-    let between = if signatures == keys.len() { " and " } else { ", " };
+/// The owners of an output, and how many of them have to sign.
+pub(super) fn owners(owners: &Owners) -> Markup {
+    owners_with(owners, key, PARTIES_MAX)
+}
+
+/// The same with all keys in full. Keys have only letters and digits, so nothing in it is escaped.
+pub(super) fn owners_text(owners: &Owners) -> String {
+    owners_with(owners, |key| html! { (key) }, usize::MAX).into_string()
+}
+
+fn owners_with(owners: &Owners, show_key: fn(&str) -> Markup, most: usize) -> Markup {
+    let (threshold, parts) = match owners {
+        Owners::Key { public_key } => return show_key(public_key),
+        Owners::Joint { threshold, subconditions } => (*threshold, subconditions),
+    };
+    let between = if threshold == parts.len() { " and " } else { ", " };
     html! {
-        @if keys.len() > 1 && signatures == 1 { "any of " }
-        @else if signatures < keys.len() { (signatures) " of " }
-        @for (at, one) in keys.iter().take(PARTIES_MAX).enumerate() {
+        @if threshold == 1 { "any of " } @else if threshold < parts.len() { (threshold) " of " }
+        @for (at, part) in parts.iter().take(most).enumerate() {
             @if at > 0 { (between) }
-            (key(one))
+            @let shown = owners_with(part, show_key, most);
+            @if part.is_joint() { "(" (shown) ")" } @else { (shown) }
         }
-        @if keys.len() > PARTIES_MAX { " and " (keys.len() - PARTIES_MAX) " more" }
+        @if parts.len() > most { " and " (parts.len() - most) " more" }
     }
 }
 
@@ -142,6 +158,16 @@ pub(super) fn grouped(digits: &str) -> String {
         text.push(digit);
     }
     text
+}
+
+/// A number in a table, whose line may break between its groups.
+pub(super) fn breakable(digits: &str) -> Markup {
+    html! {
+        @for (at, group) in grouped(digits).split_inclusive('\u{202f}').enumerate() {
+            @if at > 0 { wbr; }
+            (group)
+        }
+    }
 }
 
 /// The beginning and the end of an id or key.

@@ -12,7 +12,10 @@ use cairn_ledger::ids::TransactionId;
 use maud::{Markup, html};
 
 use super::{
-    super::v2::assets::{AssetTransaction, StepOutput},
+    super::v2::{
+        assets::{AssetTransaction, StepOutput},
+        owners::Owners,
+    },
     data,
     layout::{self, PARTIES_MAX},
 };
@@ -31,12 +34,12 @@ struct Lane {
 }
 
 impl Lane {
-    fn new(maker: TransactionId, owners: &[String], amount: &str, total: u128) -> Self {
+    fn new(maker: TransactionId, owners: &Owners, amount: &str, total: u128) -> Self {
         const THINNEST: u32 = 2;
         const MORE: u128 = 6;
         let amount: u128 = amount.parse().unwrap_or_default();
         let share = (amount.saturating_mul(MORE) / total.max(1)).min(MORE);
-        let colour = layout::colour(owners.first().map_or("", String::as_str));
+        let colour = layout::colour(&layout::owners_text(&owners.sorted()));
         Self { maker, colour, width: THINNEST + u32::try_from(share).unwrap_or_default() }
     }
 }
@@ -66,7 +69,7 @@ impl Drawing {
         for step in steps {
             for output in &step.outputs {
                 if output.spent_by.is_some_and(|by| !shown.contains(&by)) {
-                    let lane = Lane::new(step.id, &output.public_keys, &output.amount, total);
+                    let lane = Lane::new(step.id, &output.owners, &output.amount, total);
                     drawing.add(lane, None);
                 }
             }
@@ -107,7 +110,7 @@ impl Drawing {
         for input in &step.inputs {
             let Some(output) = &input.fulfills else { continue };
             let amount = input.amount.as_deref().unwrap_or_default();
-            let lane = Lane::new(output.transaction_id, &input.owners_before, amount, total);
+            let lane = Lane::new(output.transaction_id, &input.owners, amount, total);
             let (colour, width) = (lane.colour.clone(), lane.width);
             if let Some(at) = self.add(lane, Some(here).filter(|here| *here < LANES_MAX)) {
                 let path = format!("M{0} 50C{0} 75 {1} 75 {1} 100v1", x(here), x(at));
@@ -158,14 +161,14 @@ pub(super) fn flow(step: &AssetTransaction, total: u128, most: usize) -> Markup 
         div.flow {
             ul {
                 @for input in step.inputs.iter().take(most) {
-                    li { (layout::owners(&input.owners_before, input.signatures)) (amount(input.amount.as_deref())) }
+                    li { (layout::owners(&input.owners)) (amount(input.amount.as_deref())) }
                 }
                 (rest(step.inputs.len(), most, &step.id))
             }
             span.arrow { "→" }
             ul {
                 @for output in step.outputs.iter().take(most) {
-                    li { (layout::owners(&output.public_keys, output.signatures)) (amount(Some(&output.amount))) (held(output)) }
+                    li { (layout::owners(&output.owners)) (amount(Some(&output.amount))) (held(output)) }
                 }
                 (rest(step.outputs.len(), most, &step.id))
             }

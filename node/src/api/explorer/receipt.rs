@@ -15,10 +15,9 @@ use super::{
     super::{
         ApiState, PathSegment,
         error::ApiError,
-        v1::origin,
         v2::{assets, stored::StoredTransaction},
     },
-    PATH, Page, blocks, data, layout, lines, respond,
+    PATH, Page, blocks, data, layout, lines, prefix, respond,
 };
 use crate::query::{At, Decision, Query, StoreError};
 
@@ -33,7 +32,7 @@ pub(super) async fn page(
     let Ok(id) = bare(&id).parse::<TransactionId>() else {
         return respond(&api, Err(ApiError::NotFound));
     };
-    let address = format!("{}{PATH}/receipts/{id}", origin(&api.settings, &request));
+    let address = format!("{}{PATH}/receipts/{id}", prefix::root_url(&api.settings, &request));
     let answer = api.read(move |query| {
         let At { height, found } = query.decision(&id)?;
         let found = found.map(|decision| facts(query, &id, &decision)).transpose()?;
@@ -59,7 +58,7 @@ fn sheet(id: &TransactionId, facts: &Markup, address: &str) -> Markup {
         h1 { "Receipt" }
         div.receipt {
             dl.facts { (facts) }
-            figure { (qr_code(address)) figcaption { code { (address) } } }
+            figure #qr-code { (qr_code(address)) figcaption { code { (address) } } }
         }
         p.muted {
             "Paper proves nothing by itself. Open the address in the QR code and choose “Verify in this browser”: "
@@ -116,8 +115,7 @@ fn content(query: &Query, place: Place) -> Result<Markup, StoreError> {
             @for output in shown {
                 div {
                     (layout::count(&output.amount, "share", "shares")) " to "
-                    @if output.public_keys.len() > 1 { (output.signatures) " of " (output.public_keys.len()) ": " }
-                    code { (output.public_keys.join(", ")) }
+                    code { (layout::owners_text(&output.owners)) }
                 }
             }
             @if !rest.is_empty() { "and " (rest.len()) " more" }
@@ -127,7 +125,8 @@ fn content(query: &Query, place: Place) -> Result<Markup, StoreError> {
 
 /// Black on white also on a dark page: not all readers take the inverse.
 fn qr_code(address: &str) -> Markup {
-    let code = QrCode::new(address).expect("a host has at most 253 bytes, and a code takes 2,331");
+    let code =
+        QrCode::new(address).expect("an address has under 700 bytes, and a code takes 2,331");
     let (width, mut path) = (code.width(), String::new());
     for (at, _) in code.to_colors().iter().enumerate().filter(|(_, it)| **it == Color::Dark) {
         let _ = write!(path, "M{} {}h1v1h-1z", at % width + QUIET_ZONE, at / width + QUIET_ZONE);

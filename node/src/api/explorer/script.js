@@ -40,4 +40,14 @@ async function refresh () {
   else if (fresh.innerHTML !== shown.innerHTML) shown.replaceWith(fresh)
 }
 
+/** Behind a proxy, the server may not know the address of a receipt. This request has it as its referrer. */
+async function correctQrCode (shown) {
+  if (shown.querySelector('figcaption').textContent === location.origin + location.pathname) return
+  const answer = await fetch(location.href, { headers: { accept: 'text/html' } })
+  const fresh = new DOMParser().parseFromString(await answer.text(), 'text/html').getElementById('qr-code')
+  if (fresh) shown.replaceWith(fresh)
+}
+
+for (const shown of document.querySelectorAll('#qr-code')) correctQrCode(shown).catch(() => {})
+
 if (document.getElementById('live')) setInterval(() => refresh().catch(() => {}), REFRESH_MS)

@@ -6,6 +6,9 @@ use super::{
 };
 use crate::api::access::AccessSettings;
 
+mod holdings;
+mod proxies;
+
 const HTML: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
 
 async fn browse(world: &World, path: &str, header: (&str, &str)) -> Reply {
@@ -63,7 +66,7 @@ async fn pages_show_the_ledger() {
     }
     for (asked, page) in [(asset, "assets"), (transfer, "transactions")] {
         let reply = browse(&world, &format!("/explorer/search?q=%20{asked}"), HTML).await;
-        let there = format!("/explorer/{page}/{asked}");
+        let there = format!("../explorer/{page}/{asked}");
         assert_eq!((reply.status.as_u16(), reply.header("location")), (303, there.as_str()));
     }
 }
@@ -126,7 +129,7 @@ async fn long_histories_have_pages_with_few_lines() {
 async fn browsers_get_pages_and_programs_get_json() {
     let world = World::new();
     let reply = browse(&world, "/", HTML).await;
-    assert_eq!((reply.status.as_u16(), reply.header("location")), (303, "/explorer"));
+    assert_eq!((reply.status.as_u16(), reply.header("location")), (303, "./explorer"));
     for accept in ["*/*", "application/json"] {
         let reply = browse(&world, "/", ("accept", accept)).await;
         assert_eq!(reply.json()["software"], "BigchainDB");
@@ -144,7 +147,7 @@ async fn people_sign_in_with_a_key() {
     let world = world(file.settings());
     let reply = browse(&world, "/explorer", HTML).await;
     assert_eq!(reply.status, StatusCode::UNAUTHORIZED);
-    assert!(reply.text.contains("action=\"/explorer/sign-in\""), "{}", reply.text);
+    assert!(reply.text.contains("action=\"./explorer/sign-in\""), "{}", reply.text);
     assert_eq!(browse(&world, "/explorer/files/style.css", HTML).await.status, StatusCode::OK);
     let sign_in = |key: &str| {
         let form = format!("credential=%20{key}%0D%0A");
@@ -152,7 +155,7 @@ async fn people_sign_in_with_a_key() {
     };
     assert_eq!(sign_in("a;b").await.status, StatusCode::UNAUTHORIZED);
     let reply = sign_in(&file.reader).await;
-    assert_eq!((reply.status.as_u16(), reply.header("location")), (303, "/explorer"));
+    assert_eq!((reply.status.as_u16(), reply.header("location")), (303, "../explorer"));
     let (cookie, rules) = reply.header("set-cookie").split_once("; ").unwrap();
     assert_eq!(rules, "Path=/; HttpOnly; SameSite=Strict");
     let cookie = format!("theme=dark; {cookie}");

@@ -19,15 +19,14 @@ use super::{
     super::{Api, ApiState, PathSegment, at, error::ApiError, json_text},
     cursor::{Cursor, CursorScope},
     openapi::{CommonFailures, NotFound},
+    owners::Owners,
     page::{PAGE_BYTES_MAX, Page},
     parameters::{QueryParameters, stored},
     respond, schema,
     stored::{DecisionTime, Raw, Reference, StoredTransaction},
+    unspent::{self, Unspent},
 };
 use crate::query::{At, Query, StoreError, Stretch};
-
-/// Maximum number of transactions that are read, newest first, to find the holders of an asset.
-const HOLDER_TRANSACTIONS_MAX: usize = 100;
 
 /// An asset.
 #[derive(Debug, Serialize, ToSchema)]
@@ -70,16 +69,16 @@ impl Asset {
 
 /// An asset and its current state.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::api) struct AssetNow {
+struct AssetNow {
     #[serde(flatten)]
-    pub(in crate::api) asset: Asset,
+    asset: Asset,
     /// The latest transaction of the asset, which has its latest metadata.
     last_transaction: LastTransaction,
     /// Unspent outputs with shares of the asset, newest first.
-    pub(in crate::api) holders: Vec<Holder>,
-    /// Whether `holders` is complete. It may be incomplete for an asset with very many outputs;
-    /// `/api/v2/outputs?spent=false&asset_id=…` returns all.
-    pub(in crate::api) holders_complete: bool,
+    holders: Vec<Holder>,
+    /// Whether `holders` is complete. It has the outputs of the asset's newest 16 MiB of transactions. Add
+    /// up only a complete list; `/api/v2/outputs?spent=false&asset_id=…` returns all in pages.
+    holders_complete: bool,
     /// The height at which this is valid.
     #[schema(value_type = u64)]
     as_of: Height,
@@ -100,16 +99,13 @@ pub(super) struct LastTransaction {
 
 /// An unspent output.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::api) struct Holder {
+struct Holder {
     #[serde(flatten)]
     output: Reference,
     #[schema(value_type = Vec<schema::PublicKey>)]
-    pub(in crate::api) public_keys: Vec<String>,
+    public_keys: Vec<String>,
     #[schema(value_type = schema::Amount)]
-    pub(in crate::api) amount: String,
-    /// How many of its owners have to sign. Only for pages.
-    #[serde(skip)]
-    pub(in crate::api) signatures: usize,
+    amount: String,
 }
 
 /// An asset
@@ -143,64 +139,48 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError
 }
 
 /// The height of the response: the requested one, once it is stored, or that of the last block.
-async fn as_of(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, ApiError> {
+pub(in crate::api) async fn as_of(
+    api: &Arc<Api>,
+    wanted: Option<Height>,
+) -> Result<Height, ApiError> {
     let Some(wanted) = wanted else { return Ok(api.query.height()) };
     stored(api, wanted).await?;
     Ok(wanted)
 }
 
 /// Where the asset was created, if that was at or before `as_of`.
-fn made(query: &Query, id: &TransactionId, as_of: Height) -> Result<Option<Place>, StoreError> {
+pub(in crate::api) fn made(
+    query: &Query,
+    id: &TransactionId,
+    as_of: Height,
+) -> Result<Option<Place>, StoreError> {
     // An id that is not an asset's has no transactions here, even if it is the id of a transaction.
     let first = Stretch { to: as_of, newest_first: false, after: None, most: 1 };
     Ok(query.transactions_along(id, &first)?.first().copied())
 }
 
 /// An asset and its holders at a height. `None` if there is no such asset.
-pub(in crate::api) fn now(
-    query: &Query,
-    id: &TransactionId,
-    as_of: Height,
-) -> Result<Option<AssetNow>, StoreError> {
+fn now(query: &Query, id: &TransactionId, as_of: Height) -> Result<Option<AssetNow>, StoreError> {
     let Some(create) = made(query, id, as_of)? else { return Ok(None) };
     let (asset, _) = Asset::at(query, create, None)?;
-    let newest =
-        Stretch { to: as_of, newest_first: true, after: None, most: HOLDER_TRANSACTIONS_MAX };
-    let places = query.transactions_along(id, &newest)?;
-    // The number of shares is constant. Once the found outputs hold all of them, the search is
-    // complete.
-    let mut missing: u128 = asset.amount.parse().unwrap_or_default();
-    let (mut holders, mut last) = (Vec::new(), None);
-    for place in places {
-        let (stored, _) = StoredTransaction::at(query, place, None)?;
-        let spenders = query.spenders(stored.references(), as_of)?;
-        let outputs = stored.references().into_iter().zip(&stored.outputs).zip(spenders);
-        for ((name, output), _) in outputs.filter(|(_, spender)| spender.is_none()) {
-            missing = missing.saturating_sub(output.amount());
-            holders.push(Holder {
-                output: Reference { transaction_id: name.transaction, output_index: name.index },
-                public_keys: output.public_keys.clone(),
-                amount: output.amount.clone(),
-                signatures: output.signatures(),
-            });
-        }
-        if last.is_none() {
-            let StoredTransaction { id, operation, metadata, .. } = stored;
-            let decided = DecisionTime::of(query, place)?;
-            last = Some(LastTransaction { id, operation, metadata, decided });
-        }
-        if missing == 0 {
-            break;
-        }
-    }
-    let holders_complete = missing == 0;
-    Ok(last.map(|last_transaction| AssetNow {
-        asset,
-        last_transaction,
-        holders,
-        holders_complete,
-        as_of,
-    }))
+    let newest = Stretch { to: as_of, newest_first: true, after: None, most: 1 };
+    let place = query.transactions_along(id, &newest)?.first().copied().unwrap_or(create);
+    let (last, _) = StoredTransaction::at(query, place, None)?;
+    let last_transaction = LastTransaction {
+        id: last.id,
+        operation: last.operation,
+        metadata: last.metadata,
+        decided: DecisionTime::of(query, place)?,
+    };
+    let shares = asset.amount.parse().unwrap_or_default();
+    let (outputs, holders_complete) = unspent::of_asset(query, id, shares, as_of)?;
+    let holder = |Unspent { reference, output, .. }| Holder {
+        output: Reference { transaction_id: reference.transaction, output_index: reference.index },
+        public_keys: output.public_keys,
+        amount: output.amount,
+    };
+    let holders = outputs.into_iter().map(holder).collect();
+    Ok(Some(AssetNow { asset, last_transaction, holders, holders_complete, as_of }))
 }
 
 /// A transaction of an asset.
@@ -226,10 +206,10 @@ pub(in crate::api) struct AssetTransaction {
 #[derive(Debug, Serialize, ToSchema)]
 pub(in crate::api) struct StepInput {
     #[schema(value_type = Vec<schema::PublicKey>)]
-    pub(in crate::api) owners_before: Vec<String>,
-    /// How many of them had to sign. Only for pages.
+    owners_before: Vec<String>,
+    /// Whose signatures it needed. Only for pages.
     #[serde(skip)]
-    pub(in crate::api) signatures: usize,
+    pub(in crate::api) owners: Owners,
     pub(in crate::api) fulfills: Option<Reference>,
     /// Shares in the output that it spends.
     #[schema(value_type = Option<schema::Amount>)]
@@ -241,12 +221,12 @@ pub(in crate::api) struct StepInput {
 pub(in crate::api) struct StepOutput {
     output_index: u32,
     #[schema(value_type = Vec<schema::PublicKey>)]
-    pub(in crate::api) public_keys: Vec<String>,
+    public_keys: Vec<String>,
     #[schema(value_type = schema::Amount)]
     pub(in crate::api) amount: String,
-    /// How many of its owners have to sign. Only for pages.
+    /// Whose signatures it needs. Only for pages.
     #[serde(skip)]
-    pub(in crate::api) signatures: usize,
+    pub(in crate::api) owners: Owners,
     /// The transaction that spent it at or before `as_of`.
     #[schema(value_type = Option<schema::Id>)]
     pub(in crate::api) spent_by: Option<TransactionId>,
@@ -357,12 +337,12 @@ fn place_of(mark: &[u8]) -> Result<Place, ApiError> {
     Ok(Place { height: Height(height), index })
 }
 
-/// Reads the transactions of a page, and keeps the amounts of outputs that later ones spend, with the
-/// number of signatures that they need.
+/// Reads the transactions of a page, and keeps the amounts of outputs that later ones spend, with their
+/// owners.
 struct PageReader<'a> {
     query: &'a Query,
     as_of: Height,
-    amounts: HashMap<TransactionId, Vec<(String, usize)>>,
+    amounts: HashMap<TransactionId, Vec<(String, Owners)>>,
     /// Bytes read so far.
     bytes: usize,
 }
@@ -371,8 +351,7 @@ impl PageReader<'_> {
     fn read(&mut self, place: Place) -> Result<StoredTransaction, StoreError> {
         let (stored, bytes) = StoredTransaction::at(self.query, place, None)?;
         self.bytes += bytes.len();
-        let amounts =
-            stored.outputs.iter().map(|output| (output.amount.clone(), output.signatures()));
+        let amounts = stored.outputs.iter().map(|output| (output.amount.clone(), output.owners()));
         self.amounts.insert(stored.id, amounts.collect());
         Ok(stored)
     }
@@ -388,15 +367,15 @@ impl PageReader<'_> {
                 Some(output) => self.amount_of(output)?,
                 None => None,
             };
-            let (amount, signatures) = spent.unzip();
+            let (amount, owners) = spent.unzip();
             let (owners_before, fulfills) = (input.owners_before, input.fulfills);
-            let signatures = signatures.unwrap_or(owners_before.len());
-            shown.push(StepInput { owners_before, signatures, fulfills, amount });
+            let owners = owners.unwrap_or_else(|| Owners::all_of(&owners_before));
+            shown.push(StepInput { owners_before, owners, fulfills, amount });
         }
         let outputs = (0..).zip(outputs).zip(spenders).map(|((output_index, output), spent_by)| {
-            let signatures = output.signatures();
+            let owners = output.owners();
             let (public_keys, amount) = (output.public_keys, output.amount);
-            StepOutput { output_index, public_keys, amount, signatures, spent_by }
+            StepOutput { output_index, public_keys, amount, owners, spent_by }
         });
         Ok(AssetTransaction {
             id,
@@ -408,7 +387,7 @@ impl PageReader<'_> {
         })
     }
 
-    fn amount_of(&mut self, output: &Reference) -> Result<Option<(String, usize)>, StoreError> {
+    fn amount_of(&mut self, output: &Reference) -> Result<Option<(String, Owners)>, StoreError> {
         if !self.amounts.contains_key(&output.transaction_id) {
             // The spent output belongs to an earlier transaction, which is committed.
             if let Some(place) = self.query.committed_at(&output.transaction_id, self.as_of)? {

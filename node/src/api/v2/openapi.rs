@@ -232,12 +232,22 @@ pub(super) async fn page() -> Response {
 
 /// The files of the page.
 pub(super) async fn part(PathSegment(path): PathSegment) -> Response {
-    if path.is_empty() { ApiError::NotFound.v2() } else { file(&path) }
+    // The page's copy of the document names the server relative to itself, which also holds below a path prefix.
+    static DOCUMENT: LazyLock<String> = LazyLock::new(|| {
+        let mut document = document();
+        document["servers"][0]["url"] = json!("../../..");
+        document.to_string()
+    });
+    match path.as_str() {
+        "" => ApiError::NotFound.v2(),
+        "openapi.json" => super::super::json_text(StatusCode::OK, DOCUMENT.as_str()),
+        path => file(path),
+    }
 }
 
 fn file(path: &str) -> Response {
     static CONFIG: LazyLock<Arc<utoipa_swagger_ui::Config<'static>>> = LazyLock::new(|| {
-        let config = utoipa_swagger_ui::Config::new(["../openapi.json"]);
+        let config = utoipa_swagger_ui::Config::new(["./openapi.json"]);
         Arc::new(config.validator_url("none").display_request_duration(true))
     });
     let file = match utoipa_swagger_ui::serve(path, Arc::clone(&CONFIG)) {

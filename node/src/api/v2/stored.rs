@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use super::schema;
+use super::{owners::Owners, schema};
 use crate::query::{Query, StoreError, unreadable};
 
 /// JSON text as submitted; `None` for `null`.
@@ -121,18 +121,14 @@ impl StoredTransaction {
 }
 
 impl Output {
-    /// How many of its owners have to sign.
-    pub(in crate::api) fn signatures(&self) -> usize {
+    /// Whose signatures it needs.
+    pub(in crate::api) fn owners(&self) -> Owners {
         #[derive(Deserialize)]
         struct Condition {
-            details: Details,
+            details: Owners,
         }
-        #[derive(Deserialize)]
-        struct Details {
-            threshold: Option<usize>,
-        }
-        let condition = serde_json::from_str::<Condition>(self.condition.get()).ok();
-        condition.and_then(|it| it.details.threshold).unwrap_or(1)
+        let condition = serde_json::from_str::<Condition>(self.condition.get());
+        condition.map_or_else(|_| Owners::all_of(&self.public_keys), |it| it.details.simplified())
     }
 
     pub(in crate::api) fn amount(&self) -> u128 {

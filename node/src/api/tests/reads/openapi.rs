@@ -174,7 +174,7 @@ async fn the_page_to_try_it_at_loads_nothing_from_elsewhere() {
         assert!(!link.contains("//"), "{link}");
     }
     let start = world.get("/api/v2/docs/swagger-initializer.js").await.text;
-    assert!(start.contains("../openapi.json") && !start.contains("http"), "{start}");
+    assert!(start.contains("\"./openapi.json") && !start.contains("http"), "{start}");
     for path in [
         "/api/v2/docs/nothing",
         "/api/v2/docs/..%2f..%2fetc%2fpasswd",

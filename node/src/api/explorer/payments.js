@@ -1,0 +1,102 @@
+// Chooses the outputs for a payment, and sends transactions so that each payment is made once.
+
+import { output, signed, unsigned } from './signing.js'
+
+/** An input has 340 bytes, and a transaction at most 64 KiB. */
+const INPUTS_MAX = 185
+const READ_ATTEMPTS = 5
+const TIMEOUT_MS = 90_000
+
+/** The URL of a path of the server, which may be below a prefix. */
+export const url = (path) => new URL(`../../${path}`, import.meta.url).href
+
+export const sum = (outputs) => outputs.reduce((total, { amount }) => total + BigInt(amount), 0n)
+
+const backoff = (attempt) => new Promise((resolve) => setTimeout(resolve, Math.min(100 * 2 ** attempt, 5000) * (0.5 + Math.random())))
+
+/** One request. `isTransient` says that the answer is lost, or decides nothing. */
+export async function request (path, options) {
+  const answer = await fetch(url(path), { ...options, signal: AbortSignal.timeout(TIMEOUT_MS) }).catch(() => undefined)
+  const json = await answer?.json().catch(() => undefined)
+  const status = answer?.status ?? 0
+  const isTransient = status >= 500 || [408, 429].includes(status) || (status < 400 && !json)
+  return { status, json, isTransient, height: answer?.headers.get('cairn-height') }
+}
+
+async function read (path) {
+  for (let attempt = 1; ; attempt++) {
+    const { status, json, isTransient } = await request(path)
+    if (status === 200 && json) return json
+    if (!isTransient || attempt === READ_ATTEMPTS) throw new Error(`The outputs of your key cannot be read: ${json?.detail ?? 'reload the page'}.`)
+    await backoff(attempt)
+  }
+}
+
+/** All unspent outputs that the key owns alone, oldest first, at one height. */
+export async function ownOutputs (key, parameters) {
+  const query = new URLSearchParams({ public_key: key.public, spent: false, limit: 1000, ...parameters })
+  const outputs = []
+  for (;;) {
+    const page = await read(`explorer/outputs?${query}`)
+    outputs.push(...page.items.filter(({ condition }) => condition.details.public_key === key.public))
+    if (!page.next_cursor) return outputs
+    query.set('cursor', page.next_cursor)
+  }
+}
+
+/** The oldest outputs that cover an amount, or the largest if those do not fit into a transaction. */
+function choose (outputs, amount) {
+  if (sum(outputs) < amount) throw new Error(`Your key has ${sum(outputs)} shares of its own.`)
+  const largest = outputs.toSorted((a, b) => Number(BigInt(b.amount) - BigInt(a.amount)))
+  for (const candidates of [outputs, largest]) {
+    let covered = 0n
+    const last = candidates.slice(0, INPUTS_MAX).findIndex((candidate) => {
+      covered += BigInt(candidate.amount)
+      return covered >= amount
+    })
+    if (last >= 0) return candidates.slice(0, last + 1)
+  }
+  const most = sum(largest.slice(0, INPUTS_MAX))
+  throw new Error(`Your shares are in so many outputs that one transaction can move only ${most}. Transfer those to your own key first: that merges them.`)
+}
+
+/**
+ * Signs a transaction once, and sends the same bytes until there is a decision. Returns the report of the commit.
+ * A failure has the `code` and the `height` of the answer, and the transaction's id as `undecided` if it may still
+ * be committed. `progress` has the callbacks `signing(transaction)` and `waiting(id)`.
+ */
+export async function commit (key, content, progress) {
+  const transaction = unsigned(key.public, content)
+  progress.signing(transaction)
+  const { id, body } = await signed(transaction, key)
+  const headers = { 'content-type': 'application/json', accept: 'application/json' }
+  for (let attempt = 0; ; attempt++) {
+    const { status, json, isTransient, height } = await request('explorer/transactions?wait=committed', { method: 'POST', headers, body })
+    if (json?.status === 'committed') return json
+    if (!isTransient && status >= 400 && !['INPUT_PENDING', 'TX_DUPLICATE'].includes(json?.code)) {
+      const needsKey = status === 401 || status === 403
+      const message = json?.detail ?? (needsKey ? 'Writing needs an API key or token with that right: sign in first.' : 'The transaction was not accepted.')
+      throw Object.assign(new Error(message), { code: json?.code, height, undecided: attempt > 0 ? id : undefined })
+    }
+    if (json?.code !== 'INPUT_PENDING') progress.waiting(id)
+    await backoff(attempt)
+  }
+}
+
+/** Pays once. It chooses other outputs only after a block has spent the chosen ones for another transaction. */
+export async function pay (key, { asset, to, amount }, progress) {
+  if (amount < 1n) throw new Error('A transfer has at least 1 share.')
+  const paid = await output(to, amount)
+  for (let height = 0; ;) {
+    const chosen = choose(await ownOutputs(key, { asset_id: asset, min_height: height }), amount)
+    const change = sum(chosen) - amount
+    const outputs = change > 0n ? [paid, await output(key.public, change)] : [paid]
+    const spends = chosen.map(({ transaction_id, output_index }) => ({ transaction_id, output_index }))
+    try {
+      return await commit(key, { operation: 'TRANSFER', asset: { id: asset }, spends, outputs }, progress)
+    } catch (error) {
+      if (error.code !== 'DOUBLE_SPEND') throw error
+      height = error.height ?? height
+    }
+  }
+}
