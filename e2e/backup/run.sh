@@ -36,6 +36,31 @@ while kill -0 "$import" 2>/dev/null; do
 done
 wait "$import" || { cat "$data/import.log"; exit 1; }
 
+# Commands that run at once at a new place leave a manifest whose files are all there.
+admins=("127.0.0.1:$((port + 2))" "127.0.0.1:$((port + 12))")
+for round in new verify delete; do
+  writers=()
+  for admin in "${admins[@]}"; do
+    cairn backup create --to s3://backups/shared --admin "$admin" >/dev/null &
+    writers+=($!)
+  done
+  case $round in
+    verify) cairn backup verify s3://backups/shared --to-height 1 >/dev/null ;;
+    delete) cairn backup delete s3://backups/shared --above 0 --yes >/dev/null ;;
+  esac
+  for writer in "${writers[@]}"; do wait "$writer"; done
+  [[ $(cairn backup list s3://backups/shared) != *damaged* ]]
+  CAIRN_URL="http://127.0.0.1:$port" cairn asset create --key "$data/key" --data "{\"round\": \"$round\"}" >/dev/null
+done
+create >/dev/null
+
+# A file that a lifecycle rule has removed is written again.
+rm "$data"/s3/backups/dev/blocks/000000000001-*.gz
+[[ $(cairn backup list "$place") == *"is missing"* ]]
+create >/dev/null
+[[ $(cairn backup list "$place") != *damaged* ]]
+[[ $(cairn backup list s3://absent/dev 2>&1) == *"no such bucket"* ]]
+
 started=$(date +%s%N)
 create
 echo "backed up in $((($(date +%s%N) - started) / 1000000)) ms; killed $killed times before"
@@ -46,7 +71,7 @@ wait "$federation" || true
 "$cairn" dev --data "$data/copy" --base-port "$port" --validators 1 >"$data/copy.log" 2>&1 &
 federation=$!
 until grep -qx ready "$data/copy.log"; do sleep 0.1; done
-[[ $(cairn backup copy "$place" --url "http://127.0.0.1:$port") == *"$rows transactions"* ]]
+[[ $(cairn backup copy "$place" --url "http://127.0.0.1:$port") == *"$((rows + 3)) transactions"* ]]
 kill -TERM "$federation"
 wait "$federation" || true
 config=$data/federation/validator-0/cairn.toml

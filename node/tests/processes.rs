@@ -11,6 +11,8 @@
 mod access;
 #[path = "processes/address.rs"]
 mod address;
+#[path = "processes/backup_claims.rs"]
+mod backup_claims;
 #[path = "processes/backups.rs"]
 mod backups;
 #[path = "processes/bigchaindb.rs"]
@@ -58,6 +60,8 @@ mod lost_log;
 mod machines;
 #[path = "processes/members.rs"]
 mod members;
+#[path = "processes/mock.rs"]
+mod mock;
 #[path = "processes/old_machines.rs"]
 mod old_machines;
 #[path = "processes/receipts.rs"]

@@ -1,38 +1,59 @@
 //! Dates in flags, and the blocks that belong to them.
 
+use std::{env, fs, path::PathBuf};
+
 use cairn_base::text::bare;
-use jiff::{Timestamp, civil, tz::TimeZone};
+use cairn_ledger::block::Tip;
+use jiff::{
+    Timestamp, civil,
+    fmt::temporal::{Pieces, PiecesOffset, TimeZoneAnnotationKind},
+    tz::TimeZone,
+};
 
 use super::client::Client;
 use crate::exit::Failure;
 
-const DAY_MS: u64 = 86_400_000;
+const FORMS: &str = "must be a date such as 2026-12-31, 2026-12-31T18:00+01:00 or \
+                     2026-12-31T18:00[Europe/Paris]";
 
 /// A day, or a moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Moment {
     ms: u64,
-    is_day: bool,
+    end_ms: u64,
+    has_zone: bool,
 }
 
-/// Parses `2026-12-31`, `2026-12-31T18:00` or `2026-12-31T18:00:00+01:00`. Without a zone it is UTC.
+/// Parses `2026-12-31` or `2026-12-31T18:00`. An offset like `+01:00` may follow a time, and a zone like
+/// `[Europe/Paris]` may follow both. Without either it is UTC.
 pub(super) fn moment(text: &str) -> Result<Moment, String> {
-    let text = bare(text);
-    let of = |time: civil::DateTime| time.to_zoned(TimeZone::UTC).ok().map(|time| time.timestamp());
-    let day = text.parse::<civil::Date>().ok().filter(|_| !text.contains(['T', 't', ' ', ':']));
-    let time = match day {
-        Some(day) => of(day.to_datetime(civil::Time::midnight())),
-        None => {
-            let local = || of(text.parse::<civil::DateTime>().ok()?);
-            text.parse::<Timestamp>().ok().or_else(local)
-        }
-    };
-    let ms = time.and_then(|time| u64::try_from(time.as_millisecond()).ok());
-    let ms = ms.ok_or("must be a date such as 2026-12-31 or 2026-12-31T18:00+01:00")?;
-    Ok(Moment { ms, is_day: day.is_some() })
+    parse(bare(text), system_zone)
+}
+
+/// A time in milliseconds since 1970, as in RFC 3339.
+pub(super) fn utc(ms: u64) -> String {
+    let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    time.unwrap_or(Timestamp::MAX).to_string()
+}
+
+/// The height and the time of the last block.
+pub(super) fn block_time(tip: &Tip) -> String {
+    match tip.height.0 {
+        0 => "0, the genesis".to_owned(),
+        height => format!("{height} of {}", utc(tip.time_ms)),
+    }
 }
 
 impl Moment {
+    /// Says on stderr how the value of a flag is read, if it has no zone.
+    pub(super) fn note_zone(self, flag: &str) {
+        if !self.has_zone {
+            let (first, last) = (self.ms, self.end_ms - 1);
+            let until = if first == last { String::new() } else { format!(" to {}", utc(last)) };
+            note!("{flag} has no zone, and is read as UTC: {}{until}", utc(first));
+        }
+    }
+
     /// The last block before it.
     pub(super) fn height_before(self, client: &Client) -> Result<u64, Failure> {
         last_before(client, self.ms)
@@ -45,8 +66,57 @@ impl Moment {
 
     /// The first millisecond after it, or after the day.
     pub(super) fn end_ms(self) -> u64 {
-        self.ms + if self.is_day { DAY_MS } else { 1 }
+        self.end_ms
     }
+}
+
+/// `zones` finds a zone by its name.
+fn parse(text: &str, zones: fn(&str) -> Option<TimeZone>) -> Result<Moment, String> {
+    let pieces = Pieces::parse(text).map_err(|_| FORMS)?;
+    let (date, offset) = (pieces.date(), pieces.to_numeric_offset());
+    let named = match pieces.time_zone_annotation().map(|it| it.kind()) {
+        None => None,
+        Some(TimeZoneAnnotationKind::Offset(offset)) => Some(TimeZone::fixed(*offset)),
+        Some(TimeZoneAnnotationKind::Named(name)) => match (name.as_str(), offset) {
+            ("UTC" | "Etc/UTC", _) => Some(TimeZone::UTC),
+            // The offset suffices where the zone is unknown.
+            (name, Some(_)) => zones(name),
+            (name, None) => Some(zones(name).ok_or_else(|| {
+                format!("this system does not know the zone {name}: give an offset, as in 2026-12-31T18:00+01:00")
+            })?),
+        },
+        Some(_) => return Err(FORMS.to_owned()),
+    };
+    let zone = offset.map(TimeZone::fixed).or_else(|| named.clone());
+    let (has_zone, zone) = (zone.is_some(), zone.unwrap_or(TimeZone::UTC));
+    let ms = |time: Timestamp| u64::try_from(time.as_millisecond()).map_err(|_| FORMS);
+    let Some(time) = pieces.time() else {
+        let start = |day: civil::Date| ms(zone.to_timestamp(day.into()).map_err(|_| FORMS)?);
+        let end_ms = start(date.tomorrow().map_err(|_| FORMS)?)?;
+        return Ok(Moment { ms: start(date)?, end_ms, has_zone });
+    };
+    let time = zone.to_ambiguous_timestamp(date.to_datetime(time));
+    if time.is_ambiguous() {
+        return Err(
+            "the clocks of that zone skip or repeat this time: give an offset, such as +01:00"
+                .to_owned(),
+        );
+    }
+    let time = time.unambiguous().map_err(|_| FORMS)?;
+    // By RFC 9557, Z gives the moment and says nothing about the zone.
+    let written = offset.filter(|_| !matches!(pieces.offset(), Some(PiecesOffset::Zulu)));
+    if let Some((written, actual)) = written.zip(named.map(|zone| zone.to_offset(time)))
+        && written != actual
+    {
+        return Err(format!("that zone has the offset {actual} then, not {written}"));
+    }
+    Ok(Moment { ms: ms(time)?, end_ms: ms(time)? + 1, has_zone })
+}
+
+/// A zone from the database of the operating system.
+fn system_zone(name: &str) -> Option<TimeZone> {
+    let directory = env::var_os("TZDIR").map_or("/usr/share/zoneinfo".into(), PathBuf::from);
+    TimeZone::tzif(name, &fs::read(directory.join(name)).ok()?).ok()
 }
 
 /// The last block with an earlier time. Times grow from block to block.
@@ -68,13 +138,53 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_have_a_day_and_perhaps_a_time_and_a_zone() {
-        let of = |text: &str| moment(text).map(|moment| (moment.ms, moment.is_day));
-        assert_eq!(of("1970-01-02"), Ok((DAY_MS, true)));
-        assert_eq!(of(" 1970-01-02T01:00 "), Ok((DAY_MS + 3_600_000, false)));
-        assert_eq!(of("1970-01-02T01:00:00+01:00"), Ok((DAY_MS, false)));
-        for text in ["", "yesterday", "2026-13-01", "01/02/2024", "1960-01-01"] {
-            assert!(of(text).is_err(), "{text}");
+    fn a_zone_is_honoured_or_refused() {
+        let zones = |name: &str| {
+            TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").ok().filter(|_| name == "Europe/Paris")
+        };
+        // The text; its first moment, its length in hours and whether it has a zone, or a part of the error.
+        #[rustfmt::skip]
+        let table = [
+            ("2026-12-26",                            Ok(("2026-12-26T00:00:00Z", 24, false))),
+            ("2026-12-26T11:08",                      Ok(("2026-12-26T11:08:00Z", 0, false))),
+            ("2026-12-26 11:08:36.5",                 Ok(("2026-12-26T11:08:36.5Z", 0, false))),
+            ("2026-12-26T11:08Z",                     Ok(("2026-12-26T11:08:00Z", 0, true))),
+            ("2026-12-26T11:08+01:00",                Ok(("2026-12-26T10:08:00Z", 0, true))),
+            ("2026-12-26T11:08[+01:00]",              Ok(("2026-12-26T10:08:00Z", 0, true))),
+            ("2026-12-26T11:08[UTC]",                 Ok(("2026-12-26T11:08:00Z", 0, true))),
+            ("2026-12-26T11:08[Europe/Paris]",        Ok(("2026-12-26T10:08:00Z", 0, true))),
+            ("2026-07-01T11:08[Europe/Paris]",        Ok(("2026-07-01T09:08:00Z", 0, true))),
+            ("2026-12-26T11:08Z[Europe/Paris]",       Ok(("2026-12-26T11:08:00Z", 0, true))),
+            ("2026-10-25T02:30+02:00[Europe/Paris]",  Ok(("2026-10-25T00:30:00Z", 0, true))),
+            ("2026-12-26T11:08+01:00[Mars/Olympus]",  Ok(("2026-12-26T10:08:00Z", 0, true))),
+            ("2026-12-26[Europe/Paris]",              Ok(("2026-12-25T23:00:00Z", 24, true))),
+            ("2026-10-25[Europe/Paris]",              Ok(("2026-10-24T22:00:00Z", 25, true))),
+            ("2026-10-25T02:30[Europe/Paris]",        Err("skip or repeat")),
+            ("2026-03-29T02:30[Europe/Paris]",        Err("skip or repeat")),
+            ("2026-12-26T11:08+05:00[Europe/Paris]",  Err("has the offset +01")),
+            ("2026-12-26T11:08[Mars/Olympus]",        Err("does not know the zone")),
+            ("2026-12-26[Mars/Olympus]",              Err("does not know the zone")),
+            ("2026-12-26T11:08 CET",                  Err(FORMS)),
+            ("2026-12-26+01:00",                      Err(FORMS)),
+            ("",                                      Err(FORMS)),
+            ("yesterday",                             Err(FORMS)),
+            ("2026-13-01",                            Err(FORMS)),
+            ("01/02/2024",                            Err(FORMS)),
+            ("1960-01-01",                            Err(FORMS)),
+        ];
+        for (text, expected) in table {
+            match (parse(text, zones), expected) {
+                (Ok(Moment { ms, end_ms, has_zone }), Ok(expected)) => {
+                    assert_eq!(
+                        (&*utc(ms), (end_ms - ms) / 3_600_000, has_zone),
+                        expected,
+                        "{text}"
+                    );
+                }
+                (Err(why), Err(part)) => assert!(why.contains(part), "{text}: {why}"),
+                (read, _) => panic!("{text}: {read:?}"),
+            }
         }
+        assert_eq!(moment(" 1970-01-02 ").map(|it| it.ms), Ok(86_400_000));
     }
 }

@@ -27,6 +27,7 @@ use std::sync::Arc;
 use cairn_ledger::{
     audit::{Audit, Totals},
     block::Block,
+    ids::Height,
     state::Changes,
 };
 use serde_json::json;
@@ -38,8 +39,28 @@ pub(super) use self::{
     trusted::Trusted,
     verify::verify,
 };
-use super::{interrupt::Interrupt, print::Printed, progress::Progress};
+use super::{dates, interrupt::Interrupt, print::Printed, progress::Progress};
 use crate::exit::Failure;
+
+/// Why [`walk`] has stopped.
+#[derive(Debug)]
+pub(super) struct WalkError {
+    pub(super) failure: Failure,
+    /// The block that cannot be read or does not hold, if that is the reason.
+    pub(super) block: Option<Height>,
+}
+
+impl From<Failure> for WalkError {
+    fn from(failure: Failure) -> Self {
+        Self { failure, block: None }
+    }
+}
+
+impl From<WalkError> for Failure {
+    fn from(error: WalkError) -> Self {
+        error.failure
+    }
+}
 
 /// Verifies a ledger from the first block to the last, and passes each valid block to a function. They
 /// are those of the trusted chain only if it succeeds.
@@ -49,19 +70,20 @@ pub(super) fn walk(
     interrupt: &Interrupt,
     progress: &Progress,
     mut each: impl FnMut(Block, Changes) -> Result<(), Failure>,
-) -> Result<Audit, Failure> {
+) -> Result<Audit, WalkError> {
     let mut audit = Audit::new(Arc::clone(trusted.genesis()));
     loop {
         interrupt.check()?;
         let height = audit.tip().height.next();
-        let whole = source.next(height).map_err(|why| source.fail(&why))?;
+        let invalid = |failure| WalkError { failure, block: Some(height) };
+        let whole = source.next(height).map_err(|why| invalid(source.fail(&why)))?;
         let Some(whole) = whole else {
             trusted.check_end(&audit).map_err(|why| source.fail(&why))?;
             return Ok(audit);
         };
-        let (block, changes) = audit
-            .check(&whole)
-            .map_err(|error| source.fail(&format!("block {height} does not hold: {error}")))?;
+        let (block, changes) = audit.check(&whole).map_err(|error| {
+            invalid(source.fail(&format!("block {height} does not hold: {error}")))
+        })?;
         trusted.check(&block.header).map_err(|why| source.fail(&why))?;
         each(block, changes)?;
         progress.at(source.bytes());
@@ -84,6 +106,7 @@ pub(super) fn printed(
             "transactions",
             format!("{committed} committed, {refused} refused, {signatures} signatures checked"),
         ),
+        ("last block", dates::block_time(tip)),
         ("state root", tip.state_root.to_string()),
         ("took", format!("{seconds:.2} s, {rate:.0} transactions a second")),
     ];
@@ -100,7 +123,8 @@ pub(super) fn printed(
     }
     let json = json!({
         "blocks": blocks, "committed": committed, "refused": refused, "signatures": signatures,
-        "block": tip.block, "state_root": tip.state_root, "seconds": seconds,
+        "block": tip.block, "time_ms": tip.time_ms, "time": (tip.height.0 > 0).then(|| dates::utc(tip.time_ms)),
+        "state_root": tip.state_root, "seconds": seconds,
         "recoveries": recoveries,
     });
     Printed::fields(&fields, json)

@@ -163,6 +163,8 @@ fn select(
     let client = Client::new(&selection.connection, context)?;
     let Selection { filter, sort, limit, all, as_of, since, until, cursor, explain, connection: _ } =
         selection;
+    since.inspect(|time| time.note_zone("--since"));
+    until.inspect(|time| time.note_zone("--until"));
     let as_of = until.map(|until| until.height_until(&client)).transpose()?.or(*as_of);
     let since = since.map(|since| since.height_before(&client)).transpose()?;
     let sort = sort.clone().or_else(|| since.map(|_| "-height".to_owned()));

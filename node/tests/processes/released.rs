@@ -36,6 +36,19 @@ fn receipts_are_valid(federation: &Federation, committed: &[TransactionId]) {
     }
 }
 
+/// A stored backup opens and grows, and a file of it that is lost is written again.
+fn backup_continues(shell: &Shell, admin: u16) {
+    let Ok(mut files) = fs::read_dir(shell.home.join("backup/blocks")) else { return };
+    let stored = files.next().unwrap().unwrap().path();
+    let verify = ["backup", "verify", "backup", "--genesis", "genesis.json"];
+    let create = ["backup", "create", "--to", "backup", "--admin", &format!("127.0.0.1:{admin}")];
+    let height = shell.value(&verify)["blocks"].as_u64();
+    assert_eq!(shell.value(&create)["verified"].as_u64(), height);
+    fs::remove_file(stored).unwrap();
+    assert_eq!(shell.value(&create)["verified"], 0);
+    assert!(shell.value(&verify)["blocks"].as_u64() > height);
+}
+
 #[test]
 fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
@@ -65,6 +78,7 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
             committed.push(node.commits());
         }
         let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+        backup_continues(&shell, federation.nodes[0].admin);
         for at in 0..3 {
             shell.says(&[
                 "federation",

@@ -14,12 +14,13 @@ use cairn_ledger::{
 };
 
 use super::{
-    manifest::Manifest,
+    damage::ReadError,
+    manifest::{BlocksFile, MANIFEST, Manifest},
     place::Place,
     reader::{content, pairs},
 };
-use crate::exit::Failure;
 
+#[derive(Clone)]
 pub(super) struct CertifiedChain {
     genesis: Genesis,
     federation: FederationTip,
@@ -34,7 +35,7 @@ impl CertifiedChain {
         place: &Place,
         manifest: &Manifest,
         genesis: Genesis,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, ReadError> {
         let mut chain = Self {
             federation: FederationTip::founded(&genesis),
             height: Height(0),
@@ -43,14 +44,15 @@ impl CertifiedChain {
             genesis,
         };
         for height in &manifest.changes {
-            let file = manifest.files.iter().find(|file| (file.first..=file.last).contains(height));
-            let file = file.ok_or_else(|| Failure::general("the manifest is damaged"))?;
-            let records = content(place, file).map_err(Failure::general)?;
+            let file =
+                manifest.file_with(*height).ok_or_else(|| place.fail(MANIFEST, "is damaged"))?;
+            let records = content(place, file)?;
             let at = usize::try_from(height - file.first).unwrap_or(usize::MAX);
-            let pair =
-                pairs(&records).nth(at).ok_or_else(|| Failure::general("a block is missing"))?;
-            let block = chain.decode(pair).map_err(Failure::general)?;
-            chain.follow(&block).map_err(Failure::general)?;
+            let pair = pairs(&records).nth(at).ok_or_else(|| "it is missing".to_owned());
+            let block = pair.and_then(|pair| chain.decode(pair));
+            block.and_then(|block| chain.follow(&block)).map_err(|why| {
+                ReadError::damaged(place, file, &format!("is damaged at block {height}: {why}"))
+            })?;
         }
         if manifest.certified > 0 {
             chain.height = Height(manifest.certified);
@@ -59,21 +61,26 @@ impl CertifiedChain {
         Ok(chain)
     }
 
-    /// Checks the blocks of files that no one has checked, and says so in the manifest.
-    pub(super) fn check(&mut self, place: &Place, manifest: &mut Manifest) -> Result<(), Failure> {
-        let files = manifest.files.iter().filter(|file| file.first > self.height.0);
-        for file in files.cloned().collect::<Vec<_>>() {
-            let records = content(place, &file).map_err(Failure::general)?;
-            for pair in pairs(&records) {
-                self.take(pair).map_err(|why| {
-                    place.fail(&file.name, &format!("block {}: {why}", self.height.next()))
-                })?;
-            }
+    /// Reads and checks the next file. Returns the chain after it.
+    pub(super) fn after_file(&self, place: &Place, file: &BlocksFile) -> Result<Self, ReadError> {
+        let damaged = |why| ReadError::damaged(place, file, &format!("is damaged at {why}"));
+        self.after(&content(place, file)?).map_err(damaged)
+    }
+
+    /// Checks the next blocks. Returns the chain after them.
+    pub(super) fn after(&self, records: &[u8]) -> Result<Self, String> {
+        let mut chain = self.clone();
+        for pair in pairs(records) {
+            chain.take(pair).map_err(|why| format!("block {}: {why}", chain.height.next()))?;
         }
+        Ok(chain)
+    }
+
+    /// Says in the manifest how far the blocks are checked.
+    pub(super) fn record(&self, manifest: &mut Manifest) {
         manifest.certified = self.height.0;
         manifest.block = self.block;
         manifest.changes.clone_from(&self.changes);
-        Ok(())
     }
 
     fn take(&mut self, pair: (&[u8], &[u8])) -> Result<(), String> {

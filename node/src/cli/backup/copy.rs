@@ -7,12 +7,13 @@ use cairn_ledger::{
 use clap::Args;
 use serde_json::json;
 
-use super::{BackupSource, Source};
+use super::source::Source;
 use crate::{
     cli::{
         Context,
         bulk::{Bulk, Item},
         client::{Client, text},
+        dates,
         interrupt::Interrupt,
         ledger::walk,
         print::Printed,
@@ -32,8 +33,9 @@ pub(in crate::cli) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let client = Client::new(&arguments.connection, context)?;
-    let BackupSource { mut reader, trusted, .. } = arguments.source.open()?;
-    let genesis = trusted.genesis();
+    let (place, manifest) = arguments.source.locate()?;
+    let mut opened = arguments.source.open(&place, &manifest)?;
+    let genesis = opened.trusted.genesis();
     let status = client.get("/api/v2/status")?.success()?.json()?;
     let chain = text(&status["chain_id"]);
     if chain == genesis.chain().to_string() {
@@ -42,9 +44,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         )));
     }
     let interrupt = Interrupt::listen_while_sending()?;
-    let progress = Progress::bytes("copying", reader.size()).alone();
+    let progress = Progress::bytes("copying", opened.reader.size()).alone();
     let (mut bulk, mut elections) = (Bulk::new(&client, None)?, 0_u64);
-    walk(&mut reader, &trusted, &interrupt, &progress, |block, _| {
+    let audit = walk(&mut opened.reader, &opened.trusted, &interrupt, &progress, |block, _| {
         let mut items = Vec::new();
         for (bytes, outcome) in block.body.iter().zip(&block.outcomes) {
             match operation_of(bytes) {
@@ -64,15 +66,17 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             "copied",
             format!("{} transactions of {} to chain {chain}", counts.committed, genesis.name()),
         ),
+        ("last block", dates::block_time(audit.tip())),
         ("there before", counts.known.to_string()),
         ("refused", counts.reasons()),
         ("left out", format!("{elections} elections and votes")),
     ];
     let json = json!({
         "committed": counts.committed, "known": counts.known, "refused": counts.refused,
-        "elections": elections, "chain_id": chain,
+        "elections": elections, "chain_id": chain, "time_ms": audit.tip().time_ms,
     });
-    let printed = Printed::fields(&fields, json);
+    let mut printed = Printed::fields(&fields, json);
+    arguments.source.warn_past_end(&opened, &audit, &mut printed);
     match counts.refused() {
         0 => Ok(printed),
         _ => Err(Failure::general(format!("not everything was taken:\n{}", printed.table))),

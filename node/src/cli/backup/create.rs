@@ -1,18 +1,20 @@
 //! `cairn backup create`: fetches blocks from the admin port of a validator, and adds them to a backup.
 
-use std::{io::Write, path::PathBuf, thread::sleep, time::Duration};
+use std::{io::Write, path::PathBuf};
 
-use cairn_base::clock::Stopwatch;
-use cairn_ledger::{block, genesis::Genesis};
+use cairn_ledger::genesis::Genesis;
 use clap::Args;
 use flate2::{Compression, write::GzEncoder};
 
 use super::{
     ResultFile,
     certified::CertifiedChain,
+    damage::{Damage, mark_visible, stored_genesis},
     manifest::{BlocksFile, GENESIS, Manifest},
+    manifest_file::ManifestFile,
     place::Place,
-    reader::{pairs, summary},
+    reader::{content, summary},
+    upstream::Upstream,
 };
 use crate::{
     cli::{
@@ -21,9 +23,6 @@ use crate::{
     },
     exit::Failure,
 };
-
-/// A file is written when its blocks have this many bytes. At the end of the chain it has fewer.
-const FILE_BYTES: usize = 32 << 20;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Arguments {
@@ -69,121 +68,225 @@ impl Arguments {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let place = Place::open(&arguments.to)?;
-    let validator = arguments.validator(context)?;
-    let (text, _) = validator.get("/genesis")?;
-    let genesis = Genesis::from_json(&String::from_utf8_lossy(&text)).map_err(Failure::general)?;
-    let mut manifest = match Manifest::read(&place)? {
-        Some(manifest) => manifest,
-        None => {
-            place.put(GENESIS, text)?;
-            Manifest::new(&genesis)
-        }
-    };
-    manifest.check_chain(&genesis, &place)?;
-    let mut chain = CertifiedChain::resume(&place, &manifest, genesis.clone())?;
-    check_continues(&validator, &place, &manifest)?;
+    let upstream = Upstream::open(arguments.validator(context)?, arguments.rate)?;
     let interrupt = Interrupt::listen()?;
-    let mut progress: Option<Progress> = None;
-    loop {
-        interrupt.check().map_err(|failure| Failure {
-            message: format!(
-                "{failure}; the same command continues at block {}",
-                manifest.height + 1
-            ),
-            ..failure
-        })?;
-        let (records, height) = fetch(&validator, manifest.height + 1, arguments.rate)?;
-        if records.is_empty() {
-            break;
+    let manifest = ManifestFile::update(&place, |file| {
+        let manifest = match file.manifest() {
+            Some(manifest) => manifest.clone(),
+            None => begin(&place, &upstream)?,
+        };
+        manifest.check_chain(&upstream.genesis, &place)?;
+        Writer { place: &place, upstream: &upstream, interrupt: &interrupt, file, manifest }.run()
+    })?;
+    arguments.report.write(&manifest, &place)?;
+    Ok(manifest.printed("backed up", &place, &[]))
+}
+
+/// Begins a backup. Of two chains that begin at once, the one whose genesis is written first has the place.
+fn begin(place: &Place, upstream: &Upstream<'_>) -> Result<Manifest, Failure> {
+    let (own, manifest) = (upstream.genesis.chain(), Manifest::new(&upstream.genesis));
+    // If the write fails, the second round reads what was written instead.
+    for _ in 0..2 {
+        let found = place.get(GENESIS)?;
+        let text = found.as_ref().map(|file| String::from_utf8_lossy(&file.content));
+        match text.and_then(|text| Genesis::from_json(&text).ok()).map(|it| it.chain()) {
+            Some(chain) if chain == own => return Ok(manifest),
+            Some(chain) => {
+                let why = format!("is of chain {chain}, the validator is of {own}");
+                return Err(place.fail(GENESIS, &why).advise("use another place"));
+            }
+            None => {}
         }
-        let before = manifest.height;
-        manifest.files.push(put(&place, before, &records)?);
-        manifest.height = before + summary(&records).0;
-        chain.check(&place, &mut manifest)?;
-        match Manifest::read(&place)?.filter(|other| other.height != before) {
-            None => manifest.write(&place)?,
-            // Another validator was faster, or blocks were deleted: that list counts.
-            Some(other) => {
-                manifest = other;
-                chain = CertifiedChain::resume(&place, &manifest, genesis.clone())?;
+        if place.put_if(GENESIS, upstream.genesis_text.clone(), found.as_ref())?.is_some() {
+            return Ok(manifest);
+        }
+    }
+    Err(place.fail(GENESIS, "cannot be written: another command writes it"))
+}
+
+/// One attempt to bring a backup up to date.
+struct Writer<'a, 'p> {
+    place: &'a Place,
+    upstream: &'a Upstream<'a>,
+    interrupt: &'a Interrupt,
+    file: &'a mut ManifestFile<'p>,
+    manifest: Manifest,
+}
+
+impl Writer<'_, '_> {
+    fn run(mut self) -> Result<Manifest, Failure> {
+        mark_visible(self.place, &mut self.manifest)?;
+        let chain = self.repair()?;
+        self.upstream.check_continues(self.place, &self.manifest)?;
+        self.append(chain)?;
+        // A chain without blocks has a backup, too.
+        self.file.replace(&self.manifest)?;
+        // Files may have been removed meanwhile.
+        if !mark_visible(self.place, &mut self.manifest)?.is_empty() {
+            self.repair()?;
+        }
+        Ok(self.manifest)
+    }
+
+    /// Checks the files that are not certified, and writes the damaged ones again.
+    fn repair(&mut self) -> Result<CertifiedChain, Failure> {
+        let mut chain = self.resume()?;
+        // The claims stay lowered if the repair fails.
+        self.save()?;
+        if let Err(error) = stored_genesis(self.place, &self.manifest) {
+            let Damage { why, .. } = error.into_damage()?;
+            self.place.put(GENESIS, &self.upstream.genesis_text)?;
+            note!("{}/{GENESIS} {why}: it was written again", self.place);
+        }
+        self.manifest.mark_repaired(GENESIS);
+        let certified =
+            self.manifest.files.partition_point(|it| it.last <= self.manifest.certified);
+        for at in certified..self.manifest.files.len() {
+            self.check_interrupt()?;
+            chain = self.check_or_rewrite(at, &chain)?;
+        }
+        // Every file is certified now.
+        self.manifest.damaged.clear();
+        self.save()?;
+        Ok(chain)
+    }
+
+    /// The chain after the certified blocks.
+    fn resume(&mut self) -> Result<CertifiedChain, Failure> {
+        let (place, genesis) = (self.place, &self.upstream.genesis);
+        CertifiedChain::resume(place, &self.manifest, genesis.clone()).or_else(|error| {
+            self.manifest.mark_damaged(&error.into_damage()?.file);
+            Ok(CertifiedChain::resume(place, &self.manifest, genesis.clone())?)
+        })
+    }
+
+    /// Certifies the file at an index. Returns the chain after it.
+    fn check_or_rewrite(
+        &mut self,
+        at: usize,
+        before: &CertifiedChain,
+    ) -> Result<CertifiedChain, Failure> {
+        let (place, mut file) = (self.place, self.manifest.files[at].clone());
+        let why = match before.after_file(place, &file) {
+            Ok(after) => match intact_size(place, &file, before)? {
+                Some(bytes) => {
+                    after.record(&mut self.manifest);
+                    self.manifest.mark_repaired(&file.name);
+                    self.manifest.files[at].bytes = bytes;
+                    return Ok(after);
+                }
+                None => "has another size".to_owned(),
+            },
+            Err(error) => error.into_damage()?.why,
+        };
+        self.manifest.mark_damaged(&file.name);
+        self.save()?;
+        let packed = self.upstream.blocks_of(&file).and_then(|records| pack(&records, before));
+        let packed = packed.map_err(|failure| {
+            let keep = format!("cairn backup delete {place} --above {} --yes", file.first - 1);
+            let failure =
+                place.fail(&file.name, &format!("{why}, and cannot be written again: {failure}"));
+            failure
+                .advise(&format!("name another validator, or give up the later blocks with {keep}"))
+        })?;
+        place.put(&file.name, &packed)?;
+        file.bytes = packed.len() as u64;
+        let after = before.after_file(place, &file)?;
+        note!("{place}/{} {why}: it was written again", file.name);
+        after.record(&mut self.manifest);
+        self.manifest.mark_repaired(&file.name);
+        self.manifest.files[at] = file;
+        self.save()?;
+        Ok(after)
+    }
+
+    /// Adds the blocks after the last file.
+    fn append(&mut self, mut chain: CertifiedChain) -> Result<(), Failure> {
+        let mut progress: Option<Progress> = None;
+        loop {
+            self.check_interrupt()?;
+            let (records, height) = self.upstream.blocks_from(self.manifest.height + 1)?;
+            if records.is_empty() {
+                break;
+            }
+            chain = self.add_file(&records, &chain)?;
+            progress
+                .get_or_insert_with(|| Progress::blocks("backing up", height).alone())
+                .at(self.manifest.height);
+        }
+        if let Some(progress) = progress {
+            progress.done();
+        }
+        Ok(())
+    }
+
+    /// Writes a file, reads it back, and adds it to the manifest. Returns the chain after it.
+    fn add_file(
+        &mut self,
+        records: &[u8],
+        before: &CertifiedChain,
+    ) -> Result<CertifiedChain, Failure> {
+        let (place, (count, sha256)) = (self.place, summary(records));
+        let (first, last) = (self.manifest.height + 1, self.manifest.height + count);
+        let (name, packed) = (self.manifest.name_for(first, last, &sha256), pack(records, before)?);
+        let mut file = BlocksFile { name, first, last, bytes: packed.len() as u64, sha256 };
+        // Another validator may have written these blocks, with its certificates: its file stays.
+        if place.put_if(&file.name, packed.clone(), None)?.is_none() {
+            match before.after_file(place, &file) {
+                Ok(_) => file.bytes = place.size(&file.name)?.unwrap_or_default(),
+                Err(error) => error.into_damage().and_then(|_| place.put(&file.name, &packed))?,
             }
         }
-        progress
-            .get_or_insert_with(|| Progress::blocks("backing up", height).alone())
-            .at(manifest.height);
+        let (after, earlier) = (before.after_file(place, &file)?, self.manifest.clone());
+        after.record(&mut self.manifest);
+        self.manifest.height = last;
+        self.manifest.files.push(file.clone());
+        self.file.replace(&self.manifest).inspect_err(|_| discard(place, &file, &earlier))?;
+        Ok(after)
     }
-    if let Some(progress) = progress {
-        progress.done();
+
+    /// Writes the manifest, unless this would begin a backup without its blocks.
+    fn save(&mut self) -> Result<(), Failure> {
+        if self.file.manifest().is_none() { Ok(()) } else { self.file.replace(&self.manifest) }
     }
-    // A chain without blocks has a backup, too.
-    if manifest.height == 0 && Manifest::read(&place)?.is_none() {
-        manifest.write(&place)?;
+
+    fn check_interrupt(&self) -> Result<(), Failure> {
+        let next = self.manifest.certified + 1;
+        let advice = format!("the same command continues at block {next}");
+        self.interrupt.check().map_err(|failure| failure.advise(&advice))
     }
-    arguments.report.write(&manifest, &place)?;
-    Ok(manifest.printed("backed up", &place))
 }
 
-/// How often, and with which pause, a validator is asked for a block that another one has backed up.
-const ASKED_MAX: u32 = 5;
-const ASK_PAUSE: Duration = Duration::from_millis(400);
-
-/// Fails unless the validator has the last checked block of the backup. Otherwise it is far behind, or its
-/// chain was restored to an earlier block, and the run would report success without a copy.
-fn check_continues(
-    validator: &AdminPort<'_>,
+/// The size of a file whose blocks hold; `None` if it has more than these. The size may differ from the
+/// listed one, because another validator may have written the file, with its certificates.
+fn intact_size(
     place: &Place,
-    manifest: &Manifest,
-) -> Result<(), Failure> {
-    let (last, mut asked) = (manifest.certified, 0);
-    if last == 0 {
-        return Ok(());
-    }
-    let why = loop {
-        let (records, height) = validator.get(&format!("/blocks?from={last}"))?;
-        match pairs(&records).next().and_then(|(chain, _)| block::front(chain).ok()) {
-            Some(header) if header.id() == manifest.block => return Ok(()),
-            Some(_) => break format!("the validator has another block {last}"),
-            None if asked == ASKED_MAX => break format!("the validator has only {height}"),
-            None => sleep(ASK_PAUSE),
-        }
-        asked += 1;
-    };
-    Err(Failure::general(format!(
-        "{place} has {last} blocks, and {why}: if the ledger was restored to an earlier block, back it up to a new place"
-    )))
+    file: &BlocksFile,
+    before: &CertifiedChain,
+) -> Result<Option<u64>, Failure> {
+    let size = place.size(&file.name)?;
+    let is_intact = size == Some(file.bytes)
+        || size == Some(pack(&content(place, file)?, before)?.len() as u64);
+    Ok(size.filter(|_| is_intact))
 }
 
-/// Blocks for one file, and the height of the chain.
-fn fetch(
-    validator: &AdminPort<'_>,
-    from: u64,
-    rate: Option<u64>,
-) -> Result<(Vec<u8>, u64), Failure> {
-    let (mut records, mut next) = (Vec::new(), from);
-    loop {
-        let watch = Stopwatch::start();
-        let (more, height) = validator.get(&format!("/blocks?from={next}"))?;
-        next += summary(&more).0;
-        if let Some(rate) = rate {
-            let due = more.len() as f64 / (rate * 1_000_000) as f64;
-            sleep(Duration::from_secs_f64((due - watch.seconds()).max(0.0)));
-        }
-        records.extend_from_slice(&more);
-        if more.is_empty() || next > height || records.len() >= FILE_BYTES {
-            return Ok((records, height));
-        }
-    }
-}
-
-/// Writes a file with the blocks after a height.
-fn put(place: &Place, after: u64, records: &[u8]) -> Result<BlocksFile, Failure> {
-    let (count, sha256) = summary(records);
-    let (first, last) = (after + 1, after + count);
+/// Checks and compresses the next blocks of a chain.
+fn pack(records: &[u8], chain: &CertifiedChain) -> Result<Vec<u8>, Failure> {
+    chain.after(records).map_err(|why| Failure::general(format!("the validator's {why}")))?;
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    let packed =
-        packed.write_all(records).and_then(|()| packed.finish()).map_err(Failure::general)?;
-    let name = format!("blocks/{first:012}-{last:012}-{}.gz", &sha256[..16]);
-    let bytes = packed.len() as u64;
-    place.put(&name, packed)?;
-    Ok(BlocksFile { name, first, last, bytes, sha256 })
+    packed.write_all(records).and_then(|()| packed.finish()).map_err(Failure::general)
+}
+
+/// Removes a file that was to follow the manifest `earlier`, if no command can add it any more.
+fn discard(place: &Place, file: &BlocksFile, earlier: &Manifest) {
+    let Ok(now) = ManifestFile::read(place) else { return };
+    // Without a manifest, the backup was deleted, or its first one may still arrive.
+    let is_unused = now.manifest().map_or(earlier.height > 0, |now| {
+        let is_passed = !now.continues(earlier) || now.height > earlier.height;
+        is_passed && now.files.iter().all(|it| it.name != file.name)
+    });
+    if is_unused {
+        // Ignore errors: a leftover file only wastes space.
+        let _ = place.remove(&file.name);
+    }
 }

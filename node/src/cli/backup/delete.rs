@@ -7,7 +7,9 @@ use clap::Args;
 use serde_json::json;
 
 use super::{
-    manifest::{GENESIS, MANIFEST, Manifest},
+    damage::mark_visible,
+    manifest::{BLOCKS, GENESIS, MANIFEST, Manifest},
+    manifest_file::ManifestFile,
     place::Place,
 };
 use crate::{
@@ -31,33 +33,57 @@ pub(in crate::cli) struct Arguments {
     yes: bool,
 }
 
+/// A deletion that the manifest has.
+struct Deletion {
+    before: Manifest,
+    after: Manifest,
+    /// The files to remove.
+    unlisted: Vec<String>,
+}
+
 pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     let place = Place::open(&arguments.from)?;
-    let mut manifest = match &arguments.chain {
-        Some(_) => Manifest::read(&place)?,
-        None => Some(Manifest::existing(&place)?),
-    };
-    if let Some((found, wanted)) = manifest.as_ref().zip(arguments.chain.as_ref())
-        && found.chain_id != *wanted
-    {
-        let why = format!("is of chain {}, not of {wanted}: nothing was removed", found.chain_id);
-        return Err(place.fail(MANIFEST, &why));
-    }
-    let Some(manifest) = &mut manifest else {
+    let deletion = ManifestFile::update(&place, |file| truncate(file, arguments))?;
+    let Some(Deletion { before, mut after, unlisted }) = deletion else {
         return Ok(Printed::fields(&[("deleted", format!("{place} has no backup"))], json!({})));
     };
-    let printed = manifest.printed("deleted", &place);
-    manifest.truncate(arguments.above.unwrap_or(0));
-    manifest.write(&place)?;
-    for name in place.list("blocks")?.iter().map(|name| format!("blocks/{name}")) {
-        if manifest.files.iter().all(|file| file.name != name) {
-            place.remove(&name)?;
-        }
-    }
+    unlisted.iter().try_for_each(|name| place.remove(name))?;
     if arguments.above.is_some() {
-        return Ok(manifest.printed("kept", &place));
+        let seen = mark_visible(&place, &mut after)?;
+        return Ok(after.printed("kept", &place, &seen));
+    }
+    let now = ManifestFile::read(&place)?;
+    if now.manifest().is_some_and(|now| now.height > 0 || now.chain_id != after.chain_id) {
+        let why = format!("{place} was deleted, and another command has begun a new backup there");
+        return Err(Failure::general(why).advise("stop that, and delete again"));
     }
     place.remove(GENESIS)?;
     place.remove(MANIFEST)?;
-    Ok(printed)
+    Ok(before.printed("deleted", &place, &[]))
+}
+
+/// Takes the files out of the manifest. `None` without a backup.
+fn truncate(
+    file: &mut ManifestFile<'_>,
+    arguments: &Arguments,
+) -> Result<Option<Deletion>, Failure> {
+    if arguments.chain.is_some() && file.manifest().is_none() {
+        return Ok(None);
+    }
+    let mut before = file.existing()?;
+    if let Some(wanted) = arguments.chain.as_ref().filter(|wanted| before.chain_id != **wanted) {
+        let why = format!("is of chain {}, not of {wanted}: nothing was removed", before.chain_id);
+        return Err(file.place.fail(MANIFEST, &why));
+    }
+    let mut after = before.clone();
+    after.truncate(arguments.above.unwrap_or(0));
+    // The listing comes first, so it has no file of a backup that continues the new manifest.
+    let mut found = file.place.list(BLOCKS)?;
+    for kept in &after.files {
+        found.remove(&kept.name);
+    }
+    file.replace(&after)?;
+    // A deleted backup needs no repair.
+    before.damaged.clear();
+    Ok(Some(Deletion { before, after, unlisted: found.into_keys().collect() }))
 }

@@ -1,17 +1,26 @@
 //! `manifest.json`: what a backup has.
 
+use std::collections::BTreeSet;
+
+use cairn_base::clock;
 use cairn_ledger::{genesis::Genesis, ids::BlockId};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use sha2::{Digest, Sha256};
 
-use super::place::Place;
-use crate::{cli::print::Printed, exit::Failure};
+use super::{damage::Damage, place::Place};
+use crate::{
+    cli::print::{Printed, harmless},
+    exit::Failure,
+};
 
 /// The names of the two files beside the blocks.
 pub(super) const MANIFEST: &str = "manifest.json";
 pub(super) const GENESIS: &str = "genesis.json";
+/// The folder with the blocks.
+pub(super) const BLOCKS: &str = "blocks";
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
     format: u32,
     federation: String,
@@ -29,6 +38,12 @@ pub(super) struct Manifest {
     /// Up to this block everything was executed again.
     #[serde(default)]
     pub(super) verified: u64,
+    /// A random id that changes whenever files are deleted, found damaged or written again.
+    #[serde(default)]
+    generation: String,
+    /// The files that were found damaged, and neither verified nor written since.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) damaged: BTreeSet<String>,
     pub(super) files: Vec<BlocksFile>,
 }
 
@@ -47,6 +62,9 @@ pub(super) struct BlocksFile {
 /// The version of the format.
 const FORMAT: u32 = 1;
 
+/// The most damaged files that a table names.
+const DAMAGED_SHOWN: usize = 10;
+
 impl Manifest {
     pub(super) fn new(genesis: &Genesis) -> Self {
         Self {
@@ -58,16 +76,16 @@ impl Manifest {
             block: BlockId::default(),
             changes: Vec::new(),
             verified: 0,
+            generation: new_generation(),
+            damaged: BTreeSet::new(),
             files: Vec::new(),
         }
     }
 
-    /// The manifest at a place; `None` without a backup.
-    pub(super) fn read(place: &Place) -> Result<Option<Self>, Failure> {
-        let Some(text) = place.get(MANIFEST)? else { return Ok(None) };
+    pub(super) fn parse(text: &[u8], place: &Place) -> Result<Self, Failure> {
         let fail = |why: String| place.fail(MANIFEST, &why);
-        let manifest: Self =
-            serde_json::from_slice(&text).map_err(|error| fail(format!("is damaged: {error}")))?;
+        let mut manifest: Self =
+            serde_json::from_slice(text).map_err(|error| fail(format!("is damaged: {error}")))?;
         if manifest.format != FORMAT {
             return Err(fail(format!(
                 "has format {}, and this program reads {FORMAT}",
@@ -88,18 +106,8 @@ impl Manifest {
                 next - 1
             )));
         }
-        Ok(Some(manifest))
-    }
-
-    pub(super) fn existing(place: &Place) -> Result<Self, Failure> {
-        Self::read(place)?.ok_or_else(|| {
-            let why = format!("{place} has no backup: cairn backup create --to {place} makes one");
-            Failure::general(why)
-        })
-    }
-
-    pub(super) fn write(&self, place: &Place) -> Result<(), Failure> {
-        place.put(MANIFEST, serde_json::to_vec_pretty(self).map_err(Failure::general)?)
+        manifest.verified = manifest.verified.min(manifest.height);
+        Ok(manifest)
     }
 
     pub(super) fn check_chain(&self, genesis: &Genesis, place: &Place) -> Result<(), Failure> {
@@ -110,14 +118,63 @@ impl Manifest {
         Err(place.fail(MANIFEST, &why))
     }
 
+    /// The name for a new file. No other generation has it, so a deletion that still runs spares it.
+    pub(super) fn name_for(&self, first: u64, last: u64, sha256: &str) -> String {
+        let hash = Sha256::new().chain_update(&self.generation).chain_update(sha256).finalize();
+        format!("{BLOCKS}/{first:012}-{last:012}-{}.gz", hex::encode(&hash[..8]))
+    }
+
+    /// The file that has a block.
+    pub(super) fn file_with(&self, height: u64) -> Option<&BlocksFile> {
+        self.files.iter().find(|file| (file.first..=file.last).contains(&height))
+    }
+
+    /// Whether the files of an earlier manifest are as they were then.
+    pub(super) fn continues(&self, earlier: &Self) -> bool {
+        (&self.chain_id, &self.generation) == (&earlier.chain_id, &earlier.generation)
+            && self.files.starts_with(&earlier.files)
+    }
+
     /// Keeps the files that have blocks up to a height. The next backup checks their certificates again.
     pub(super) fn truncate(&mut self, height: u64) {
         self.files.retain(|file| file.first <= height);
+        let is_kept = |name: &str| name == GENESIS || self.files.iter().any(|it| it.name == name);
+        self.damaged.retain(|name| is_kept(name));
         self.height = self.files.last().map_or(0, |file| file.last);
         self.verified = self.verified.min(self.height);
         if self.certified > self.height {
-            (self.certified, self.block, self.changes) = (0, BlockId::default(), Vec::new());
+            self.forget_certificates();
         }
+        self.generation = new_generation();
+    }
+
+    /// Lowers the claims for a damaged file, so that the next backup checks all files again.
+    pub(super) fn mark_damaged(&mut self, name: &str) {
+        let file = self.files.iter().find(|file| file.name == name);
+        self.verified = self.verified.min(file.map_or(0, |file| file.first - 1));
+        if self.damaged.insert(name.to_owned()) {
+            self.forget_certificates();
+            self.generation = new_generation();
+        }
+    }
+
+    pub(super) fn mark_repaired(&mut self, name: &str) {
+        if self.damaged.remove(name) {
+            self.generation = new_generation();
+        }
+    }
+
+    /// Records that the genesis and the blocks up to a height were verified.
+    pub(super) fn mark_verified(&mut self, height: u64) {
+        self.verified = self.verified.max(height);
+        let read = self.files.iter().filter(|file| file.last <= height).map(|it| it.name.clone());
+        for name in read.chain([GENESIS.to_owned()]).collect::<Vec<_>>() {
+            self.mark_repaired(&name);
+        }
+    }
+
+    fn forget_certificates(&mut self) {
+        (self.certified, self.block, self.changes) = (0, BlockId::default(), Vec::new());
     }
 
     fn bytes(&self) -> u64 {
@@ -129,21 +186,43 @@ impl Manifest {
             "place": place.to_string(), "height": self.height, "files": self.files.len(),
             "bytes": self.bytes(), "chain_id": self.chain_id, "federation": self.federation,
             "certified": self.certified, "verified": self.verified,
+            "damaged": self.damaged,
         })
     }
 
-    pub(super) fn printed(&self, did: &'static str, place: &Place) -> Printed {
+    /// `seen` has the reasons of damaged files, as far as they are known.
+    pub(super) fn printed(&self, did: &'static str, place: &Place, seen: &[Damage]) -> Printed {
         let verified = match self.verified {
+            0 if !self.damaged.is_empty() => "no block".to_owned(),
             0 => format!("never: cairn backup verify {place}"),
             height => format!("every certificate, signature and rule up to block {height}"),
         };
-        let fields = [
-            (did, format!("blocks 1 to {} of {}", self.height, self.federation)),
+        let blocks = match (self.height, self.damaged.is_empty()) {
+            (0, _) => format!("no blocks of {}", self.federation),
+            (height, true) => format!("blocks 1 to {height} of {}", self.federation),
+            (height, false) => format!("DAMAGED; it had {height} blocks of {}", self.federation),
+        };
+        let mut fields = vec![
+            (did, blocks),
             ("place", place.to_string()),
             ("files", format!("{}, {} bytes", self.files.len(), self.bytes())),
             ("chain", self.chain_id.clone()),
             ("verified", verified),
         ];
+        let damaged = self.damaged.iter().map(|name| {
+            let why = seen.iter().find(|it| it.file == *name).map(|it| &*it.why);
+            harmless(&format!("{name} {}", why.unwrap_or("has failed its last check")))
+        });
+        fields.extend(damaged.take(DAMAGED_SHOWN).map(|line| ("damaged", line)));
+        if let count @ 1.. = self.damaged.len() {
+            let files = if count == 1 { "this file".to_owned() } else { format!("{count} files") };
+            fields
+                .push(("repair", format!("cairn backup create --to {place} writes {files} again")));
+        }
         Printed::fields(&fields, self.json(place))
     }
+}
+
+fn new_generation() -> String {
+    hex::encode(clock::random::<8>())
 }

@@ -1,7 +1,9 @@
 //! Reads the blocks of a backup as one exported stream.
 
 use std::{
+    cell::Cell,
     io::{self, Cursor, Read},
+    rc::Rc,
     sync::Arc,
 };
 
@@ -10,6 +12,7 @@ use flate2::read::GzDecoder;
 use sha2::{Digest, Sha256};
 
 use super::{
+    damage::ReadError,
     manifest::{BlocksFile, Manifest},
     place::Place,
 };
@@ -24,11 +27,20 @@ pub(super) struct BackupReader {
     next: usize,
     part: Cursor<Vec<u8>>,
     ended: bool,
+    /// Why the stream has failed. The reader of the stream gets only a message.
+    pub(super) error: Rc<Cell<Option<ReadError>>>,
 }
 
 impl BackupReader {
     pub(super) fn new(place: Arc<Place>, manifest: Manifest) -> Self {
-        Self { place, manifest, next: 0, part: Cursor::default(), ended: false }
+        Self {
+            place,
+            manifest,
+            next: 0,
+            part: Cursor::default(),
+            ended: false,
+            error: Rc::default(),
+        }
     }
 
     /// The next part of the stream; `None` at its end.
@@ -39,12 +51,13 @@ impl BackupReader {
             return Ok((!std::mem::replace(&mut self.ended, true)).then_some(end));
         };
         self.next += 1;
-        let mut records = content(&self.place, file).map_err(io::Error::other)?;
+        let mut records = content(&self.place, file).map_err(|error| {
+            let message = error.failure.message.clone();
+            self.error.set(Some(error));
+            io::Error::other(message)
+        })?;
         if file.last > self.manifest.height {
-            let blocks = self.manifest.height + 1 - file.first;
-            let end = pairs(&records).take(usize::try_from(blocks).unwrap_or(usize::MAX));
-            let end = end.map(|(chain, certificate)| 8 + chain.len() + certificate.len()).sum();
-            records.truncate(end);
+            keep_blocks(&mut records, self.manifest.height + 1 - file.first);
         }
         Ok(Some(records))
     }
@@ -66,10 +79,10 @@ impl Read for BackupReader {
 }
 
 /// The last block with an earlier time. Times grow from block to block.
-pub(super) fn height_before(place: &Place, manifest: &Manifest, ms: u64) -> Result<u64, Failure> {
+pub(super) fn height_before(place: &Place, manifest: &Manifest, ms: u64) -> Result<u64, ReadError> {
     let files = &manifest.files;
     let time = |(chain, _): (&[u8], &[u8])| block::front(chain).map_or(0, |header| header.time_ms);
-    let read = |file| content(place, file).map_err(Failure::general);
+    let read = |file| content(place, file);
     // The last file that begins before it.
     let (mut low, mut high) = (0, files.len());
     while high - low > 1 {
@@ -80,17 +93,16 @@ pub(super) fn height_before(place: &Place, manifest: &Manifest, ms: u64) -> Resu
     let Some(file) = files.get(low) else { return Ok(0) };
     let before = pairs(&read(file)?).take_while(|pair| time(*pair) < ms).count() as u64;
     match file.first - 1 + before {
-        0 => Err(Failure::general(format!("{place} has no block of that time or before"))),
+        0 => Err(Failure::general(format!("{place} has no block of that time or before")).into()),
         height => Ok(height),
     }
 }
 
 /// The records of a file, after a comparison with the manifest.
-pub(super) fn content(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, String> {
+pub(super) fn content(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, ReadError> {
     let BlocksFile { name, first, last, .. } = file;
-    let fail = |why: &str| format!("{place}/{name}, with blocks {first} to {last}, {why}");
-    let packed = place.get(name).map_err(|failure| failure.message)?;
-    let packed = packed.ok_or_else(|| fail("is missing"))?;
+    let fail = |why: &str| ReadError::damaged(place, file, why);
+    let packed = place.get(name)?.ok_or_else(|| fail("is missing"))?.content;
     let mut records = Vec::new();
     let unpacked = GzDecoder::new(&*packed).take(FILE_BYTES_MAX).read_to_end(&mut records);
     unpacked.map_err(|error| fail(&format!("is damaged: {error}")))?;
@@ -109,6 +121,13 @@ pub(super) fn summary(records: &[u8]) -> (u64, String) {
         count += 1;
     }
     (count, hex::encode(hash.finalize()))
+}
+
+/// Removes the records after a number of blocks.
+pub(super) fn keep_blocks(records: &mut Vec<u8>, count: u64) {
+    let kept = pairs(records).take(usize::try_from(count).unwrap_or(usize::MAX));
+    let end = kept.map(|(chain, certificate)| 8 + chain.len() + certificate.len()).sum();
+    records.truncate(end);
 }
 
 /// Blocks and their certificates, up to the first record that is cut short.

@@ -72,10 +72,7 @@ pub(in crate::cli) fn into_directory(
     let audit = walk(source, trusted, interrupt, progress, |block, changes| {
         store.commit(&Arc::new(block), &changes).map_err(store_failure)
     });
-    let audit = audit.map_err(|failure| Failure {
-        message: format!("{failure}; nothing was imported"),
-        ..failure
-    })?;
+    let audit = audit.map_err(|error| error.failure.advise("nothing was imported"))?;
     store.require(audit.rules()).map_err(store_failure)?;
     store.stop();
     drop(store);
