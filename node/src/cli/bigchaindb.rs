@@ -1,6 +1,8 @@
 //! `cairn import bigchaindb`: sends the transactions of a BigchainDB 2.x network to a federation, in the
 //! order in which they were decided there. Ids, signatures and owners stay as they are.
 
+mod block;
+
 use std::{
     collections::BTreeMap,
     ops::Range,
@@ -11,8 +13,7 @@ use std::{
 
 use cairn_ledger::limits::TRANSACTION_BYTES_MAX;
 use clap::Args;
-use serde::Deserialize;
-use serde_json::{json, value::RawValue};
+use serde_json::json;
 use ureq::Agent;
 
 use super::{
@@ -24,7 +25,7 @@ use super::{
     print::{Printed, out},
     profile::{Connection, source_url},
     progress::Progress,
-    transactions::items::{ITEM_BYTES_MAX, Items},
+    transactions::items::ITEM_BYTES_MAX,
 };
 use crate::exit::{ExitCode, Failure};
 
@@ -36,6 +37,11 @@ const READERS: u64 = 8;
 const TIMEOUT: Duration = Duration::from_secs(60);
 const BLOCK_BYTES_MAX: u64 = 256 << 20;
 const ATTEMPTS: u32 = 4;
+
+/// The pause before a block is asked for again that is missing below later ones; it doubles each time.
+const GAP_PAUSE: Duration = Duration::from_millis(250);
+/// How many times the distance doubles at which later blocks are looked for after an empty window.
+const GAP_DOUBLINGS: u32 = 16;
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -81,33 +87,35 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let mut bulk = Bulk::new(&client, list)?;
     let interrupt = Interrupt::listen_while_sending()?;
     let progress = Progress::counted("importing", "blocks").alone();
-    let (mut read, mut next) = (Read::default(), arguments.from);
+    let (mut read, mut next) = (Read::default(), arguments.from.max(1));
     loop {
-        let window = next..next.saturating_add(WINDOW);
         let moved = interrupt.check().and_then(|()| {
-            let blocks = source.blocks(window.clone())?;
-            let is_end = blocks.last().is_none_or(Option::is_none);
-            let mut transactions = Vec::new();
-            for (block, text) in window.clone().zip(blocks) {
-                let Some(text) = text else { continue };
-                read.blocks += 1;
-                read.elections += source.transactions(block, &text, &mut transactions)?;
+            let (blocks, mut transactions) = (source.blocks_from(next)?, Vec::new());
+            for (from, text) in (next..).zip(&blocks) {
+                let content = block::read(text).map_err(|why| {
+                    let url = &source.url;
+                    Failure::general(format!(
+                        "{url}/api/v1/blocks/{from} is no block of BigchainDB: {why}"
+                    ))
+                })?;
+                read.elections += content.elections;
+                transactions
+                    .extend(content.transactions.into_iter().map(|line| Item { from, line }));
             }
             let (sent, large): (Vec<_>, Vec<_>) =
                 transactions.into_iter().partition(|item| item.line.len() <= ITEM_BYTES_MAX);
             large.iter().try_for_each(|item| bulk.count(item, &too_large()))?;
             bulk.send(&sent, |_, _| {})?;
-            Ok(is_end)
+            Ok(blocks.len() as u64)
         });
-        let is_end = moved.map_err(|failure| Failure {
-            message: format!("{failure}; to continue: --from {next}"),
-            ..failure
-        })?;
-        progress.at(read.blocks);
-        if is_end {
+        let count =
+            moved.map_err(|failure| failure.advise(&format!("to continue: --from {next}")))?;
+        if count == 0 {
             break;
         }
-        next = window.end;
+        read.blocks += count;
+        next += count;
+        progress.at(read.blocks);
     }
     progress.done();
     if read.blocks == 0 {
@@ -162,18 +170,6 @@ struct Source {
     url: String,
 }
 
-/// A block as BigchainDB returns it.
-#[derive(Deserialize)]
-struct Block<'a> {
-    #[serde(borrow)]
-    transactions: &'a RawValue,
-}
-
-#[derive(Deserialize)]
-struct Kind {
-    operation: String,
-}
-
 impl Source {
     fn open(url: &str, connection: &Connection, context: &Context) -> Result<Self, Failure> {
         if Path::new(url).exists() {
@@ -209,6 +205,46 @@ impl Source {
         Ok(client.get("/api/v2/status")?.success()?.json()?["chain_id"] == chain["chain_id"])
     }
 
+    /// Consecutive blocks from a height on; none at the end of the chain. A block that is missing below
+    /// later ones is asked for again: it was decided meanwhile, or a node that lags has answered.
+    fn blocks_from(&self, first: u64) -> Result<Vec<Vec<u8>>, Failure> {
+        let mut blocks = self.blocks(first..first.saturating_add(WINDOW))?;
+        if blocks.iter().all(Option::is_none) && !self.has_far_block(first)? {
+            return Ok(Vec::new());
+        }
+        let last = blocks.iter().rposition(Option::is_some).unwrap_or(0);
+        let mut found = Vec::new();
+        for (at, block) in blocks.iter_mut().enumerate().take(last + 1) {
+            let height = first + at as u64;
+            for attempt in 0..ATTEMPTS - 1 {
+                if block.is_none() {
+                    thread::sleep(GAP_PAUSE * (1 << attempt));
+                    *block = self.block(height)?;
+                }
+            }
+            match block.take() {
+                Some(block) => found.push(block),
+                // The blocks before the gap are sent first.
+                None if at > 0 => break,
+                None => {
+                    let why = format!("{} has no block {height}, but later ones", self.url);
+                    return Err(Failure::general(why).advise("name a node that has all blocks"));
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Whether a block is found beyond the window that begins at a height.
+    fn has_far_block(&self, first: u64) -> Result<bool, Failure> {
+        for doubling in 0..GAP_DOUBLINGS {
+            if self.block(first.saturating_add(WINDOW << doubling))?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// The blocks at these heights, several at a time. `None` for one that is not there.
     fn blocks(&self, heights: Range<u64>) -> Result<Vec<Option<Vec<u8>>>, Failure> {
         thread::scope(|scope| {
@@ -216,7 +252,7 @@ impl Source {
                 let heights = (first..heights.end).step_by(READERS as usize);
                 heights
                     .map(|height| Ok((height, self.block(height)?)))
-                    .collect::<Result<Vec<_>, _>>()
+                    .collect::<Result<Vec<_>, Failure>>()
             };
             let firsts = heights.start..heights.end.min(heights.start.saturating_add(READERS));
             let readers: Vec<_> = firsts.map(|first| scope.spawn(move || read(first))).collect();
@@ -250,53 +286,5 @@ impl Source {
             thread::sleep(Duration::from_secs(1 << attempt));
             attempt += 1;
         }
-    }
-
-    /// Adds the transactions of a block, as they are written, without insignificant white space.
-    /// Returns the number of elections and votes, which are left out.
-    fn transactions(
-        &self,
-        block: u64,
-        text: &[u8],
-        transactions: &mut Vec<Item>,
-    ) -> Result<u64, Failure> {
-        let wrong = |why: &dyn std::fmt::Display| {
-            Failure::general(format!(
-                "{}/api/v1/blocks/{block} is no block of BigchainDB: {why}",
-                self.url
-            ))
-        };
-        let list: Block<'_> = serde_json::from_slice(text).map_err(|error| wrong(&error))?;
-        let mut elections = 0;
-        let text = list.transactions.get();
-        let mut items = Items::up_to(text.len(), text.as_bytes());
-        while let Some(line) = items.next().map_err(|error| wrong(&error))? {
-            let kind: Kind = serde_json::from_slice(&line).map_err(|error| wrong(&error))?;
-            match kind.operation.as_str() {
-                "CREATE" | "TRANSFER" => transactions.push(Item { from: block, line }),
-                _ => elections += 1,
-            }
-        }
-        Ok(elections)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_transaction_of_any_size_is_read() {
-        let source = Source { agent: Agent::new_with_defaults(), url: String::new() };
-        let transaction = |size: usize| {
-            format!(r#"{{"operation": "CREATE", "metadata": {{"text": "{}"}}}}"#, "x".repeat(size))
-        };
-        let vote = r#"{"operation": "VALIDATOR_ELECTION"}"#;
-        let (small, large) = (transaction(1), transaction(2 * ITEM_BYTES_MAX));
-        let block = format!(r#"{{"height": 5, "transactions": [{small}, {vote}, {large}]}}"#);
-        let mut read = Vec::new();
-        assert_eq!(source.transactions(5, block.as_bytes(), &mut read).unwrap(), 1);
-        let sizes: Vec<_> = read.iter().map(|item| item.line.len() > ITEM_BYTES_MAX).collect();
-        assert_eq!(sizes, [false, true]);
     }
 }

@@ -1,8 +1,12 @@
 //! Moving a BigchainDB network. The old network is a validator of another chain, because its `/api/v1` is
 //! that of BigchainDB.
 
-use std::fs;
+use std::{
+    fs,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
+use axum::{http::StatusCode, response::IntoResponse};
 use cairn_ledger::{
     ids::OutputReference,
     signature::SigningKey,
@@ -13,6 +17,7 @@ use super::{
     client::{Client, asset, id_of},
     commands::Shell,
     federation::Federation,
+    mock::MockServer,
 };
 
 #[test]
@@ -60,4 +65,50 @@ fn a_network_moves_with_its_ids_and_owners() {
     let listed = fs::read_to_string(third.scratch.0.join("refused.jsonl")).unwrap();
     assert_eq!(listed.lines().count(), 3, "{listed}");
     assert!(listed.contains(&last.to_string()) && listed.contains(r#""from":4"#), "{listed}");
+}
+
+/// A BigchainDB node with 200 blocks, of which the first has these transactions. The blocks in `gap`
+/// answer 404: always, or only the first request for any of them.
+fn old_network(first: String, gap: std::ops::Range<u64>, lasts: bool) -> MockServer {
+    let was_missed = AtomicBool::new(false);
+    MockServer::start(move |path| {
+        let height = path.strip_prefix("/api/v1/blocks/").and_then(|it| it.parse().ok());
+        let is_missing =
+            |it: &u64| gap.contains(it) && (lasts || !was_missed.swap(true, Ordering::Relaxed));
+        match height.filter(|it| (1..=200).contains(it) && !is_missing(it)) {
+            Some(1) => format!(r#"{{"transactions": [{first}]}}"#).into_response(),
+            Some(_) => r#"{"transactions": []}"#.into_response(),
+            None => StatusCode::NOT_FOUND.into_response(),
+        }
+    })
+}
+
+#[test]
+fn escapes_the_order_in_a_block_and_gaps_lose_no_transaction() {
+    let new = Federation::start("bigchaindb-served", 1);
+    let shell = Shell::at(&new.scratch.0, new.nodes[0].api);
+    let owner = SigningKey::from_seed([7; 32]);
+    let shares = [Share::to(owner.public(), 1)];
+    let data = format!(r#"{{"text":"{}"}}"#, "Ж".repeat(14_000));
+    let created = build::create(&data, "null", &shares, &owner).unwrap();
+    let id = id_of(&created);
+    let spend = Spend::of(owner.public(), OutputReference { transaction: id, index: 0 });
+    let transfer = build::transfer(id, "null", &[spend], &shares, &[&owner]).unwrap();
+    let first = String::from_utf8([transfer, created].join(&b',')).unwrap();
+    let first = first.replace('Ж', &format!("\\u{:04x}", u32::from('Ж')));
+    let old = old_network(first, 0..0, false);
+    assert_eq!(shell.value(&["import", "bigchaindb", &old.url])["committed"], 2);
+
+    // The blocks that answer 404, and whether they go on doing so. A window of the import has 64 blocks.
+    for (gap, lasts) in [(3..4, false), (64..65, false), (3..4, true), (65..190, true)] {
+        let old = old_network(String::new(), gap.clone(), lasts);
+        let import = ["import", "bigchaindb", &old.url];
+        if lasts {
+            let (said, first) = (shell.fails(1, &import), gap.start);
+            assert!(said.contains(&format!("no block {first}, but later ones")), "{said}");
+            assert!(said.contains(&format!("--from {first}")), "{said}");
+        } else {
+            assert_eq!(shell.value(&import)["blocks"], 200, "{gap:?}");
+        }
+    }
 }
