@@ -34,7 +34,7 @@ Version: $version
 Architecture: $architecture
 Maintainer: Cairn <packages@cairndb.io>
 Installed-Size: $(du -sk "$root/usr" | cut -f1)
-Depends: adduser, libc6 (>= ${libc#GLIBC_}), libgcc-s1
+Depends: adduser, ca-certificates, libc6 (>= ${libc#GLIBC_}), libgcc-s1
 Section: database
 Priority: optional
 Description: blockchain database that several organisations run together
@@ -49,7 +49,25 @@ if [ "$1" = configure ]; then
   if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 fi
 SCRIPT
-chmod 755 "$root/DEBIAN/postinst"
+# A removal stops the validator; an upgrade leaves it running.
+cat >"$root/DEBIAN/prerm" <<'SCRIPT'
+#!/bin/sh
+set -e
+if [ "$1" = remove ] && command -v systemctl >/dev/null; then
+  systemctl stop cairn.service || [ ! -d /run/systemd/system ]
+  systemctl disable cairn.service || true
+fi
+SCRIPT
+# A purge keeps the keys and the ledger, which nothing can make again, and the user who owns them.
+cat >"$root/DEBIAN/postrm" <<'SCRIPT'
+#!/bin/sh
+set -e
+if [ "$1" = remove ] && [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
+if [ "$1" = purge ] && [ -d /var/lib/cairn ]; then
+  echo "cairn: /var/lib/cairn is kept, with the keys and the ledger"
+fi
+SCRIPT
+chmod 755 "$root"/DEBIAN/{postinst,prerm,postrm}
 package="$folder/cairn_${version}_$architecture.deb"
 dpkg-deb --root-owner-group --build "$root" "$package" >/dev/null
 echo "$package"

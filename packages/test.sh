@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the Debian package: the installed program runs, and systemd accepts its unit.
+# Checks the Debian package: the installed program runs, systemd accepts its unit, and only a removal stops it.
 # Usage: test.sh PATH/TO/cairn
 set -euo pipefail
 cairn=$(realpath "$1")
@@ -18,6 +18,29 @@ for file in lib/systemd/system/cairn.service share/man/man1/cairn-node.1.gz shar
   test -s "$work/root/usr/$file"
 done
 dpkg-deb --field "$package" Depends | grep -q 'libc6 (>= 2'
+dpkg-deb --field "$package" Depends | grep -q ca-certificates
+
+# The scripts of the package find no commands but these two, which record their arguments.
+dpkg-deb --control "$package" "$work/control"
+mkdir "$work/bin"
+for command in systemctl adduser; do
+  printf '#!/bin/sh\necho "%s $*" >>"%s"\n' "$command" "$work/calls" >"$work/bin/$command"
+  chmod +x "$work/bin/$command"
+done
+while read -r script action expected; do
+  : >"$work/calls"
+  PATH=$work/bin "$work/control/$script" "$action" >/dev/null 2>"$work/errors"
+  calls=$(sed '/daemon-reload/d; s/^adduser .*/adduser/' "$work/calls" "$work/errors" | paste -sd ';')
+  test "$calls" = "$expected" || { echo "$script $action: \"$calls\" instead of \"$expected\"" >&2; exit 1; }
+done <<'TABLE'
+postinst configure adduser
+prerm    upgrade
+postrm   upgrade
+prerm    remove    systemctl stop cairn.service;systemctl disable cairn.service
+postrm   remove
+postrm   purge
+TABLE
+
 if command -v systemd-analyze >/dev/null; then
   sed -i "s|/usr/bin/cairn|$work/root/usr/bin/cairn|" "$work/root/usr/lib/systemd/system/cairn.service"
   systemd-analyze verify --man=no "$work/root/usr/lib/systemd/system/cairn.service"
