@@ -198,6 +198,13 @@ fn equal_proposals_add_up_and_change_only_the_fields_that_they_name() {
         let more = ["propose", "power", "validator-3", "2"];
         by(&shell, 0, &more);
         let second = by(&shell, 1, &more);
+        let (open, key) = (shell.says(&["federation", "elections"]), "validator-2/member.key");
+        assert!(open.contains("propose the same"), "{open}");
+        for line in [&more[..], &["approve", text(&second, "election")]] {
+            let said =
+                shell.run(&[&["federation"], line, &["--key", key, "--dry-run"]].concat()).stderr;
+            assert!(String::from_utf8(said).unwrap().contains("proposes the same"), "{line:?}");
+        }
         let last = by(&shell, 2, &["approve", text(&second, "election")]);
         let shown =
             json!({"validator": "validator-3", "before": {"power": 1}, "after": {"power": 2}});

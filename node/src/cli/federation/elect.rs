@@ -90,12 +90,27 @@ impl OpenElection {
     fn change(&self) -> Member {
         Member { validator: self.validator.clone(), address: self.address.clone() }
     }
+
+    fn proposes(&self, change: &Member) -> bool {
+        // A removal may name an earlier key.
+        let removes = |it: &Validator| it.power == 0 && it.name == change.validator.name;
+        self.change() == *change || removes(&self.validator) && removes(&change.validator)
+    }
 }
 
 pub(super) fn list(client: &Client) -> Result<Printed, Failure> {
     let (OpenElections { quorum, elections }, answer) = open_elections(client)?;
     if elections.is_empty() {
         return Ok(Printed { table: "No election is open.\n".to_owned(), json: Some(answer) });
+    }
+    let mut hints = String::new();
+    for (at, later) in elections.iter().enumerate() {
+        if let Some(equal) = elections[..at].iter().find(|it| it.proposes(&later.change())) {
+            let (equal, later) = (equal.id, later.id);
+            hints += &format!(
+                "\nElections {equal} and {later} propose the same: approve either, and the vote counts for both.\n"
+            );
+        }
     }
     let head =
         ["election", "validator", "power", "votes", "consensus key", "member key", "address"];
@@ -109,7 +124,7 @@ pub(super) fn list(client: &Client) -> Result<Printed, Failure> {
             first.into_iter().chain(keys).chain([or_dash(&address)]).collect()
         },
     ));
-    Ok(Printed { table: table(&rows), json: Some(answer) })
+    Ok(Printed { table: table(&rows) + &hints, json: Some(answer) })
 }
 
 /// Proposes another power for a validator that exists; 0 removes it.
@@ -174,6 +189,7 @@ pub(super) fn propose(
         }
     })?;
     if member.sending.is_dry_run() {
+        note_equal(open.iter().filter(|it| it.proposes(&change)));
         note!("{}", describe(&change, &known).0.trim_end());
         return Ok(proposed);
     }
@@ -181,8 +197,6 @@ pub(super) fn propose(
         let (id, about) = (earlier.id, &earlier.validator.name);
         if earlier.proposer == key.public() {
             note!("a member has one open election: this ends {id}, which is about {about}");
-        } else if earlier.change() == change {
-            note!("election {id} proposes the same: this vote counts for both");
         }
     }
     let election =
@@ -229,6 +243,7 @@ impl Voter<'_> {
         let has_voted = || claimed_id(&vote).is_some_and(|vote| client.transaction(&vote).is_ok());
         let counts_by_change = chain(client)?.rules().counts_votes_by_change();
         let open = self.open_for(change)?;
+        note_equal(open.iter().filter(|it| it.id != id));
         if !member.force && (!has_voted() || !counts_by_change && open.len() > 1) {
             let votes = open.iter().map(|it| it.votes).max().unwrap_or(0);
             self.check_last_vote(votes, change, &known).map_err(|why| Failure {
@@ -270,11 +285,7 @@ impl Voter<'_> {
 
     fn open_for(&self, change: &Member) -> Result<Vec<OpenElection>, Failure> {
         let mut open = open_elections(self.client)?.0.elections;
-        // A removal may name an earlier key.
-        let removes = |it: &Validator| it.power == 0 && it.name == change.validator.name;
-        open.retain(|it| {
-            it.change() == *change || removes(&it.validator) && removes(&change.validator)
-        });
+        open.retain(|it| it.proposes(change));
         Ok(open)
     }
 
@@ -301,6 +312,13 @@ impl Voter<'_> {
             }
             std::thread::sleep(Duration::from_millis(200));
         }
+    }
+}
+
+/// Names the other elections that propose the change for which a member votes.
+fn note_equal<'a>(elections: impl Iterator<Item = &'a OpenElection>) {
+    for OpenElection { id, .. } in elections {
+        note!("election {id} proposes the same: this vote counts for both");
     }
 }
 
