@@ -44,6 +44,7 @@ mod support;
 mod top;
 mod transactions;
 mod trust;
+mod validator_config;
 mod verify;
 mod watch;
 

@@ -15,7 +15,7 @@ use std::{
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-pub(super) use self::layout::admin_ports;
+pub(super) use self::layout::{admin_ports, is_config};
 use self::{
     layout::{DevOptions, ValidatorHome},
     servers::Servers,

@@ -18,9 +18,10 @@ use tracing_subscriber::{
 use super::{
     Output,
     print::{self, Printed},
+    validator_config,
 };
 use crate::{
-    config::{Config, Overrides},
+    config::Overrides,
     exit::Failure,
     node::{Examined, examine},
 };
@@ -45,7 +46,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
-    let config = Config::load(&arguments.config, &arguments.overrides)?;
+    let config = validator_config::load(&arguments.config, &arguments.overrides)?;
     let findings = Findings::default();
     // Fails only if there is a subscriber already.
     let _ = tracing_subscriber::registry().with(findings.clone()).try_init();

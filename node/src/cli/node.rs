@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use clap::Args;
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 
-use super::print::Printed;
+use super::{print::Printed, validator_config};
 use crate::{
-    config::{Config, LogFormat, Overrides},
+    config::{LogFormat, Overrides},
     exit::Failure,
 };
 
@@ -31,7 +31,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     if let Some(parent) = arguments.end_with_parent {
         end_with(parent)?;
     }
-    let config = Config::load(&arguments.config, &arguments.overrides)?;
+    let config = validator_config::load(&arguments.config, &arguments.overrides)?;
     // The filter was checked with the configuration. Logs go to stderr, results to stdout.
     let filter = tracing_subscriber::EnvFilter::new(filter(&config.log));
     let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);

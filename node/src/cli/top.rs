@@ -69,7 +69,8 @@ Examples:
   cairn top --once                                   two polls, then a table
   cairn top --once --output json | jq .federation.committed_per_second
 
-With --once, the exit code is 0 if more than two thirds of the voting power respond, and 1 otherwise.")]
+With --once, the exit code is 0 if more than two thirds of the voting power respond, or if only some
+validators are polled and all of these see a quorum. Otherwise it is 1.")]
 pub(super) struct Arguments {
     /// A validator's admin port; repeated, or separated by commas [default: those of a cairn dev of
     /// four: 127.0.0.1:9986, 9996, 10006, 10016]
@@ -228,7 +229,10 @@ fn once(monitor: &mut Monitor, context: &Context) -> Result<Printed, Failure> {
     let json = serde_json::to_value(&view).map_err(Failure::general)?;
     let printed = Printed { table: table(&view), json: Some(json.into()) };
     print::out(&printed.text(context.output))?;
-    if view.federation.quorum_answers {
+    if let names @ [_, ..] = view.not_polled() {
+        note!("not polled: {}; --admin and CAIRN_ADMIN take several ports", names.join(", "));
+    }
+    if view.has_quorum() {
         return Ok(Printed::nothing());
     }
     Err(Failure::general(no_quorum(&view)))

@@ -357,6 +357,10 @@ fn top_shows_a_federation_from_its_admin_ports() {
         assert!(row["metrics_error"].is_null(), "{row}");
     }
 
+    // One port, as in `CAIRN_ADMIN`, shows the quorum of all.
+    let one = ["top", "--admin", &admin(&federation.nodes[0]), "--once", "--interval", "0.2"];
+    until("one validator shows a quorum", || shell.run(&one).status.success().then_some(()));
+
     // A stopped validator is listed by name and does not delay the others.
     federation.nodes[3].kill();
     let seen = shell.value(&once);

@@ -13,7 +13,7 @@ use std::{
 use cairn_base::clock;
 use cairn_ledger::genesis::Genesis;
 
-use super::federation::{Federation, Node, until};
+use super::federation::{Federation, Node, free_ports, until};
 
 /// A checksum of each file, except the lock, which is empty, and the query index, which is rebuilt
 /// from the blocks.
@@ -342,4 +342,32 @@ fn missing_rights_are_named_and_change_nothing() {
     }
     assert!(!node.data().join("raft.damaged").exists(), "the log was put aside");
     starts_and_commits(node, 4, "rights were missing");
+}
+
+#[test]
+fn a_validator_leaves_an_admin_port_that_was_set_for_clients() {
+    let mut federation = Federation::found("admin-variable", 1);
+    let [free] = free_ports();
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let (home, node) = (&federation.scratch.0, &mut federation.nodes[0]);
+    let own = node.admin;
+    // `CAIRN_ADMIN`; whether the validator is in a directory of `cairn dev`; its port.
+    #[rustfmt::skip]
+    let table = [
+        (format!("127.0.0.1:{free}"),              false, free),
+        (taken.local_addr().unwrap().to_string(),  false, own),
+        (format!("https://localhost:{free}"),      false, own),
+        (format!("127.0.0.1:{free}"),              true,  own),
+    ];
+    for (variable, is_dev, port) in table {
+        if is_dev {
+            fs::create_dir_all(home.join("members")).unwrap();
+            fs::write(home.join("prometheus.json"), "[]").unwrap();
+        }
+        node.admin = port;
+        node.start_by(node.command().env("CAIRN_ADMIN", &variable));
+        node.serves();
+        assert_eq!(node.logged().contains(&format!("{variable} is left to clients")), port == own);
+        node.kill();
+    }
 }

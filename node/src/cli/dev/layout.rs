@@ -249,6 +249,12 @@ fn make_directory(path: &Path) -> Result<(), Failure> {
     })
 }
 
+/// Whether a file is the configuration of a validator of `cairn dev`.
+pub(in crate::cli) fn is_config(file: &Path) -> bool {
+    let directory = file.with_file_name("..");
+    directory.join("prometheus.json").is_file() && directory.join("members").is_dir()
+}
+
 /// The configuration of the first validator, if there is one.
 fn first_config(directory: &Path) -> Option<Config> {
     let first = homes(directory, 1, BASE_PORT).remove(0);

@@ -12,8 +12,8 @@ use serde_json::json;
 
 use super::records::{DraftFile, RecordWriter, certificates_of, unwritable};
 use crate::{
-    cli::{interrupt::Interrupt, print::Printed, progress::Progress},
-    config::{Config, Overrides},
+    cli::{interrupt::Interrupt, print::Printed, progress::Progress, validator_config},
+    config::Overrides,
     exit::{ExitCode, Failure},
     node::{History, genesis_of, open_store, store_failure},
 };
@@ -44,7 +44,7 @@ pub(in crate::cli) struct Export {
 }
 
 pub(in crate::cli) fn export(arguments: &Export) -> Result<Printed, Failure> {
-    let config = Config::load(&arguments.config, &arguments.overrides)?;
+    let config = validator_config::load(&arguments.config, &arguments.overrides)?;
     let genesis = Arc::new(genesis_of(&config)?);
     if !config.data.join("store.json").exists() {
         let data = config.data.display();

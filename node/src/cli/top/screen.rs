@@ -153,7 +153,8 @@ fn notes(view: &View) -> Vec<(Severity, String)> {
     let missing: Vec<&str> =
         federation.not_heard.iter().filter(missing).map(String::as_str).collect();
     if !missing.is_empty() {
-        notes.push((Severity::Normal, format!("no response from {}", missing.join(", "))));
+        let why = if view.not_polled().is_empty() { "no response from" } else { "not polled:" };
+        notes.push((Severity::Normal, format!("{why} {}", missing.join(", "))));
     }
     notes
 }
@@ -203,12 +204,13 @@ impl Painter<'_> {
         let federation = &view.federation;
         let all = federation.validators.unwrap_or(view.validators.len() as u64);
         let answering = federation.answering;
-        let answer = match (federation.quorum_answers, answering < all) {
+        let answer = match (view.has_quorum(), answering < all && view.not_polled().is_empty()) {
             (false, _) => Severity::Error,
             (true, true) => Severity::Warning,
             (true, false) => Severity::Normal,
         };
         let quorum = match (federation.quorum, federation.quorum_margin) {
+            _ if !view.has_quorum() => Severity::Error,
             (Some(true), Some(0)) if answering < all => Severity::Warning,
             (Some(true), _) => Severity::Normal,
             (Some(false) | None, _) => Severity::Error,

@@ -419,7 +419,27 @@ fn the_quorum_uses_the_voting_power_if_the_genesis_is_known() {
     let view = world.run(2, &[]).view();
     assert_eq!(view.federation.not_heard, ["validator-4", "validator-5", "validator-6"]);
     assert!(!view.federation.quorum_answers && view.federation.quorum == Some(true));
-    assert_eq!(no_quorum(&view), "no quorum: 4 of 7 validators respond");
+}
+
+#[test]
+fn the_state_and_the_exit_code_agree_on_the_quorum() {
+    let silent = Fault::NoResponse("connection refused");
+    // The validators of the chain, of which four are polled; the faults; the beginning of the state.
+    let table = [
+        (4, &[][..], "quorum"),
+        (7, &[], "quorum"),
+        (7, &[(0, silent)], "TOO FEW RESPOND"),
+        (4, &[(0, silent), (1, silent)], "NO QUORUM"),
+    ];
+    for (count, faults, state) in table {
+        let mut world = World::new(4);
+        world.members.power = (0..count).map(|at| (name(at), 1)).collect();
+        let view = world.run(2, faults).view();
+        assert!(view.quorum_words().starts_with(state), "{count}: {}", view.quorum_words());
+        assert_eq!(view.has_quorum(), state == "quorum", "{count}: {state}");
+        let said = format!("no quorum: {} of {count} validators respond", 4 - faults.len());
+        assert!(view.has_quorum() || no_quorum(&view).starts_with(&said), "{}", no_quorum(&view));
+    }
 }
 
 #[test]

@@ -135,10 +135,25 @@ pub(super) struct View {
 }
 
 impl View {
+    /// Whether a quorum responds. If only some validators are polled, it suffices that all of these
+    /// respond and see a quorum.
+    pub(super) fn has_quorum(&self) -> bool {
+        self.federation.quorum_answers
+            || !self.not_polled().is_empty()
+                && self.validators.iter().all(|row| row.quorum == Some(true))
+    }
+
+    /// The validators that are known not to be polled: every polled port responds, and is of another one.
+    pub(super) fn not_polled(&self) -> &[String] {
+        let is_silent = |row: &ValidatorRow| row.state == ValidatorState::NotAnswering;
+        if self.validators.iter().any(is_silent) { &[] } else { &self.federation.not_heard }
+    }
+
     /// Describes the quorum in words.
     pub(super) fn quorum_words(&self) -> String {
         let founding = |row: &ValidatorRow| row.state == ValidatorState::Founding;
         match (self.federation.quorum, self.federation.quorum_margin) {
+            (Some(true), _) if !self.has_quorum() => "TOO FEW RESPOND".to_owned(),
             (Some(true), Some(0)) => "quorum, none may be lost".to_owned(),
             (Some(true), Some(margin)) => format!("quorum, {margin} may be lost"),
             (Some(true), None) => "quorum".to_owned(),
