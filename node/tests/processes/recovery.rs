@@ -56,12 +56,26 @@ impl Drill {
             fs::create_dir(self.federation.nodes[at].data()).unwrap();
             self.federation.nodes[at].start_and_serve();
         }
-        for node in &mut self.federation.nodes {
-            let is_level = |it: &Value| it["height"] == self.height && it["quorum"] == false;
-            if node.is_running() {
-                until("it follows and sees no quorum", || node.status().filter(is_level));
-            }
-        }
+        self.all_see_no_quorum();
+    }
+
+    /// Waits until each validator knows of every other one whether it votes. Before a peer's report
+    /// arrives, a validator can count its vote, or lack one that it will count.
+    fn all_see_no_quorum(&mut self) {
+        let running: Vec<_> = self.federation.nodes.iter_mut().map(Node::is_running).collect();
+        let running = self.federation.nodes.iter().zip(running).filter(|(_, runs)| *runs);
+        let running: Vec<&Node> = running.map(|(node, _)| node).collect();
+        until("all follow, agree on who votes, and see no quorum", || {
+            let all = running.iter().map(|node| node.status()).collect::<Option<Vec<_>>>()?;
+            let voting = all.iter().filter(|it| it["voting"] == true).map(|it| &it["validator"]);
+            let voting = json!(voting.collect::<Vec<_>>());
+            let is_settled = |it: &Value| {
+                it["peers"].as_array().is_some_and(|peers| peers.len() + 1 == all.len())
+                    && (it["height"] == self.height && it["quorum"] == false)
+                    && it["voting_validators"] == voting
+            };
+            all.iter().all(is_settled).then_some(())
+        });
     }
 
     /// Starts validators on their old volumes again.
@@ -181,13 +195,11 @@ fn a_signer_of_a_recovery_casts_no_vote_at_its_height() {
     fs::remove_file(drill.federation.nodes[1].data().join("recovery.promise")).unwrap();
     drill.federation.nodes[1].start_and_serve();
     drill.bring_back(&[3]);
+    until("dave votes", || drill.federation.nodes[3].status().filter(|it| it["voting"] == true));
+    drill.all_see_no_quorum();
     let nodes = &drill.federation.nodes;
-    until("dave votes", || nodes[3].status().filter(|it| it["voting"] == true));
-    until("only dave votes", || {
-        let status = nodes[3].status()?;
-        (status["voting_validators"] == json!(["validator-3"])).then_some(())
-    });
     let status = nodes[0].status().unwrap();
+    assert_eq!(status["voting_validators"], json!(["validator-3"]));
     assert!(status["not_voting_because"].as_str().unwrap().contains("recovery"), "{status}");
     assert!(nodes[3].tries_to_commit().is_none(), "three old keys decided a block");
     // A new document leaves dave the key that he has.
@@ -259,19 +271,15 @@ fn a_recovery_that_was_begun_can_be_completed_when_the_volumes_are_back() {
     drill.document("first.json", &[]);
     drill.sign("first.json", &[0, 1]);
     drill.bring_back(&[2, 3]);
-    until("it sees no quorum", || {
-        drill.federation.nodes[2].status().filter(|it| it["quorum"] == false)
-    });
-    assert!(drill.does_not_sign("first.json", 2).contains("not on this volume"));
-    let node = &drill.federation.nodes[0];
-    let why = node.status().unwrap()["no_quorum_because"].take();
-    assert!(why.as_str().unwrap().contains("cairn federation recover"), "{why}");
     for node in &drill.federation.nodes[2..] {
-        until("it sees two votes", || {
-            node.status()
-                .filter(|it| it["voting_validators"] == json!(["validator-2", "validator-3"]))
-        });
+        until("it votes", || node.status().filter(|it| it["voting"] == true));
     }
+    drill.all_see_no_quorum();
+    assert!(drill.does_not_sign("first.json", 2).contains("not on this volume"));
+    let status = drill.federation.nodes[0].status().unwrap();
+    assert_eq!(status["voting_validators"], json!(["validator-2", "validator-3"]));
+    let why = status["no_quorum_because"].as_str().unwrap();
+    assert!(why.contains("cairn federation recover"), "{why}");
     let document = drill.document("second.json", &[]);
     assert_eq!(document["new_keys"].as_object().unwrap().len(), 1, "{document}");
     drill.sign("second.json", &[1, 2, 3]);
@@ -385,6 +393,7 @@ fn a_block_that_a_survivor_has_precommitted_is_given_up_only_when_the_members_sa
     drop(journal);
     drill.replace(&[2, 3]);
     drill.federation.nodes[0].start_and_serve();
+    drill.all_see_no_quorum();
 
     let said = drill.no_document(&[]);
     assert!(said.contains("validator-0 precommitted") && said.contains("--discard"), "{said}");
