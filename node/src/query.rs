@@ -10,6 +10,7 @@ use cairn_ledger::{
     election::Electorate,
     execution::Outcome,
     genesis::Genesis,
+    idempotency::IdempotencyKey,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     refusal::{RecordedRefusal, Refusal},
     rules::{self, Reads, View},
@@ -187,6 +188,11 @@ impl Query {
                 }
             }
         })
+    }
+
+    /// The committed transaction that has an idempotency key.
+    pub fn user_of(&self, key: &IdempotencyKey) -> Result<At<Option<TransactionId>>, StoreError> {
+        self.at(|| Ok(self.spenders(vec![key.row()], self.height())?.pop().flatten()))
     }
 
     /// A committed transaction, byte for byte as its client sent it.

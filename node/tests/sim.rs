@@ -123,6 +123,7 @@ fn changes_of_the_federation_are_safe_and_finally_live() {
         "recovery beside a liar",
         "remove",
         "replay",
+        "twins",
         "volume",
     ];
     assert!(made.keys().eq(&kinds), "the runs must contain each kind of change: {made:?}");

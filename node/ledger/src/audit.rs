@@ -145,7 +145,7 @@ impl Audit {
         for (at, row) in &changes.created {
             self.outputs.insert(*at, OutputState::Unspent(row.clone()));
         }
-        for (at, spender) in &changes.spent {
+        for (at, spender) in changes.spent.iter().chain(&changes.used_keys) {
             self.outputs.insert(*at, OutputState::Spent(*spender));
         }
         self.state = changes.state.clone();

@@ -16,6 +16,7 @@ use crate::{
     genesis::Genesis,
     ids::{OutputReference, PublicKey, TransactionId},
     limits::{AMOUNT_MAX, OUTPUTS_MAX, VALIDATORS_MAX, VOTING_POWER_TOTAL_MAX},
+    protocol::Protocol,
     refusal::Refusal,
     rules::{OutputRow, OutputState, View},
     transaction::{Operation, Parsed},
@@ -70,6 +71,11 @@ impl Electorate {
     /// Whether the rules of protocol 1 apply.
     pub fn is_protocol_1(&self) -> bool {
         self.federation.is_none()
+    }
+
+    /// The rules in force.
+    pub fn rules(&self) -> Protocol {
+        self.federation.as_ref().map_or(Protocol::V1, |federation| federation.rules())
     }
 
     fn contains(&self, key: &PublicKey) -> bool {

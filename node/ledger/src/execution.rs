@@ -5,6 +5,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use crate::{
     election::Electorate,
+    idempotency::IdempotencyKey,
     ids::{OutputReference, TransactionId},
     json::Strictness,
     refusal::{RecordedRefusal, Refusal},
@@ -168,6 +169,10 @@ impl BlockExecution {
                 other => panic!("the rules let {id} spend {at:?}, which is {other:?}"),
             }
             self.changes.spent.push((at, id));
+        }
+        if let Some(row) = transaction.idempotency_key().map(IdempotencyKey::row) {
+            self.view.outputs.insert(row, OutputState::Spent(id));
+            self.changes.used_keys.push((row, id));
         }
         for (index, output) in (0..).zip(transaction.outputs()) {
             let at = OutputReference { transaction: id, index };

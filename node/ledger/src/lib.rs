@@ -16,7 +16,8 @@
 //! 7. [`refusal`]: every reason for which a transaction is refused, with its stable number and
 //!    code.
 //! 8. [`rules`] and [`election`]: validation against the state: which rows to read, double spends,
-//!    amounts, owners, and who may propose and vote in elections.
+//!    amounts, owners, and who may propose and vote in elections. [`idempotency`]: keys that name a
+//!    payment.
 //! 9. [`execution`] and [`state`]: the outcomes and state changes of a block, and the hash over all
 //!    unspent outputs.
 //! 10. [`encoding`] and [`merkle`]: the binary layouts and the Merkle tree that are signed and
@@ -41,6 +42,7 @@ pub mod encoding;
 pub mod execution;
 pub mod federation;
 pub mod genesis;
+pub mod idempotency;
 pub mod ids;
 pub mod json;
 pub mod limits;

@@ -13,7 +13,7 @@ impl Protocol {
     pub const V1: Self = Self(1);
     /// Validators and keys change, and a chain can be recovered.
     pub const V2: Self = Self(2);
-    /// Governance names its chain and has a rate, and headers commit to all recoveries.
+    /// Governance names its chain and has a rate, headers commit to all recoveries, and payments have keys.
     pub const V3: Self = Self(3);
     /// The protocol of new chains, and the last one that this program supports.
     pub const NEWEST: Self = Self::V3;
@@ -79,6 +79,11 @@ impl Protocol {
 
     /// Headers commit to their own voters and to all earlier recoveries.
     pub fn commits_to_recoveries(self) -> bool {
+        self >= Self::V3
+    }
+
+    /// `metadata.$cairn` can have an idempotency key, of which one transaction is committed.
+    pub fn has_idempotency_keys(self) -> bool {
         self >= Self::V3
     }
 

@@ -4,6 +4,7 @@ use crate::{
     ids::{ChainId, Height, PublicKey, TransactionId},
     json::{JsonError, truncated},
     limits::{INPUTS_MAX, OUTPUTS_MAX, REFUSAL_BYTES_MAX, TRANSACTION_BYTES_MAX},
+    transaction::RESERVED,
 };
 
 /// How a transaction violates the schema. It determines the code of the refusal, not its text.
@@ -230,6 +231,9 @@ pub enum Refusal {
         "this member has made too many proposals: its next one counts from block {0} on, or when an election has concluded; another member can propose the change"
     )]
     ProposalRate(Height),
+    /// This transaction is committed with the same payer and idempotency key.
+    #[error("the payer has used this idempotency key in transaction `{0}`")]
+    IdempotencyKeyUsed(TransactionId),
 }
 
 /// The number and code of every refusal that a block may record. Numbers are never reused and codes
@@ -283,6 +287,7 @@ const CODES: &[(u16, &str)] = &[
     (46, "ELECTION_CHANGE"),
     (47, "CHAIN_MISMATCH"),
     (48, "ELECTION_RATE"),
+    (49, "IDEMPOTENCY_KEY_USED"),
 ];
 
 fn code_of(number: u16) -> &'static str {
@@ -332,7 +337,8 @@ impl Refusal {
             | Self::ConclusionUnsupported { .. }
             | Self::ElectionChange(_)
             | Self::ChainMismatch(_)
-            | Self::ProposalRate(_) => "ValidationError",
+            | Self::ProposalRate(_)
+            | Self::IdempotencyKeyUsed(_) => "ValidationError",
         }
     }
 
@@ -391,6 +397,7 @@ impl Refusal {
             Self::ElectionChange(_) => 46,
             Self::ChainMismatch(_) => 47,
             Self::ProposalRate(_) => 48,
+            Self::IdempotencyKeyUsed(_) => 49,
         }
     }
 
@@ -410,6 +417,9 @@ impl Refusal {
             && message.starts_with("{} is not valid")
         {
             return format!("{self}: empty metadata is null");
+        }
+        if matches!(self, Self::KeyName { key, .. } if key == RESERVED) {
+            return format!("{self}: `{RESERVED}` is a member of the metadata from protocol 3 on");
         }
         if let Self::DoubleSpend { by, .. } = self {
             return format!("{self} by transaction {by}");

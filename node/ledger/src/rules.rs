@@ -8,7 +8,7 @@ use crate::{
     ids::{OutputReference, PublicKey, TransactionId},
     json::Strictness,
     refusal::Refusal,
-    transaction::{Operation, Parsed, refusal_in_protocol_1},
+    transaction::{Operation, Parsed, refusal_in_protocol_1, refusal_without_reserved_name},
 };
 
 /// An unspent output as the state stores it: the fields that checking a spender needs.
@@ -61,6 +61,9 @@ pub fn reads(transaction: &Parsed, electorate: &Electorate, reads: &mut Reads) {
         reads.transactions.push(spent.transaction);
         reads.outputs.push(spent);
     }
+    if let Some(key) = transaction.idempotency_key() {
+        reads.outputs.push(key.row());
+    }
     if transaction.operation() == Operation::Vote {
         reads.outputs.extend(electorate.ballots(transaction.asset()));
     }
@@ -82,7 +85,16 @@ impl View {
 
 /// The refusal of bytes whose parsing or signatures failed with `refusal`, by the protocol in force.
 pub fn refusal_of(bytes: &[u8], refusal: Refusal, electorate: &Electorate) -> Refusal {
-    electorate.is_protocol_1().then(|| refusal_in_protocol_1(bytes)).flatten().unwrap_or(refusal)
+    refusal_in_earlier_protocol(bytes, electorate).unwrap_or(refusal)
+}
+
+/// The refusal by the protocol in force, where the parser has the rules of a later one.
+fn refusal_in_earlier_protocol(bytes: &[u8], electorate: &Electorate) -> Option<Refusal> {
+    if electorate.rules().has_idempotency_keys() {
+        return None;
+    }
+    let in_protocol_1 = electorate.is_protocol_1().then(|| refusal_in_protocol_1(bytes)).flatten();
+    in_protocol_1.or_else(|| refusal_without_reserved_name(bytes))
 }
 
 /// Checks one transaction against the state. `electorate` has the validators and the protocol.
@@ -94,14 +106,20 @@ pub fn refusal_of(bytes: &[u8], refusal: Refusal, electorate: &Electorate) -> Re
 /// # Panics
 /// When `view` lacks a row that [`reads`] adds.
 pub fn check(view: &View, transaction: &Parsed, electorate: &Electorate) -> Result<(), Refusal> {
-    if transaction.needs_protocol_2
-        && electorate.is_protocol_1()
-        && let Some(refusal) = refusal_in_protocol_1(transaction.bytes())
+    let key = transaction.idempotency_key();
+    if (key.is_some() || transaction.needs_protocol_2 && electorate.is_protocol_1())
+        && let Some(refusal) = refusal_in_earlier_protocol(transaction.bytes(), electorate)
     {
         return Err(refusal);
     }
     if view.is_committed(&transaction.id()) {
         return Err(Refusal::Duplicate(transaction.id()));
+    }
+    #[cfg(feature = "planted-bugs")]
+    let key = key.filter(|_| !crate::federation::plants::Plant::KeyUsedTwice.is_planted());
+    // Before the inputs: a retry learns that the payment is made, not that it has to choose again.
+    if let Some(OutputState::Spent(by)) = key.map(|key| view.output(&key.row())) {
+        return Err(Refusal::IdempotencyKeyUsed(*by));
     }
     match transaction.operation() {
         Operation::Create => Ok(()),

@@ -26,6 +26,8 @@ pub struct Changes {
     pub spent: Vec<(OutputReference, TransactionId)>,
     /// The outputs that the block creates, in order, including those that it spends itself.
     pub created: Vec<(OutputReference, OutputRow)>,
+    /// The rows of the idempotency keys that the block uses, each with its transaction.
+    pub used_keys: Vec<(OutputReference, TransactionId)>,
     /// The state hash after the block.
     pub state: StateHash,
 }
@@ -33,7 +35,8 @@ pub struct Changes {
 impl Changes {
     /// No changes to `state`.
     pub fn none(state: StateHash) -> Self {
-        Self { committed: Vec::new(), spent: Vec::new(), created: Vec::new(), state }
+        let (committed, spent, created) = (Vec::new(), Vec::new(), Vec::new());
+        Self { committed, spent, created, used_keys: Vec::new(), state }
     }
 }
 

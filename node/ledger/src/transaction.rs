@@ -11,6 +11,7 @@ mod operation;
 pub mod prepared;
 mod proposal;
 mod protocol_1;
+mod reserved;
 mod schema;
 mod spelling;
 mod sponge;
@@ -21,6 +22,7 @@ use std::sync::Arc;
 
 use crate::{
     condition::{Condition, Fingerprint},
+    idempotency::IdempotencyKey,
     ids::{OutputReference, PublicKey, TransactionId},
     json::{self, Spelling, Strictness, Value},
     limits::TRANSACTION_BYTES_MAX,
@@ -33,6 +35,7 @@ pub use operation::Operation;
 pub use proposal::Proposal;
 pub(crate) use proposal::Registration;
 pub(crate) use protocol_1::refusal_in_protocol_1;
+pub(crate) use reserved::{RESERVED, refusal_without_reserved_name};
 pub use spelling::{RespelledNumber, respelled_number, written_output_index};
 
 /// Number of transactions that are parsed together. Their hashes are computed in parallel in the
@@ -76,6 +79,7 @@ pub struct Parsed {
     /// The message that the owners of each input sign.
     messages: Vec<[u8; 32]>,
     proposed_power: Option<u64>,
+    idempotency_key: Option<Box<IdempotencyKey>>,
     strictness: Strictness,
     unsigned_input: Option<usize>,
     /// Whether [`refusal_in_protocol_1`] refuses it.
@@ -119,6 +123,10 @@ impl Parsed {
     pub fn proposed_power(&self) -> Option<u64> {
         self.proposed_power
     }
+    /// The idempotency key in its metadata.
+    pub fn idempotency_key(&self) -> Option<&IdempotencyKey> {
+        self.idempotency_key.as_deref()
+    }
     /// The rules by which it was parsed; [`crate::rules::check`] applies the same.
     pub fn strictness(&self) -> Strictness {
         self.strictness
@@ -153,7 +161,7 @@ impl std::ops::Deref for Admitted {
 /// Parses one transaction and checks all but its signatures. The order is that of BigchainDB: size,
 /// JSON, id, schema, key names, fulfillments. The strict rules add their checks at the end.
 ///
-/// These are the rules of the newest protocol: [`crate::rules`] adds those of protocol 1.
+/// These are the rules of the newest protocol: [`crate::rules`] adds those of earlier ones.
 pub fn parse(bytes: Arc<[u8]>, strictness: Strictness) -> Result<Parsed, Refusal> {
     parse_all(&[bytes], strictness).pop().expect("parse_all returns one result per transaction")
 }
@@ -209,9 +217,13 @@ fn check(
     strictness: Strictness,
 ) -> Result<Parsed, Refusal> {
     let operation = schema::check(value)?;
-    free_form::check_names(value)?;
+    let reserved = match free_form::check_names(value) {
+        Ok(()) => None,
+        Err(_) => free_form::check_other_names(value).map(|()| reserved::member(value))?,
+    };
     let body::TransactionBody { asset, inputs, outputs, claims } =
         body::read(value, operation, strictness)?;
+    let idempotency_key = reserved.map(|it| reserved::idempotency_key(it, &claims).map(Box::new));
     let proposed_power = match operation {
         Operation::ValidatorElection => operation::proposed_power(value),
         Operation::Create
@@ -229,6 +241,7 @@ fn check(
         claims,
         messages: Vec::new(),
         proposed_power,
+        idempotency_key: idempotency_key.transpose()?,
         strictness,
         unsigned_input: None,
         needs_protocol_2: free_form::check_languages(value).is_err(),

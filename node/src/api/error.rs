@@ -337,6 +337,9 @@ impl ApiError {
             problem["outcome"] = json!("unknown");
             problem["id"] = json!(id);
         }
+        if let Self::Refused(Refusal::DoubleSpend { by, .. }) = self {
+            problem["spent_by"] = json!(by);
+        }
         if let Self::HeightNotReached { wanted, stands } = self {
             problem["wanted_height"] = json!(wanted);
             problem["height"] = json!(stands);

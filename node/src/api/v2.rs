@@ -1,6 +1,7 @@
 //! `/api/v2`: Cairn's own API.
 //!
-//! `batch` submits transactions; `transactions` returns the status of one; `assets` serves one
+//! `batch` submits transactions; `transactions` returns the status of one, and `idempotency` that of a
+//! key; `assets` serves one
 //! asset; `select` finds assets and outputs; `blocks`, `federation`, `receipts` and `stream` serve
 //! the rest. `parameters` parses queries, `page` and `cursor` implement lists, and `stored` parses
 //! stored transactions, with their `owners`. `unspent` lists the unspent outputs of an asset or a key.
@@ -21,6 +22,7 @@ pub(super) mod batch;
 pub(super) mod blocks;
 mod cursor;
 mod federation;
+mod idempotency;
 pub(crate) mod openapi;
 pub(super) mod owners;
 mod page;
@@ -41,6 +43,7 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/transactions", post(batch::post)),
         ("/api/v2/transactions/{id}", get(transactions::one)),
         ("/api/v2/transactions/{id}/receipt", get(transactions::receipt)),
+        ("/api/v2/idempotency-keys/{payer}/{key}", get(idempotency::one)),
         ("/api/v2/receipts/verify", post(receipts::verify)),
         ("/api/v2/trust", get(receipts::trust)),
         ("/api/v2/assets", get(select::assets)),

@@ -12,6 +12,7 @@ use std::{
 use cairn_ledger::{
     block::{Block, Place, Tip},
     genesis::Genesis,
+    idempotency::IdempotencyKey,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads},
     signature,
@@ -19,7 +20,7 @@ use cairn_ledger::{
 };
 
 use super::{Located, Spent, Store, Stretch};
-use crate::testing::{Federation, Signed, create, key, transfer};
+use crate::testing::{Federation, Signed, create, create_once, key, transfer};
 
 /// Opens the same store again after it was stopped.
 pub(super) type Reopen = Box<dyn Fn(Arc<dyn Store>) -> Arc<dyn Store>>;
@@ -33,6 +34,7 @@ pub(super) fn suite(make: Make<'_>) {
     reads_are_the_same_after_reopening(make);
     the_latest_refusal_counts_until_it_is_committed(make);
     elections_are_stored_like_assets(make);
+    an_idempotency_key_stays_used(make);
     readers_see_complete_blocks(make);
     a_block_that_does_not_follow_panics(make);
 }
@@ -341,6 +343,30 @@ fn elections_are_stored_like_assets(make: Make<'_>) {
     check(&*store);
     store.stop();
     check(&*reopen(store));
+}
+
+fn an_idempotency_key_stays_used(make: Make<'_>) {
+    let (federation, alice) = (Federation::newest(4), key(1));
+    let (store, reopen) = make(&federation.genesis);
+    let first = create_once(&alice, "used", "first");
+    federation.commit(&*store, &[Arc::clone(&first.bytes)]);
+    let check = |store: &dyn Store, note| {
+        let [used, free] =
+            ["used", "free"].map(|it| IdempotencyKey::of_text(alice.public(), it).row());
+        let view =
+            store.view(&Reads { transactions: Vec::new(), outputs: vec![used, free] }).unwrap();
+        assert_eq!(view.outputs[&used], OutputState::Spent(first.id));
+        assert_eq!(view.outputs[&free], OutputState::Unknown);
+        let block = federation.commit(store, &[create_once(&alice, "used", note).bytes]);
+        assert_eq!((block.header.committed, store.tip().1.rows()), (0, 1));
+    };
+    check(&*store, "second");
+    store.stop();
+    let store = reopen(store);
+    check(&*store, "third");
+    store.scrub().unwrap();
+    assert_eq!(store.damage_counts().damaged, 0);
+    check(&*store, "fourth");
 }
 
 fn readers_see_complete_blocks(make: Make<'_>) {

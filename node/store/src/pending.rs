@@ -99,7 +99,7 @@ impl Pending {
                 self.outputs.entry(*owner).or_default().push_back((rows.height, created.at));
             }
         }
-        self.spenders.extend(rows.spent.iter().copied());
+        self.spenders.extend(rows.spenders().copied());
         self.weight += BLOCK_WEIGHT + rows.len();
         self.blocks.push_back((block, rows));
     }
@@ -134,7 +134,7 @@ impl Pending {
                 forget(&mut self.outputs, owner, |(height, _)| *height <= done);
             }
         }
-        for (at, _) in &rows.spent {
+        for (at, _) in rows.spenders() {
             self.spenders.remove(at);
         }
         self.weight -= BLOCK_WEIGHT + rows.len();

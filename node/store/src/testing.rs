@@ -10,9 +10,12 @@ use cairn_ledger::{
     condition::{Condition, Fulfillment},
     election::Electorate,
     execution::{self, Candidate},
+    federation::FederationTip,
     genesis::{Genesis, Validator},
+    idempotency::IdempotencyKey,
     ids::{OutputReference, Position, PublicKey, TransactionId},
     json::Strictness,
+    protocol::Protocol,
     signature::SigningKey,
     state::Changes,
     transaction::{
@@ -45,6 +48,14 @@ impl Federation {
     /// A federation with this number of validators of equal power.
     pub fn new(validators: u8) -> Self {
         Self::named("testing", validators)
+    }
+
+    /// The same validators in a chain of the newest protocol.
+    pub fn newest(validators: u8) -> Self {
+        let Self { genesis, keys } = Self::new(validators);
+        let (protocol, validators) = (Protocol::NEWEST.number(), genesis.validators().to_vec());
+        let genesis = Genesis::of_protocol(protocol, "testing".to_owned(), [7; 16], validators);
+        Self { genesis: Arc::new(genesis.unwrap()), keys }
     }
 
     /// A chain with another name has another id.
@@ -105,7 +116,9 @@ impl Federation {
         let execution = execution::execute(view, &state, &electorate, &candidates);
         let order_to = Position(tip.order.0 + 3);
         let time_ms = tip.time_ms + 1000;
-        let header = block::seal(&tip, order_to, &candidates, &execution, 0, time_ms);
+        let (_, link) = FederationTip::founded(&self.genesis).after(tip.height.next(), []);
+        let header =
+            block::seal_with(link, (&tip, order_to), (&candidates, &execution), 0, time_ms);
         let certificate = self.certify(&header);
         let outcomes = execution.outcomes;
         let block = Block { header, body: transactions.to_vec(), outcomes, certificate };
@@ -159,6 +172,13 @@ impl Signed {
 pub fn create(issuer: &SigningKey, note: &str, outputs: &[(&[PublicKey], u64)]) -> Signed {
     let asset = format!(r#"{{"data":{{"note":"{note}"}}}}"#);
     sign("CREATE", &asset, &[(issuer, None)], outputs)
+}
+
+/// Creates an asset with an idempotency key. The note makes it unique.
+pub fn create_once(issuer: &SigningKey, key: &str, note: &str) -> Signed {
+    let metadata = IdempotencyKey::of_text(issuer.public(), key).add_to("null");
+    let (data, share) = (format!(r#"{{"note":"{note}"}}"#), Share::to(issuer.public(), 1));
+    Signed::of(build::create(&data, &metadata, &[share], issuer).unwrap())
 }
 
 /// Transfers an asset. Each input is spent by one owner.

@@ -10,6 +10,7 @@ use cairn_ledger::{
     execution::Outcome,
     federation::FederationTip,
     genesis::Genesis,
+    idempotency::IdempotencyKey,
     ids::{BlockId, Hash, Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads},
     transaction::Admitted,
@@ -45,6 +46,7 @@ pub(crate) struct Invariants {
     /// received.
     forgotten: HashSet<Slot>,
     unspent: HashMap<OutputReference, (TransactionId, u64)>,
+    used_keys: HashSet<IdempotencyKey>,
     pub(crate) committed: HashSet<TransactionId>,
     pub(crate) evidence: usize,
 }
@@ -166,6 +168,11 @@ impl Invariants {
             }
             let id = transaction.id();
             assert!(self.committed.insert(id), "{id} was committed twice");
+            if let Some(key) = transaction.idempotency_key() {
+                let rules = self.voting_at(block.header.height).rules();
+                assert!(rules.has_idempotency_keys(), "protocol {rules} committed {id} with a key");
+                assert!(self.used_keys.insert(*key), "{id} used an idempotency key again");
+            }
             let mut spent = 0;
             for input in transaction.inputs() {
                 let Some(at) = input.spends else { continue };

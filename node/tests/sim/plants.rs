@@ -80,9 +80,10 @@ impl Planted {
     ];
 
     /// Those that need a federation that changes.
-    pub(crate) const IN_CHANGES: [Self; 9] = [
+    pub(crate) const IN_CHANGES: [Self; 10] = [
         Self::Federation(plants::Plant::RegistrationOfAnyChain),
         Self::Federation(plants::Plant::ProposalsWithoutRate),
+        Self::Federation(plants::Plant::KeyUsedTwice),
         Self::OldSetVotesTooLong,
         Self::KeyCountsEarly,
         Self::RemovedVoteCounts,

@@ -1,5 +1,6 @@
 //! The malicious member of a federation that changes: it floods the chain with proposals, proposes its
 //! own removal again and again, and replays the registrations of another chain with the same keys.
+//! It also sends several transactions with one idempotency key.
 //!
 //! The changes of the other members must come about all the same, and no others: `changes` checks that.
 
@@ -8,9 +9,13 @@ use std::sync::Arc;
 use cairn_ledger::{
     federation::{Federation, Member, PROPOSALS_AT_ONCE},
     genesis::{Genesis, Validator},
+    idempotency::IdempotencyKey,
     ids::{Height, TransactionId},
     signature::SigningKey,
-    transaction::{build, claimed_id},
+    transaction::{
+        build::{self, Share},
+        claimed_id,
+    },
 };
 
 use crate::{federation::member_key, node::Scene, roster::node_of};
@@ -46,6 +51,7 @@ impl LyingMember {
                 ("flood", flood)
             }
             2 if rules.changes_validators() => ("flood", vec![removal(0)]),
+            3 => ("twins", twins(seed)),
             _ => return None,
         };
         let lies: Vec<Arc<[u8]>> = lies.into_iter().map(Arc::from).collect();
@@ -58,6 +64,17 @@ impl LyingMember {
         let opened = record.elections().iter().find(|it| self.beyond_rate.contains(&it.id));
         assert!(opened.is_none(), "a proposal beyond the rate opened {opened:?}");
     }
+}
+
+/// Two transactions that have one of few idempotency keys, so that each key comes in several blocks.
+fn twins(seed: u64) -> Vec<Vec<u8>> {
+    let payer = SigningKey::from_seed([98; 32]);
+    let metadata = IdempotencyKey::of_text(payer.public(), &(seed % 2).to_string()).add_to("null");
+    let twin = |amount| {
+        let (data, share) = (format!(r#"{{"seed":"{seed}"}}"#), Share::to(payer.public(), amount));
+        build::create(&data, &metadata, &[share], &payer).unwrap()
+    };
+    vec![twin(1), twin(2)]
 }
 
 /// Valid registrations of one member on chains of each protocol, which have the validators of this one.

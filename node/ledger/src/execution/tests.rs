@@ -131,7 +131,7 @@ impl Ledger {
     pub(crate) fn block(&mut self, candidates: &[Candidate]) -> Execution {
         let view = self.view(&reads_of(candidates, &self.electorate));
         let execution = execute(view, &self.state, &self.electorate, candidates);
-        let Changes { committed, spent, created, state } = execution.changes.clone();
+        let Changes { committed, spent, created, used_keys, state } = execution.changes.clone();
         self.rows.transactions.extend(committed.iter().map(|(id, _)| (*id, true)));
         for (at, row) in created {
             self.rows.outputs.insert(at, OutputState::Unspent(row));
@@ -140,6 +140,7 @@ impl Ledger {
             let was = self.rows.outputs.insert(at, OutputState::Spent(by));
             assert!(matches!(was, Some(OutputState::Unspent(_))), "{at:?} was {was:?}");
         }
+        self.rows.outputs.extend(used_keys.iter().map(|(at, by)| (*at, OutputState::Spent(*by))));
         self.state = state;
         // The incrementally updated state hash must equal the hash over all unspent rows.
         let mut afresh = StateHash::default();

@@ -1,4 +1,4 @@
-//! Rules of the federation that are broken on purpose. The simulation must find each.
+//! Rules that are broken on purpose. The simulation must find each.
 
 use std::cell::Cell;
 
@@ -14,6 +14,8 @@ pub enum Plant {
     RegistrationOfAnyChain,
     /// A member may propose at any rate.
     ProposalsWithoutRate,
+    /// A payer can use an idempotency key again.
+    KeyUsedTwice,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.
@@ -22,7 +24,7 @@ pub fn plant(plant: Option<Plant>) {
 }
 
 impl Plant {
-    pub(super) fn is_planted(self) -> bool {
+    pub(crate) fn is_planted(self) -> bool {
         PLANTED.get() == Some(self)
     }
 }

@@ -5,7 +5,7 @@ use crate::{
     refusal::Refusal,
 };
 
-use super::schema::python_str;
+use super::{reserved::RESERVED, schema::python_str};
 
 /// The languages of MongoDB's text search (BigchainDB 2.2.2, `backend/schema.py`).
 const LANGUAGES: [&str; 31] = [
@@ -46,6 +46,17 @@ const LANGUAGES: [&str; 31] = [
 pub(super) fn check_names(transaction: &Value<'_>) -> Result<(), Refusal> {
     parts(transaction)
         .try_for_each(|(object, value)| visit(value, &|key, _| check_name(key, object)))
+}
+
+/// Checks the key names as [`check_names`] does, except the reserved member of the metadata.
+pub(super) fn check_other_names(transaction: &Value<'_>) -> Result<(), Refusal> {
+    parts(transaction).try_for_each(|(object, value)| {
+        let check = |key: &Text<'_>, _: &Value<'_>| check_name(key, object);
+        let members = value.as_object().into_iter().flatten();
+        members
+            .filter(|(key, _)| object != "metadata" || key != RESERVED)
+            .try_for_each(|(key, value)| check(key, value).and_then(|()| visit(value, &check)))
+    })
 }
 
 /// Checks that each `language` in `asset.data` and `metadata` is one of MongoDB's.

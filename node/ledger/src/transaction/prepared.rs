@@ -42,10 +42,14 @@ pub enum PreparedError {
         error: ConditionError,
     },
     /// A signature is not valid for this transaction.
-    #[error("the signature by {0} is not one of this transaction")]
+    #[error(
+        "the signature by {0} is not one of this transaction: it was changed, perhaps by a tool that respells numbers"
+    )]
     Signature(PublicKey),
     /// Signatures of different transactions cannot be combined.
-    #[error("these are different transactions")]
+    #[error(
+        "these are different transactions; tools that reformat JSON can change numbers, such as 1.0 to 1"
+    )]
     Different,
 }
 
@@ -132,7 +136,9 @@ impl Prepared {
     pub fn combine(&mut self, other: Self) -> Result<(), PreparedError> {
         let is_same =
             |(own, other): (&PreparedInput, &PreparedInput)| own.condition == other.condition;
-        if self.text != other.text || !self.inputs.iter().zip(&other.inputs).all(is_same) {
+        // A tool may have written `0.00005` as `5e-05`. The signatures are the same for both.
+        let hash = |prepared: &Self| Canonical::of(&prepared.value()).hash().0;
+        if hash(self) != hash(&other) || !self.inputs.iter().zip(&other.inputs).all(is_same) {
             return Err(PreparedError::Different);
         }
         for (own, other) in self.inputs.iter_mut().zip(other.inputs) {
@@ -307,6 +313,9 @@ mod tests {
         assert_eq!(parsed.signers(1).count(), 2);
         assert!(admit(vec![parsed]).pop().unwrap().is_ok(), "the signatures hold");
         assert_eq!(Prepared::read(&signed), Err(PreparedError::Signed));
+        let respelled = String::from_utf8(second.to_json()).unwrap().replace("0.50", "5e-01");
+        first.combine(Prepared::read(respelled.as_bytes()).unwrap()).unwrap();
+        assert_eq!(first.signed().unwrap(), signed);
         assert_eq!(first.combine(prepared(6)), Err(PreparedError::Different));
     }
 

@@ -38,6 +38,10 @@ pub(crate) struct Registration {
 
 impl Registration {
     pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
+        // The state could refuse it, and with it the block of a recovery that members have signed.
+        if transaction.idempotency_key().is_some() {
+            return None;
+        }
         let transaction = transaction.value();
         let data = transaction.get("asset")?.get("data")?;
         let (is_bound_in_data, binding) = match data.as_object()?.len() {

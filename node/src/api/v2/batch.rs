@@ -93,7 +93,7 @@ const SINGLE_BYTES_MAX: usize = 1024 * 1024;
         (status = 202, description = "The transaction is pending", body = Report),
         (status = 400, description = "The transaction is invalid", body = Problem, content_type = "application/problem+json"),
         (status = 408, description = "The body was not received in time", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "An input is spent, or a pending transaction spends it", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "An input is spent, a pending transaction spends it, or the idempotency key is used", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "Too large", body = Problem, content_type = "application/problem+json"),
         (status = 415, description = "`Content-Type` must be application/json or application/x-ndjson", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "Too many requests; retry after `Retry-After`", body = Problem, content_type = "application/problem+json"),

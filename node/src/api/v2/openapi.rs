@@ -16,7 +16,7 @@ use utoipa::{IntoResponses, OpenApi, ToSchema};
 
 use super::{
     super::{ApiState, PathSegment, codes, error::ApiError},
-    assets, batch, blocks, federation,
+    assets, batch, blocks, federation, idempotency,
     parameters::QueryParameters,
     receipts, schema, select, stream, transactions,
 };
@@ -50,6 +50,10 @@ pub(super) struct Problem {
     /// The transaction's id.
     #[schema(value_type = Option<schema::Id>, nullable = false)]
     id: Option<String>,
+    /// The committed transaction that spent an input. A refusal by a block lacks it; the response to the
+    /// same transaction, sent again, has it.
+    #[schema(value_type = Option<schema::Id>, nullable = false)]
+    spent_by: Option<String>,
     /// The requested height, which is not stored yet.
     #[schema(nullable = false)]
     wanted_height: Option<u64>,
@@ -106,6 +110,7 @@ pub(super) enum CommonFailures {
         batch::post,
         transactions::one,
         transactions::receipt,
+        idempotency::one,
         select::assets,
         assets::one,
         assets::history,

@@ -144,6 +144,11 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 async fn report_on(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    report_of(api, id).await
+}
+
+/// The status of a transaction, with the transaction if it is committed.
+pub(super) async fn report_of(api: &Arc<Api>, id: TransactionId) -> Result<Response, ApiError> {
     let (pending, answer) = status_of(api, id).await?;
     let as_of = answer.height;
     let report = match answer.found {

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! chunk = count (u32) ‖ (id ‖ status)*      the committed transactions of a range of ids
-//!       ‖ count (u32) ‖ (output ‖ spender)* their spent outputs
+//!       ‖ count (u32) ‖ (output ‖ spender)* their spent outputs, and used idempotency keys
 //!       ‖ steps                             their unspent outputs; each part is sorted
 //! ```
 
@@ -101,7 +101,7 @@ impl Embedded {
     /// The approximate number of outputs, spent or not: a measure of the work to execute all blocks.
     pub fn output_count(&self) -> u64 {
         let state = self.shared.state.read();
-        let pending: usize = state.pending.blocks().map(|(_, rows)| rows.spent.len()).sum();
+        let pending: usize = state.pending.blocks().map(|(_, rows)| rows.spenders().count()).sum();
         let indexed = self.shared.index.read().as_ref().map_or(0, Index::spent_count);
         state.outputs.len() + pending as u64 + indexed
     }
@@ -177,7 +177,7 @@ impl Shared {
                 let (place, created) = (rows.place(it.index), it.id == it.asset);
                 (it.id, TransactionStatus::Committed { place, created })
             }));
-            spent.extend(rows.spent.iter().filter(|(at, _)| ids.contains(&at.transaction)));
+            spent.extend(rows.spenders().filter(|(at, _)| ids.contains(&at.transaction)));
         }
         // The index may have taken in pending blocks meanwhile.
         committed.sort_by_key(|(id, _)| *id);
@@ -242,10 +242,11 @@ impl Shared {
         height: Height,
     ) -> Result<Vec<(OutputReference, TransactionId)>, StoreError> {
         if let Some(rows) = self.state.read().pending.rows(height) {
-            return Ok(rows.spent.clone());
+            return Ok(rows.spenders().copied().collect());
         }
         let blocks = Blocks { genesis: &self.genesis, directory: &self.blocks, log: &self.log };
-        Ok(self.of_block(height, || blocks.parse(height, height).remove(0))?.1.spent)
+        let (_, rows) = self.of_block(height, || blocks.parse(height, height).remove(0))?;
+        Ok(rows.spenders().copied().collect())
     }
 
     /// Frees the memory for heights of which no chunk was requested for [`UNUSED_AFTER`].

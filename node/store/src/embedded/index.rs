@@ -244,7 +244,7 @@ impl Index {
             owners_of(&it.row).map(move |owner| (key(owner), it.at.transaction.0))
         });
         self.take_in(&self.owners, outputs, &indexed_block)?;
-        let spent = all().flat_map(|rows| &rows.spent);
+        let spent = all().flat_map(|rows| rows.spenders());
         let spent = spent.map(|(at, spender)| (spenders::key(at), spender.0));
         self.take_in(&self.spenders, spent, &indexed_block)
     }

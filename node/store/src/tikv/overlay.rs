@@ -159,7 +159,7 @@ fn size(rows: &Rows) -> usize {
     200 * (rows.committed.len() + rows.refused.len())
         + 400 * rows.created.len()
         + 160 * owners
-        + 200 * rows.spent.len()
+        + 200 * rows.spenders().count()
         + 4 * rows.ends.len()
         + 256
 }

@@ -11,6 +11,7 @@ use cairn_ledger::{
     block::{self, Block, Header, Place},
     encoding::DecodeError,
     genesis::Genesis,
+    idempotency::IdempotencyKey,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads, View},
 };
@@ -52,6 +53,7 @@ impl Shared {
             let spender = self.spender_in(&at, &found, settled)?;
             let state = match (&entries[&at.transaction], spender) {
                 (None, None) => OutputState::Unknown,
+                (None, Some(user)) if IdempotencyKey::is_row(&at) => OutputState::Spent(user),
                 (None, Some(_)) => {
                     let what = "a spent output does not exist";
                     return Err(self.index.damaged(what));

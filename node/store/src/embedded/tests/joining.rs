@@ -79,6 +79,24 @@ fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
 }
 
 #[test]
+fn a_snapshot_has_the_idempotency_keys_of_its_height() {
+    let (scratch, federation, alice) = (Scratch::new(), Federation::newest(4), key(1));
+    let source = open(&scratch.0, &federation).unwrap();
+    let once = |key, note| crate::testing::create_once(&alice, key, note).bytes;
+    federation.commit(&source, &[once("a", "first")]);
+    let last = federation.commit(&source, &[once("b", "first")]);
+    let snapshot = snapshot_of(&source, 2);
+    let next = federation.commit(&source, &[once("c", "first")]);
+    assert!(snapshot_of(&source, 2) == snapshot, "a later key is in it");
+    let scratch = Scratch::new();
+    let store = open_fetching(&scratch.0, &federation).unwrap();
+    store.install(&last, next.header.state_root, snapshot.into_iter()).unwrap();
+    let again = ["a", "b", "c"].map(|key| once(key, "second"));
+    let (_, changes) = federation.decide(&RetryingStore::new(store), &again);
+    assert_eq!(changes.committed.iter().map(|it| it.1).collect::<Vec<_>>(), [2]);
+}
+
+#[test]
 fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
     let (source, scenario) = stored_scenario();
     let (federation, blocks) = (&scenario.federation, &scenario.blocks);

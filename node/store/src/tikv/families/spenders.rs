@@ -32,10 +32,9 @@ pub(in super::super) fn decode(value: &[u8]) -> Result<(TransactionId, Height), 
     Ok(spender)
 }
 
-/// The rows of the outputs that a block spends.
+/// The rows of the outputs that a block spends, and of the idempotency keys that it uses.
 pub(in super::super) fn rows(rows: &Rows) -> Vec<Pair> {
-    let spent = rows.spent.iter();
-    spent.map(|(at, spender)| (key(at), encode(spender, rows.height))).collect()
+    rows.spenders().map(|(at, spender)| (key(at), encode(spender, rows.height))).collect()
 }
 
 #[cfg(test)]

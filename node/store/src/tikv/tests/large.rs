@@ -69,7 +69,7 @@ fn next(
     let body = vec![Arc::from([b' '; BODY_BYTES]); TRANSACTIONS];
     let outcomes = vec![Outcome::Committed; TRANSACTIONS];
     let block = Block { header, body, outcomes, certificate };
-    (Arc::new(block), Changes { committed, spent: Vec::new(), created, state })
+    (Arc::new(block), Changes { committed, created, ..Changes::none(state) })
 }
 
 fn resident_mib() -> u64 {

@@ -1,0 +1,56 @@
+//! The route that finds the transaction of an idempotency key.
+
+use std::sync::Arc;
+
+use axum::{
+    extract::{Path, State, rejection::PathRejection},
+    http::Uri,
+    response::Response,
+};
+use cairn_base::text::bare;
+use cairn_ledger::idempotency::IdempotencyKey;
+
+use super::{
+    super::{Api, ApiState, error::ApiError},
+    openapi::{CommonFailures, NotFound},
+    parameters::QueryParameters,
+    respond, schema,
+    transactions::{Report, report_of},
+};
+
+/// The transaction of an idempotency key
+///
+/// The committed transaction that has this payer and key in `metadata.$cairn.idempotency`. There is at
+/// most one. After a 404, a transaction with the key may still be pending.
+#[utoipa::path(
+    get,
+    path = "/api/v2/idempotency-keys/{payer}/{key}",
+    operation_id = "get_idempotency_key",
+    tag = "transactions",
+    params(
+        ("payer" = schema::PublicKey, Path, description = "The payer's public key"),
+        ("key" = schema::Id, Path, description = "The key, as in the transaction"),
+    ),
+    responses((status = 200, description = "The transaction and its block", body = Report), NotFound, CommonFailures),
+)]
+pub(super) async fn one(
+    State(api): ApiState,
+    path: Result<Path<(String, String)>, PathRejection>,
+    uri: Uri,
+) -> Response {
+    let key = path.ok().and_then(|Path((payer, hash))| {
+        Some(IdempotencyKey { payer: bare(&payer).parse().ok()?, hash: bare(&hash).parse().ok()? })
+    });
+    respond(report(&api, key, &uri).await)
+}
+
+async fn report(
+    api: &Arc<Api>,
+    key: Option<IdempotencyKey>,
+    uri: &Uri,
+) -> Result<Response, ApiError> {
+    QueryParameters::ask(api, uri, &[]).await?;
+    let key = key.ok_or(ApiError::NotFound)?;
+    let user = api.read(move |query| query.user_of(&key)).await?;
+    report_of(api, user.found.ok_or(ApiError::NotFound)?).await
+}
