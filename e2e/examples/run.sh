@@ -48,6 +48,18 @@ points=$(python points.py issue "Coffee points" 1000)
 python points.py pay "$points" "$bob" 25 >/dev/null
 expect "975 Coffee points" python points.py balance
 expect "has only 975" python points.py pay "$points" "$bob" 976
+payments=()
+for _ in 1 2 3 4 5 6; do
+  python points.py pay "$points" "$bob" 5 >/dev/null &
+  payments+=($!)
+done
+for payment in "${payments[@]}"; do wait "$payment"; done
+expect "945 Coffee points" python points.py balance
+alice=$(cairn key show "$CAIRN_KEY" | awk '{print $3}')
+cairn asset transfer --asset "$points" --to "$alice+$bob:900" >/dev/null
+expect "45 Coffee points $points (and 900 jointly" python points.py balance
+expect "has only 45" python points.py pay "$points" "$bob" 46
+[ "$(python points.py issue "Coffee points" 1000)" != "$points" ]
 
 echo "a contract" >"$data/contract.txt"
 python notary.py stamp "$data/contract.txt" >/dev/null

@@ -10,6 +10,8 @@ import base64
 import hashlib
 import json
 import os
+import secrets
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -20,11 +22,18 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 DIGITS = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 
+# So many inputs fit into a transaction of 64 KiB.
+INPUTS_MAX = 160
+
 Json = dict[str, Any]
 
 
 class Refused(Exception):
     """The ledger did not accept a request. The message says why."""
+
+    def __init__(self, message: str, code: str = "") -> None:
+        super().__init__(message)
+        self.code = code
 
 
 def base58(data: bytes) -> str:
@@ -75,6 +84,11 @@ def canonical(value: Json) -> bytes:
     ).encode()
 
 
+def unique(metadata: Json | None = None) -> Json:
+    """Add a random value to metadata. Equal transactions have one id, and count once."""
+    return {**(metadata or {}), "nonce": secrets.token_hex(16)}
+
+
 def output(public_key: str, amount: int) -> Json:
     """Give an amount to the owner of a key."""
     fingerprint = hashlib.sha256(b"\x30\x22\x80\x20" + from_base58(public_key)).digest()
@@ -110,10 +124,8 @@ class Ledger:
                 answer: Json = json.load(response)
         except urllib.error.HTTPError as error:
             problem = json.load(error)
-            reason = problem.get("reason") or {}
-            raise Refused(
-                reason.get("message") or problem.get("detail") or str(error)
-            ) from error
+            why = problem.get("detail") or str(error)
+            raise Refused(why, problem.get("code", "")) from error
         return answer
 
     def send(
@@ -146,12 +158,20 @@ class Ledger:
             )
             one["fulfillment"] = self.key.sign(unsigned + end.encode())
         transaction["id"] = hashlib.sha3_256(canonical(transaction)).hexdigest()
-        report = self.request(
-            "transactions", {"wait": "committed"}, canonical(transaction)
-        )
-        if report["status"] != "committed":
-            raise Refused(report.get("reason", {}).get("message", report["status"]))
+        self.commit(canonical(transaction))
         return str(transaction["id"])
+
+    def commit(self, transaction: bytes) -> None:
+        """Send a transaction, again while a pending one holds its inputs."""
+        deadline = time.monotonic() + 60
+        while True:
+            try:
+                self.request("transactions", {"wait": "committed"}, transaction)
+                return
+            except Refused as refusal:
+                if refusal.code != "INPUT_PENDING" or time.monotonic() > deadline:
+                    raise
+                time.sleep(0.05)
 
     def create(self, data: Json, amount: int = 1, metadata: Json | None = None) -> str:
         """Create an asset. Its id is that of the transaction."""
@@ -162,23 +182,45 @@ class Ledger:
     def transfer(
         self, asset: str, to: str, amount: int = 1, metadata: Json | None = None
     ) -> str:
-        """Give an amount of an asset to another key. The rest stays here."""
-        spent, held = [], 0
-        for one in self.items(
-            "outputs", public_key=self.key.public, asset_id=asset, spent="false"
-        ):
+        """Give an amount of an asset to another key. Each call pays once."""
+        while True:
+            spent, held = self.choose(asset, amount)
+            outputs = [output(to, amount)]
+            if held > amount:
+                outputs.append(output(self.key.public, held - amount))
+            try:
+                return self.send(
+                    "TRANSFER", {"id": asset}, spent, outputs, unique(metadata)
+                )
+            except Refused as refusal:
+                # Only then a block has given an output to another payment.
+                if refusal.code != "DOUBLE_SPEND":
+                    raise
+
+    def choose(self, asset: str, amount: int) -> tuple[list[Json], int]:
+        """Choose own outputs for an amount, the largest first. Return them and their sum."""
+        own = [one for one in self.unspent(asset_id=asset) if self.is_own(one)]
+        own.sort(key=lambda one: int(one["amount"]), reverse=True)
+        spent: list[Json] = []
+        held = 0
+        for one in own:
+            if len(spent) == INPUTS_MAX:
+                raise Refused(f"one transaction can pay at most {held} of this asset")
             spent.append(
                 {name: one[name] for name in ("transaction_id", "output_index")}
             )
             held += int(one["amount"])
             if held >= amount:
-                break
-        if held < amount:
-            raise Refused(f"{self.key.public} has only {held} of this asset")
-        outputs = [output(to, amount)]
-        if held > amount:
-            outputs.append(output(self.key.public, held - amount))
-        return self.send("TRANSFER", {"id": asset}, spent, outputs, metadata)
+                return spent, held
+        raise Refused(f"{self.key.public} has only {held} of this asset")
+
+    def unspent(self, **query: object) -> list[Json]:
+        """List the unspent outputs that name this key, alone or with others."""
+        return self.items("outputs", public_key=self.key.public, spent="false", **query)
+
+    def is_own(self, one: Json) -> bool:
+        """Say whether an output belongs to this key alone."""
+        return bool(one["public_keys"] == [self.key.public])
 
     def items(self, path: str, **query: object) -> list[Json]:
         """Read a list with all its pages."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from ledger import Key, Ledger, Refused, command_line
+from ledger import Key, Ledger, Refused, command_line, unique
 
 
 def main() -> None:
@@ -28,16 +28,20 @@ def main() -> None:
     ledger = Ledger(chosen.url, Key.read(chosen.key))
 
     if chosen.command == "issue":
-        print(ledger.create({"name": chosen.name}, chosen.amount))
+        print(ledger.create({"name": chosen.name}, chosen.amount, unique()))
     elif chosen.command == "pay":
         print(ledger.transfer(chosen.id, chosen.to, chosen.amount))
     else:
-        held: Counter[str] = Counter()
-        for one in ledger.items("outputs", public_key=ledger.key.public, spent="false"):
+        own: Counter[str] = Counter()
+        joint: Counter[str] = Counter()
+        for one in ledger.unspent():
+            held = own if ledger.is_own(one) else joint
             held[one["asset_id"]] += int(one["amount"])
-        for asset, amount in held.most_common():
-            data = ledger.request(f"assets/{asset}")["data"] or {}
-            print(amount, data.get("name", asset), asset)
+        for asset, _ in (own + joint).most_common():
+            created = ledger.request(f"transactions/{asset}")["transaction"]
+            data = (created["asset"] or {}).get("data") or {}
+            more = f" (and {joint[asset]} jointly with others)" if joint[asset] else ""
+            print(own[asset], data.get("name", asset), f"{asset}{more}")
 
 
 if __name__ == "__main__":

@@ -82,8 +82,10 @@ def main() -> None:
         print(ledger.transfer(chosen.id, chosen.to))
     else:
         for step in ledger.items(f"assets/{chosen.id}/history"):
-            [owner] = step["outputs"][0]["public_keys"]
-            print(step["height"], owner, step["metadata"] or "")
+            owners = "+".join(step["outputs"][0]["public_keys"])
+            record = step["metadata"] or {}
+            record.pop("nonce", None)
+            print(step["height"], owners, record or "")
 
 
 if __name__ == "__main__":
