@@ -122,7 +122,7 @@ LINTED := $(if $(shell command -v clippy-driver),RUSTC_WORKSPACE_WRAPPER="$(CURD
 QUICK := $(LINTED) cargo test --locked --quiet
 # The tests with real processes that `make test` runs. Those with long outages are left to `make test-all`.
 QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
-  everyday:: joining:: machines:: members:: released:: tables::
+  everyday:: joining:: machines:: members:: payments:: released:: tables::
 
 .PHONY: test test-units test-processes
 test: ## Format, lints, unit and golden tests, the simulation, real processes, the demo; needs Rust and a C compiler

@@ -64,6 +64,10 @@ mod members;
 mod mock;
 #[path = "processes/old_machines.rs"]
 mod old_machines;
+#[path = "processes/payments.rs"]
+mod payments;
+#[path = "sim/random.rs"]
+mod random;
 #[path = "processes/receipts.rs"]
 mod receipts;
 #[path = "processes/recovery.rs"]

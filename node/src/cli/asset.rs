@@ -2,10 +2,14 @@
 
 mod create;
 mod history;
+mod idempotency;
 mod import;
+mod list;
 mod recipient;
+mod sending;
 mod show;
 pub(super) mod transfer;
+mod unspent;
 
 use std::{io::Read, path::Path};
 
@@ -16,14 +20,15 @@ use cairn_ledger::{
     limits::TRANSACTION_BYTES_MAX,
     signature::SigningKey,
 };
-use clap::{Args, Subcommand, ValueEnum};
-use serde_json::json;
+use clap::Subcommand;
 
-pub(super) use self::show::{owners, required_signers};
+pub(super) use self::{
+    sending::{Sending, Wait, send},
+    show::{owners, required_signers},
+};
 use super::{
     Context,
-    client::{ApiResponse, BodyKind, Client},
-    interrupt,
+    client::Client,
     json::Json,
     pasted::pasted,
     print::Printed,
@@ -48,7 +53,9 @@ pub(super) enum Command {
         cairn asset transfer --key alice.key --asset ID --to BOB               all of it\n  \
         cairn asset transfer --key alice.key --asset ID --to BOB:3 --to CAROL:2\n  \
         cairn asset transfer --key alice.key --key bob.key --asset ID --to CAROL   owned by both\n  \
-        cairn asset transfer --key alice.key --asset ID --spend TX:0 --to BOB    exactly that output\n\n\
+        cairn asset transfer --key alice.key --asset ID --spend TX:0 --to BOB    exactly that output\n  \
+        cairn asset transfer --key alice.key --asset ID --to BOB:3 --idempotency-key invoice-17\n\n\
+        Each call pays once, also beside others. Only with --idempotency-key or --spend can it be repeated.\n\
         The remainder goes back to the owners of the spent outputs.")]
     Transfer(transfer::Arguments),
     /// Show an asset: its data, the transaction that created it and its current owners
@@ -65,11 +72,11 @@ pub(super) enum Command {
         cairn asset history ID\n  \
         cairn asset history ID --output json | jq .metadata")]
     History(history::Arguments),
-    /// List the assets that a key owns
+    /// List the assets that a key owns, alone or with others
     #[command(after_help = "Examples:\n  \
         cairn asset list --key alice.key\n  \
         cairn asset list --owner PUBLICKEY --output json")]
-    List(history::ListArguments),
+    List(list::Arguments),
     /// Fetch the receipt of a transaction, which proves the federation's decision to anyone
     #[command(after_help = "Example:\n  \
         cairn asset receipt ID > receipt.json\n  \
@@ -102,44 +109,6 @@ pub(super) struct ReceiptArguments {
     connection: Connection,
 }
 
-/// The state of a transaction that a command waits for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum Wait {
-    /// The validator has accepted it into its mempool.
-    Accepted,
-    /// The federation has committed or refused it.
-    #[default]
-    Committed,
-}
-
-impl Wait {
-    /// The value of the API's `wait` parameter.
-    pub(super) fn word(self) -> &'static str {
-        match self {
-            Self::Accepted => "accepted",
-            Self::Committed => "committed",
-        }
-    }
-}
-
-/// Options for a transaction that this command signs.
-#[derive(Debug, Args)]
-pub(super) struct Sending {
-    /// State to wait for
-    #[arg(long, value_enum, ignore_case = true, default_value_t = Wait::Committed)]
-    wait: Wait,
-    /// Print the signed transaction instead of sending it; cairn tx send sends it
-    #[arg(long)]
-    dry_run: bool,
-}
-
-impl Sending {
-    /// Whether the transaction is printed and not sent.
-    pub(super) fn is_dry_run(&self) -> bool {
-        self.dry_run
-    }
-}
-
 pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Create(arguments) => create::run(&arguments, context),
@@ -149,7 +118,7 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
             show::run(&Client::new(&connection, context)?, &id, context)
         }
         Command::History(arguments) => history::run(&arguments, context),
-        Command::List(arguments) => history::list(&arguments, context),
+        Command::List(arguments) => list::run(&arguments, context),
         Command::Receipt(arguments) => receipt(&arguments, context),
     }
 }
@@ -241,63 +210,6 @@ fn typographic(text: &str, error: &JsonError) -> Option<String> {
     Some(format!("line {line}, column {column}: {advice}"))
 }
 
-/// Sends a signed transaction, or prints it with `--dry-run`.
-pub(super) fn send(
-    client: &Client,
-    transaction: &[u8],
-    sending: &Sending,
-) -> Result<Printed, Failure> {
-    let text = String::from_utf8_lossy(transaction);
-    if sending.dry_run {
-        // The text must not change: the id is its hash.
-        return Ok(Printed { table: format!("{text}\n"), json: None });
-    }
-    let made = Json::parse(transaction).map_err(Failure::general)?;
-    let id = made["id"].as_str().unwrap_or_default();
-    let path = format!("/api/v2/transactions?wait={}", sending.wait.word());
-    let unsure = |failure: Failure| {
-        let advice = "it can be sent again without harm, and cairn tx show prints its status";
-        Failure { message: format!("{failure}; it is transaction {id}: {advice}"), ..failure }
-    };
-    let note = format!(
-        "transaction {id} may have been sent, and may still be committed; cairn tx show {id} prints \
-         its status"
-    );
-    let post = || client.post(&path, BodyKind::Json, transaction);
-    let answer = interrupt::explained(note, post).map_err(unsure)?;
-    if answer.status >= 500 {
-        return Err(unsure(answer.error()));
-    }
-    sent(&answer.success()?, &made)
-}
-
-fn sent(answer: &ApiResponse, made: &Json) -> Result<Printed, Failure> {
-    let report = answer.json()?;
-    let id = made["id"].as_str().unwrap_or_default().to_owned();
-    let asset = asset_of(made).unwrap_or_default().to_owned();
-    let outcome = match report["status"].as_str() {
-        Some("committed") => "committed",
-        Some("pending") => "accepted",
-        _ => return Err(Failure::general(format!("{} answered {report}", answer.url))),
-    };
-    let (height, resubmitted) = (report["height"].as_u64(), report["resubmitted"] == true);
-    let fields = if resubmitted {
-        let since = match height {
-            Some(height) => format!("was there already, since block {height}"),
-            None => "was sent before, and waits for a decision".to_owned(),
-        };
-        vec![("transaction", id.clone()), ("asset", asset.clone()), ("status", since)]
-    } else {
-        let block = height.map(|height| ("block", height.to_string()));
-        [(outcome, id.clone()), ("asset", asset.clone())].into_iter().chain(block).collect()
-    };
-    let json = json!({
-        "outcome": outcome, "transaction_id": id, "asset_id": asset, "resubmitted": resubmitted,
-        "height": height, "index": report["index"].as_u64(),
-    });
-    Ok(Printed::fields(&fields, json))
-}
-
 /// The id of the asset that a transaction creates or transfers.
 pub(super) fn asset_of(transaction: &Json) -> Option<&str> {
     match &transaction["asset"]["id"] {
@@ -308,6 +220,8 @@ pub(super) fn asset_of(transaction: &Json) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

@@ -84,8 +84,8 @@ pub(super) struct ApiResponse {
     pub(super) url: String,
     pub(super) status: u16,
     retry_after: Option<Duration>,
-    /// Whether it has the header of an API of Cairn.
-    has_height: bool,
+    /// The height at which it is true. Every response of an API of Cairn has one.
+    pub(super) height: Option<u64>,
     /// Whether its list ended at a limit.
     pub(super) is_incomplete: bool,
     pub(super) body: Vec<u8>,
@@ -226,7 +226,7 @@ impl Client {
         // Without access no answer tells, but the URL does.
         let has_version = url.ends_with("/api/v1") || url.ends_with("/api/v2");
         let doubtful = match answer.status {
-            200..300 => !answer.has_height,
+            200..300 => answer.height.is_none(),
             404 | 405 => true,
             401 | 403 => has_version,
             // Failures of Cairn are JSON with their status.
@@ -376,7 +376,7 @@ fn authorities(path: &Path) -> Result<RootCerts, Failure> {
 fn read(url: &str, mut response: Response<Body>) -> Result<ApiResponse, ureq::Error> {
     let number = |name: &str| response.headers().get(name)?.to_str().ok()?.parse().ok();
     let later = number("retry-after");
-    let has_height = response.headers().contains_key(HEIGHT);
+    let height = number(HEIGHT);
     let is_incomplete = response.headers().contains_key("cairn-incomplete");
     let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec()?;
     let status = response.status().as_u16();
@@ -384,7 +384,7 @@ fn read(url: &str, mut response: Response<Body>) -> Result<ApiResponse, ureq::Er
     let is_pending =
         status >= 500 && Json::parse(&body).is_ok_and(|problem| problem["outcome"] == "unknown");
     let retry_after = later.filter(|_| !is_pending).map(Duration::from_secs);
-    Ok(ApiResponse { url: url.to_owned(), status, retry_after, has_height, is_incomplete, body })
+    Ok(ApiResponse { url: url.to_owned(), status, retry_after, height, is_incomplete, body })
 }
 
 impl ApiResponse {

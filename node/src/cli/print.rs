@@ -133,6 +133,11 @@ impl Row {
         Self { lines: vec![cells], json: json.to_string() }
     }
 
+    /// An item that takes several lines of the table.
+    pub(super) fn lines(lines: Vec<Vec<String>>, json: &impl ToString) -> Self {
+        Self { lines, json: json.to_string() }
+    }
+
     /// An item that only the table shows.
     pub(super) fn table(lines: Vec<Vec<String>>) -> Self {
         Self { lines, json: String::new() }

@@ -4,7 +4,13 @@ use cairn_base::clock;
 use cairn_ledger::transaction::build::{self, Share};
 use clap::Args;
 
-use super::{Sending, json_text, recipient::Recipient, send, signers};
+use super::{
+    Sending,
+    idempotency::{Earlier, Idempotency},
+    json_text,
+    recipient::Recipient,
+    send, signers,
+};
 use crate::{
     cli::{
         Context,
@@ -38,6 +44,8 @@ pub(in crate::cli) struct Arguments {
     #[arg(long)]
     idempotent: bool,
     #[command(flatten)]
+    idempotency: Idempotency,
+    #[command(flatten)]
     sending: Sending,
     #[command(flatten)]
     connection: Connection,
@@ -56,8 +64,27 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     };
     let data = json_text("--data", &arguments.data)?;
     let metadata = json_text("--metadata", &arguments.metadata)?;
+    let key = arguments.idempotency.key(&client, issuer.public())?;
+    let metadata = key.map(|key| key.add_to(&metadata)).unwrap_or(metadata);
     let distinct = (!arguments.idempotent).then(|| issuer.with_entropy(clock::random()));
     let issuer = distinct.as_ref().unwrap_or(issuer);
     let transaction = build::create(&data, &metadata, &shares, issuer).map_err(Failure::general)?;
+    let repeated = || {
+        let found = key.map(|key| Earlier::find(&client, &key, 0)).transpose()?.flatten();
+        let Some(earlier) = found else { return Ok(None) };
+        let outputs = earlier.transaction.outputs().iter().map(|it| (it.amount, &it.condition));
+        let is_same = earlier.has("/asset/data", &data)
+            && earlier.has("/metadata", &metadata)
+            && outputs.eq(shares.iter().map(|it| (it.amount, &it.condition)));
+        match is_same {
+            true => earlier.printed(&arguments.sending).map(Some),
+            false => Err(earlier.differs("other data, metadata or owners")),
+        }
+    };
+    if let Some(printed) = repeated()? {
+        return Ok(printed);
+    }
+    // Another run with the same key may be faster.
     send(&client, &transaction, &arguments.sending)
+        .or_else(|failure| repeated().ok().flatten().ok_or(failure))
 }

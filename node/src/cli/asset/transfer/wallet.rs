@@ -1,0 +1,145 @@
+//! What some keys hold of an asset, and why that does not pay an amount.
+
+use std::collections::HashSet;
+
+use cairn_ledger::{
+    ids::{OutputReference, PublicKey, TransactionId},
+    transaction::build::Spend,
+};
+
+use super::selection::{Room, Selection, select};
+use crate::{
+    cli::{
+        asset::unspent::{Unspent, UnspentPages, can_spend, sum},
+        client::Client,
+    },
+    exit::Failure,
+};
+
+/// The keys that pay, and the asset.
+pub(super) struct Wallet<'a> {
+    pub(super) client: &'a Client,
+    pub(super) keys: &'a [PublicKey],
+    pub(super) asset: TransactionId,
+}
+
+/// Unspent outputs that list the keys of a wallet.
+#[derive(Default)]
+pub(super) struct Holdings {
+    /// They list no other keys.
+    pub(super) own: Vec<Unspent>,
+    /// They list other keys too, which need not sign.
+    pub(super) shared: Vec<Unspent>,
+    /// Other keys have to sign.
+    pub(super) locked: Vec<Unspent>,
+}
+
+impl Holdings {
+    /// The outputs for an amount. Shared ones are spent only if the own ones are too few.
+    pub(super) fn select(&self, amount: Option<u64>, room: Room) -> Selection {
+        match amount.is_some_and(|amount| sum(&self.own) >= amount) {
+            true => select(&self.own, amount, room),
+            false => select(&[&self.own[..], &self.shared].concat(), amount, room),
+        }
+    }
+}
+
+impl Wallet<'_> {
+    /// Reads the outputs, until the oldest ones cover the amount within the room.
+    pub(super) fn holdings(
+        &self,
+        amount: Option<u64>,
+        room: Room,
+        min_height: u64,
+    ) -> Result<Holdings, Failure> {
+        let (mut held, mut seen) = (Holdings::default(), HashSet::new());
+        for key in self.keys {
+            let mut pages = UnspentPages::new(self.client, key, Some(&self.asset), min_height);
+            while let Some(page) = pages.next()? {
+                for output in page.into_iter().filter(|it| seen.insert(it.spend.output)) {
+                    if output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
+                        held.own.push(output);
+                    } else if can_spend(&output.spend.condition, self.keys) {
+                        held.shared.push(output);
+                    } else {
+                        held.locked.push(output);
+                    }
+                }
+                let oldest = &held.own[..room.takes(&held.own)];
+                if amount.is_some_and(|amount| sum(oldest) >= amount) {
+                    return Ok(held);
+                }
+            }
+        }
+        Ok(held)
+    }
+
+    /// The outputs that `--spend` names. The ledger decides whether they are unspent.
+    pub(super) fn named(&self, outputs: &[OutputReference]) -> Result<Vec<Unspent>, Failure> {
+        let one = |output: &OutputReference| {
+            let (name, asset) = (format!("{}:{}", output.transaction, output.index), self.asset);
+            let maker = self.client.transaction(&output.transaction)?;
+            if maker.asset() != asset {
+                self.client.check_asset(&asset)?;
+                let other = maker.asset();
+                return Err(Failure::general(format!(
+                    "{name} is of asset {other}, not of {asset}"
+                )));
+            }
+            let Some(found) = maker.outputs().get(output.index as usize) else {
+                return Err(Failure::general(format!("there is no output {name}")));
+            };
+            let (condition, owners) = (found.condition.clone(), found.public_keys.clone());
+            let spend = Spend { output: *output, condition, owners };
+            if can_spend(&spend.condition, self.keys) {
+                return Ok(Unspent { asset, amount: found.amount, spend });
+            }
+            Err(match spend.owners.iter().any(|owner| self.keys.contains(owner)) {
+                true => self.needs_others(&spend),
+                false => Failure::general(format!("{name} does not belong to {}", self.who())),
+            })
+        };
+        outputs.iter().map(one).collect()
+    }
+
+    /// Why the holdings do not pay the amount.
+    pub(super) fn short(&self, held: &Holdings, amount: Option<u64>) -> Failure {
+        let (who, asset) = (self.who(), self.asset);
+        let spendable = sum(&held.own).saturating_add(sum(&held.shared));
+        let Some(amount) = amount.filter(|_| spendable > 0) else {
+            if let Some(locked) = held.locked.first() {
+                return self.needs_others(&locked.spend);
+            }
+            let verb = if self.keys.len() == 1 { "holds" } else { "hold" };
+            let nothing = format!("{who} {verb} nothing of asset {asset} to spend");
+            return self.client.check_asset(&asset).err().unwrap_or(Failure::general(nothing));
+        };
+        let joint = match sum(&held.locked) {
+            0 => String::new(),
+            locked => {
+                format!(". {locked} more are held jointly, and need the signatures of others")
+            }
+        };
+        Failure::general(format!(
+            "{who} can spend {spendable} of asset {asset}; {amount} were asked for{joint}"
+        ))
+    }
+
+    fn needs_others(&self, spend: &Spend) -> Failure {
+        let others = spend.owners.iter().filter(|key| !self.keys.contains(key));
+        Failure::general(format!(
+            "{} cannot spend asset {} without others: {} of {} have to sign. Not signed by: {}. \
+             cairn tx prepare, with an --owner for each, makes a transaction that each signs alone",
+            self.who(),
+            self.asset,
+            spend.condition.signatures_needed(),
+            spend.owners.len(),
+            others.map(PublicKey::to_string).collect::<Vec<_>>().join(", ")
+        ))
+    }
+
+    /// The keys, for a message.
+    pub(super) fn who(&self) -> String {
+        self.keys.iter().map(PublicKey::to_string).collect::<Vec<_>>().join(" and ")
+    }
+}
