@@ -6,7 +6,10 @@ use std::{
     process::{Command, Stdio},
 };
 
+use cairn_ledger::signature::SigningKey;
+use cairn_node::keys;
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::json;
 
 use super::{
     commands::{Shell, text},
@@ -29,6 +32,10 @@ fn each_row_of_a_table_becomes_an_asset_once() {
     let shown = shell.value(&[&import[..], &["--dry-run"]].concat());
     assert_eq!(shown["assets"], 2001);
     assert_eq!(shown["examples"][1].to_string(), r#"{"bicycle":{"serial":"A-1"},"price":1.5}"#);
+    let price = json!({ "column": "price", "field": "price", "type": "number with decimal comma" });
+    assert_eq!((&shown["columns"][1], &shown["rows"]), (&price, &json!([2, 3, 4, 2002])));
+    let all = shell.says(&[&import[..], &["--dry-run", "--all"]].concat());
+    assert_eq!(all.matches(r#"{"bicycle""#).count(), 2001);
 
     let first = shell.values(&import);
     let again = shell.values(&import);
@@ -51,6 +58,12 @@ fn each_row_of_a_table_becomes_an_asset_once() {
     fs::write(shell.home.join("stock.jsonl"), "{\"kg\":1.5}\r\n\r\n{\"a\":{\"b\":[1]}}").unwrap();
     let shown = shell.value(&["asset", "import", "stock.jsonl", "--dry-run"]);
     assert_eq!(shown["examples"].to_string(), r#"[{"kg":1.5},{"a":{"b":[1]}}]"#);
+
+    // Nobody reads the ids, as after `| head`. Rows remain, so the command fails.
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let done = shell.command(&import).stdout(writer).output().unwrap();
+    assert_eq!(done.status.code(), Some(1), "{}", String::from_utf8_lossy(&done.stderr));
 }
 
 #[test]
@@ -90,6 +103,55 @@ fn an_import_shows_its_progress_and_continues_after_ctrl_c() {
     );
 }
 
+/// The ids are those that commit fca89d8 gave these rows.
+#[test]
+fn an_import_that_an_earlier_version_began_continues_without_second_assets() {
+    let federation = Federation::start("tables-earlier", 1);
+    let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+    keys::write_new(&shell.home.join("shop.key"), &SigningKey::from_seed([7; 32])).unwrap();
+    let half = "Stock of 2026\r\n\r\nSerial no;price;bought;new;note;n\r\n\
+        A-1;1.234,50;31.12.2026;TRUE;\"two\r\nlines\";1,5E-05\r\n\
+        A-2;2,00;01.02.2026 18:30;false;\"say \"\"so\"\"\";-7\r\nA-3; 12,5 ;;;;0\r\n";
+    let flags = ["--key", "shop.key", "--amount", "3", "--metadata", r#"{"by":"shop"}"#];
+    let ids = |line: &[&str]| -> Vec<String> {
+        let reports = shell.values(&[&["asset", "import"], line, &flags].concat());
+        reports.iter().map(|report| text(report, "id").to_owned()).collect()
+    };
+    let of_csv = [
+        "506bda41e46fbec1f6c73de565924320ff2880790bacb18b3d9c2f2ca5790e6a",
+        "5dec86456586ebef029e7e9375da428266e9521fcc9b6e54a4836e0543ce2306",
+        "1a8cf10a5bbaeed1b8cc6af1112726dff7f563515df65643ecf3e5db7cca5569",
+        "6e94015cf694d87ff8ff71575bbc9fdcf4b0b35663bc2a00e66f0730ecc16498",
+        "b6abf3d7ba9c01ab9d24d06f12b838556930af4e1c9a70b47a76e1f1f6d26ad4",
+    ];
+    let csv = ["stock.csv", "--field", "Serial no=bicycle.serial"];
+    fs::write(shell.home.join("stock.csv"), half).unwrap();
+    assert_eq!(ids(&csv), of_csv[..3]);
+    fs::write(shell.home.join("stock.csv"), half.to_owned() + &"A-3;12,5;;;;0\r\n".repeat(2))
+        .unwrap();
+    let compare = [&["asset", "import", "--dry-run", "--new"], &csv[..], &flags].concat();
+    let shown = shell.value(&compare);
+    assert_eq!(
+        (&shown["assets"], &shown["new"], &shown["rows"]),
+        (&json!(5), &json!(2), &json!([8, 9]))
+    );
+    assert_eq!(ids(&csv), of_csv);
+    assert!(shell.says(&compare).contains("5 assets, 0 new"));
+
+    let of_excel = [
+        "7e174fb020fd319feee9d5dc09dfb5bff20ee726fa032cebfb7020d71a3dd704",
+        "a8277983417c3ac009885e840b9b4cf6995e1dc63e8ce52589aacf50e3088a04",
+    ];
+    let of_ods = [
+        "ada33f818191b897699aca9c2930f4d80e2e7143633f354353e0463d42b3910f",
+        "18834cd333f1412f112465d5692032279dab607bf21b8a3ea73549bbf66ac19a",
+    ];
+    for (ending, expected) in [("xlsx", of_excel), ("xls", of_excel), ("ods", of_ods)] {
+        let file = format!("{}/tests/tables/shown.{ending}", env!("CARGO_MANIFEST_DIR"));
+        assert_eq!(ids(&[&file, "--sheet", "plain"]), expected, "{ending}");
+    }
+}
+
 /// A file, flags, and the first asset or parts of the error.
 type Import<'a> = (&'a str, &'a [&'a str], Result<&'a str, &'a [&'a str]>);
 
@@ -111,8 +173,8 @@ fn what_a_table_does_not_say_is_asked_for() {
     let lost = ["--field", "gross=", "--field", "ean="];
     #[rustfmt::skip]
     let table: [Import<'_>; 16] = [
-        ("formulas.xlsx", &[],                 Err(&["row 2", "\"gross\"", "formula without its result", "save it again"])),
-        ("formulas.xlsx", &lost[..2],          Err(&["row 2", "\"ean\"", "more than 15 digits"])),
+        ("formulas.xlsx", &[],                 Err(&["rows 2-3", "\"gross\"", "formula without its result", "save it again"])),
+        ("formulas.xlsx", &lost[..2],          Err(&["rows 2-3", "\"ean\"", "more than 15 digits"])),
         ("formulas.xlsx", &lost,               Ok(r#"{"code":1067,"price":0.3,"serial":"A"}"#)),
         ("formulas.xlsx", &[&lost[..], &["--text", "code"]].concat(), Ok(r#"{"code":"1067","price":0.3,"serial":"A"}"#)),
         ("sums.csv",      &[],                 Err(&["row 4", "totals", "--last 3"])),
@@ -125,7 +187,7 @@ fn what_a_table_does_not_say_is_asked_for() {
         ("groups.csv",    &["--decimal", "comma"], Ok(r#"{"price":1.234,"serial":"A"}"#)),
         ("titled.csv",    &[],                 Err(&["row 1 or row 2", "--header"])),
         ("titled.csv",    &["--header", "2"],  Ok(r#"{"colour":"red","serial":"A-1"}"#)),
-        ("dots.csv",      &[],                 Err(&["row 2", "--field"])),
+        ("dots.csv",      &[],                 Err(&["Serien-Nr.", "--field"])),
         ("dots.csv",      &["--field", "Serien-Nr.=nr"], Ok(r#"{"nr":"x","serial":"A"}"#)),
     ];
     for (file, flags, expected) in table {

@@ -17,6 +17,11 @@ pub(super) enum DateOrder {
 
 impl DateOrder {
     pub(super) const ALL: [Self; 3] = [Self::YearMonthDay, Self::DayMonthYear, Self::MonthDayYear];
+
+    /// The value of `--date`.
+    pub(super) fn name(self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
 }
 
 /// A date, or a date and a time, as workbooks have them: `2026-12-31` or `2026-12-31T18:30:00`. `None` for

@@ -1,12 +1,11 @@
 //! Finds the row of a table that names its columns. A wrong choice would commit wrong assets for ever, so
 //! a doubtful case is an error.
 
-use super::sheet::{Cell, FIRST_ROWS, Row};
-
-/// The number of cells up to the last one with a value.
-pub(super) fn width(row: &Row) -> usize {
-    row.cells.iter().rposition(|cell| *cell != Cell::Empty).map_or(0, |at| at + 1)
-}
+use super::{
+    cells::{Cell, Row},
+    numbers::is_number,
+    sheet::FIRST_ROWS,
+};
 
 /// The index of the header among rows that are not empty: the stated row, or else the first one that
 /// is as long as most are.
@@ -16,11 +15,19 @@ pub(super) fn find(rows: &[Row], stated: Option<u64>) -> Result<usize, String> {
         return found.ok_or_else(|| format!("--header {stated}: that row is empty"));
     }
     let first = &rows[..rows.len().min(FIRST_ROWS)];
-    let alike = |one: &usize| first.iter().filter(|row| width(row) == *one).count();
-    let usual = first.iter().map(width).max_by_key(|width| (alike(width), *width));
+    let alike = |one: &usize| first.iter().filter(|row| row.width() == *one).count();
+    let usual = first.iter().map(Row::width).max_by_key(|width| (alike(width), *width));
     let usual = usual.ok_or("it has no rows")?;
-    let head = first.iter().position(|row| width(row) >= usual).unwrap_or(0);
+    let head = first.iter().position(|row| row.width() >= usual).unwrap_or(0);
     match shorter_header(first, head).or_else(|| header_below_title(first, head)) {
+        None if has_values(&first[head], &first[head + 1..]) => {
+            let number = rows[head].number;
+            Err(format!(
+                "row {number} seems to have values where the columns should have their names: --no-header makes it an \
+                 asset, --header {number} takes it for the names. For one column of decimals with a comma, use \
+                 --separator none"
+            ))
+        }
         None => Ok(head),
         Some(other) => {
             let (one, other) = (rows[head.min(other)].number, rows[head.max(other)].number);
@@ -31,29 +38,62 @@ pub(super) fn find(rows: &[Row], stated: Option<u64>) -> Result<usize, String> {
 
 /// The beginning of a table that goes on in `head` with a further column, which has no name.
 fn shorter_header(rows: &[Row], head: usize) -> Option<usize> {
-    let columns = width(&rows[head.checked_sub(1)?]);
+    let columns = rows[head.checked_sub(1)?].width();
     let continues =
-        |at: &usize| rows[*at].number + 1 == rows[at + 1].number && width(&rows[*at]) == columns;
+        |at: &usize| rows[*at].number + 1 == rows[at + 1].number && rows[*at].width() == columns;
     let first = (0..head).rev().take_while(continues).last()?;
     let is_like_next = rows.get(head + 1).is_some_and(|next| {
         let mut cells = rows[head].cells.iter().zip(&next.cells);
-        cells.any(|(cell, below)| has_digit(cell) && shape(cell) == shape(below))
+        cells.any(|(cell, below)| cell.has_digit() && shape(cell) == shape(below))
     });
     (columns > 1 && is_like_next).then_some(first)
 }
 
-/// The row below `head`, if that looks like a title with a date or a number, and this one like names.
+/// The row below `head`, if that looks like a comment or a title with a number, and this one like names.
 fn header_below_title(rows: &[Row], head: usize) -> Option<usize> {
     let [title, names, values @ ..] = &rows[head..] else { return None };
-    let has_digits = |row: &Row| row.cells.iter().any(has_digit);
+    let has_digits = |row: &Row| row.cells.iter().any(Cell::has_digit);
     let is_complete =
-        !names.cells[..width(names)].contains(&Cell::Empty) && width(names) >= width(title);
+        !names.cells[..names.width()].contains(&Cell::Empty) && names.width() >= title.width();
     let is_title = has_digits(title) && is_complete && !has_digits(names);
-    (is_title && !values.is_empty() && values.iter().all(has_digits)).then_some(head + 1)
+    let is_comment = ["# ", "//"].iter().any(|mark| title.cell(0).shown().starts_with(mark));
+    let is_doubtful =
+        (is_title && values.iter().all(has_digits)) || (is_comment && !has_digits(names));
+    (is_doubtful && !values.is_empty()).then_some(head + 1)
 }
 
-fn has_digit(cell: &Cell) -> bool {
-    cell.name().contains(|c: char| c.is_ascii_digit())
+/// Whether a row has only numbers, or a cell that is like the values below it.
+fn has_values(head: &Row, below: &[Row]) -> bool {
+    let is_year = |cell: &Cell| cell.shown().parse().is_ok_and(|it| (1900..2100).contains(&it));
+    let letters = |cell: &Cell| cell.shown().replace(|c: char| c.is_ascii_digit(), "");
+    // A header that a later page repeats has no values.
+    let is_other =
+        |row: &&Row| head.filled().any(|(at, cell)| cell.shown() != row.cell(at).shown());
+    let is_value = |(at, cell): (usize, &Cell)| {
+        let column = below.iter().filter(is_other).map(|row| row.cell(at));
+        let mut column = column.filter(|other| **other != Cell::Empty).peekable();
+        if column.peek().is_none() {
+            return false;
+        }
+        let count = column.clone().count();
+        let most = |is_alike: &dyn Fn(&Cell) -> bool| {
+            2 * column.clone().filter(|other| is_alike(other)).count() > count
+        };
+        match cell.shown() {
+            _ if is_year(cell) => most(&is_year),
+            text if is_number(text) => most(&|other| is_number(other.shown())),
+            text if text.contains('@') => most(&|other| other.shown().contains('@')),
+            _ if cell.has_digit() => {
+                most(&|other| other.has_digit() && letters(other) == letters(cell))
+            }
+            // A column `sold` may have the value `sold`.
+            text => {
+                text.starts_with(char::is_uppercase)
+                    && column.clone().any(|other| other.shown() == text)
+            }
+        }
+    };
+    head.filled().all(|(_, cell)| is_number(cell.shown())) || head.filled().any(is_value)
 }
 
 /// The text with one `9` for each run of digits, and one `a` for each run of letters.
@@ -63,7 +103,7 @@ fn shape(cell: &Cell) -> Vec<char> {
         _ if c.is_alphabetic() => 'a',
         _ => c,
     };
-    let mut classes: Vec<char> = cell.name().chars().map(class).collect();
+    let mut classes: Vec<char> = cell.shown().chars().map(class).collect();
     classes.dedup();
     classes
 }

@@ -1,86 +1,165 @@
-//! Recognises a last row with totals, which is no asset.
+//! Recognises rows with totals, by their labels and by their sums.
 
 use super::{
-    sheet::{Cell, Row},
-    values::{Decimal, number},
+    cells::{Cell, Row},
+    names::words,
+    numbers::{Decimal, number},
 };
-use crate::cli::json::Json;
 
 /// What such a row is called.
-const NAMES: [&str; 15] = [
-    "total",
-    "totals",
-    "totaal",
-    "totale",
-    "grand total",
-    "sum",
-    "summe",
-    "gesamt",
-    "somme",
-    "suma",
-    "soma",
-    "итого",
-    "合計",
-    "合计",
-    "总计",
-];
+const LABELS: &str = "total totals subtotal subtotals sum average totaal subtotaal totale totali subtotale \
+    totales totaux summe zwischensumme gesamt gesamtsumme insgesamt ergebnis gesamtergebnis übertrag somme \
+    suma soma summa totalt ialt yhteensä razem ogółem celkem skupaj kokku kopā viso gesamtbetrag gesamtwert \
+    spolu összesen toplam ukupno σύνολο итого итог \
+    всего разом всього المجموع الإجمالي कुल jumlah รวม 合計 小計 総計 總計 合计 小计 总计 합계 소계 총계";
 
-/// Whether the last row has totals: it is called so, or it has no text and a number is the sum of those
-/// above.
-pub(super) fn ends_with_total(rows: &[Row]) -> bool {
-    let Some((last, above)) = rows.split_last().filter(|(_, above)| above.len() > 1) else {
-        return false;
-    };
-    let is_name = |cell: &Cell| {
-        let name = cell.text().map(|text| text.trim_end_matches([':', ' ']).to_lowercase());
-        name.is_some_and(|name| NAMES.contains(&&*name))
-    };
-    let is_text = |cell: &Cell| *cell != Cell::Empty && value(cell).is_none();
-    let is_sum = |(at, cell): (usize, &Cell)| {
-        let sum: f64 = above.iter().filter_map(|row| value(row.cells.get(at)?)).sum();
-        value(cell).is_some_and(|value| value != 0.0 && (value - sum).abs() <= sum.abs() * 1e-9)
-    };
-    last.cells.iter().any(is_name)
-        || (!last.cells.iter().any(is_text)
-            && above.iter().any(|row| row.cells.iter().any(is_text))
-            && last.cells.iter().enumerate().any(is_sum))
+/// Words that only qualify a label.
+const QUALIFIERS: [&str; 7] = ["grand", "sub", "sous", "general", "général", "geral", "generale"];
+
+/// How much a sum may differ from its total, as a share of it.
+const TOLERANCE: f64 = 1e-9;
+
+/// Numbers up to this one are often sums by chance.
+const SMALL_MAX: f64 = 20.0;
+
+/// The rows with assets so far.
+pub(super) struct Totals {
+    all: Sums,
+    /// Those since the last row that is no asset.
+    section: Sums,
 }
 
-fn value(cell: &Cell) -> Option<f64> {
-    let text = match cell {
-        Cell::Typed(Json::Number(text)) => text.clone(),
-        Cell::Text(text) => {
-            number(text, Decimal::Point).or_else(|| number(text, Decimal::Comma))?
-        }
-        Cell::Typed(_) | Cell::Empty | Cell::Lost(_) => return None,
-    };
-    text.parse().ok()
+#[derive(Clone)]
+struct Sums {
+    rows: usize,
+    columns: Vec<Sum>,
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+#[derive(Clone, Copy, Default)]
+struct Sum {
+    filled: usize,
+    with_digits: usize,
+    /// With each of the decimal marks.
+    sums: [f64; 2],
+    largest: f64,
+}
 
-    #[test]
-    fn a_last_row_with_totals_is_recognised() {
-        let ends_so = |text: &str| {
-            let row =
-                |line: &str| Row { number: 1, cells: line.split(';').map(Cell::of).collect() };
-            ends_with_total(&text.split('\n').map(row).collect::<Vec<_>>())
-        };
-        #[rustfmt::skip]
-        let table = [
-            ("A;2\nB;1\nTotal;3",                    true,  "by its name"),
-            ("1;A;2,5\n2;B;1\n;Summe:;",             true,  "in another language and column"),
-            ("A;2,50\nB;1,25\n;3,75",                true,  "by its sum alone"),
-            ("A;1\nB;2\nC;3",                        false, "a row like the others"),
-            ("1;5\n2;7\n3;12",                       false, "a table of numbers"),
-            ("A;2\nB;1\n;4",                         false, "another number"),
-            ("A;2\nTotal;2",                         false, "two rows are too few to tell"),
-            ("A;2\nB;1\nTotal eclipse;3",            false, "a longer name"),
-        ];
-        for (text, expected, why) in table {
-            assert_eq!(ends_so(text), expected, "{why}");
+#[derive(Clone, Copy, PartialEq)]
+enum Label {
+    /// `Total`
+    Whole,
+    /// `Total assets`, but also `Total Recall`
+    Part,
+}
+
+impl Totals {
+    pub(super) fn new(width: usize) -> Self {
+        let sums = Sums { rows: 0, columns: vec![Sum::default(); width] };
+        Self { all: sums.clone(), section: sums }
+    }
+
+    pub(super) fn add(&mut self, row: &Row) {
+        let cells: Vec<_> =
+            row.filled().map(|(at, cell)| (at, values(cell), cell.has_digit())).collect();
+        for sums in [&mut self.all, &mut self.section] {
+            sums.rows += 1;
+            for (at, values, has_digit) in &cells {
+                let (column, [point, comma]) = (&mut sums.columns[*at], values.unwrap_or_default());
+                column.filled += 1;
+                column.with_digits += usize::from(*has_digit);
+                column.sums = [column.sums[0] + point, column.sums[1] + comma];
+                column.largest = column.largest.max(point.min(comma));
+            }
         }
     }
+
+    pub(super) fn end_section(&mut self) {
+        self.section.rows = 0;
+        self.section.columns.fill(Sum::default());
+    }
+
+    /// Whether the row seems to have the totals of those before it.
+    pub(super) fn is_total(&self, row: &Row, is_last: bool) -> bool {
+        let is_usual = |sum: &Sum| 2 * sum.filled > self.all.rows;
+        let mut columns = self.all.columns.iter().enumerate();
+        let has_gap = columns.any(|(at, sum)| is_usual(sum) && *row.cell(at) == Cell::Empty);
+        let label = row.filled().find_map(|(at, cell)| Some((at, label(cell)?)));
+        // A word below identifiers that all have digits.
+        let is_foreign = row.filled().next().is_some_and(|(at, cell)| {
+            !cell.has_digit() && self.all.columns[at].with_digits == self.all.rows
+        });
+        if label.is_none() && !has_gap && !is_foreign && !is_last {
+            return false;
+        }
+        let numbers: Vec<_> = row.filled().filter_map(|(at, it)| Some((at, values(it)?))).collect();
+        let texts: Vec<_> = row.filled().filter(|(_, cell)| values(cell).is_none()).collect();
+        let sums_of = |rows: usize| {
+            let is_sum = |(at, values): &&(usize, [f64; 2])| {
+                [&self.all, &self.section].iter().any(|it| it.has_sum(*at, *values, rows))
+            };
+            numbers.iter().filter(is_sum).count()
+        };
+        let is_rare = numbers.iter().any(|(_, [value, _])| *value > SMALL_MAX);
+        let Some((at, label)) = label else {
+            let lacks_first = row
+                .filled()
+                .next()
+                .is_some_and(|(at, _)| self.all.columns[..at].iter().any(is_usual));
+            let are_sums = |rows| !numbers.is_empty() && sums_of(rows) == numbers.len();
+
+            return match texts[..] {
+                _ if is_foreign => are_sums(2),
+                [(_, text)] if !has_gap => !text.has_digit() && is_rare && are_sums(3),
+                _ if !has_gap => false,
+                [] => are_sums(2) || (lacks_first && sums_of(2) > 0),
+                // A label in another language. Identifiers have digits.
+                [(_, text)] => !text.has_digit() && are_sums(if is_last { 2 } else { 3 }),
+                _ => false,
+            };
+        };
+        let is_first = row.filled().next().is_some_and(|(first, _)| first == at);
+        let is_large = |(at, [point, comma]): &(usize, [f64; 2])| {
+            self.section.rows > 1 && point.max(*comma) > self.section.columns[*at].largest
+        };
+        let is_alone = has_gap && texts.len() == 1;
+        // `Hall, Total of the hall, 150` has no identifier, and `T-3, Total Recall, 150` has one.
+        let names_group = !row.cell(0).has_digit() && is_rare;
+        (has_gap && sums_of(1) > 0 && (is_first || is_alone))
+            || ((is_first || has_gap || names_group || label == Label::Whole) && sums_of(2) > 0)
+            || match label {
+                Label::Whole => is_alone || (is_first && (has_gap || is_last || texts.len() == 1)),
+                Label::Part => is_alone && numbers.iter().any(is_large),
+            }
+    }
+}
+
+impl Sums {
+    /// Whether a value is the sum of a column that has at least so many.
+    fn has_sum(&self, at: usize, values: [f64; 2], rows: usize) -> bool {
+        let Sum { filled, sums, .. } = self.columns[at];
+        let is_sum =
+            |(value, sum): (f64, f64)| value != 0.0 && (value - sum).abs() <= sum.abs() * TOLERANCE;
+        filled >= rows && values.into_iter().zip(sums).any(is_sum)
+    }
+}
+
+fn label(cell: &Cell) -> Option<Label> {
+    let Cell::Text(text, _) = cell else { return None };
+    let mut words = words(text);
+    words.retain(|word| !QUALIFIERS.contains(&word.as_str()));
+    let is_label =
+        |word: &String| LABELS.contains(word.as_str()) && LABELS.split(' ').any(|it| it == word);
+    match &words[..] {
+        [word] if is_label(word) && !cell.has_digit() => Some(Label::Whole),
+        [first, ..] if is_label(first) => Some(Label::Part),
+        [.., last] if is_label(last) => Some(Label::Part),
+        _ => None,
+    }
+}
+
+/// The number of a cell with each of the decimal marks, also that of an amount with its currency.
+pub(super) fn values(cell: &Cell) -> Option<[f64; 2]> {
+    let text = cell.shown().trim_matches(['$', '€', '£', '¥', '%', ' ', '\u{a0}']);
+    let [point, comma] = Decimal::ALL.map(|decimal| number(text, decimal)?.parse::<f64>().ok());
+    Some([point.or(comma)?, comma.or(point)?])
 }

@@ -1,27 +1,29 @@
 //! Decides what the values of a column are. A spreadsheet does not say it: `1,234` is a thousand in one
-//! country and a little more than one in another. What is ambiguous is an error, never a guess.
+//! country and a little more than one in another. What is ambiguous is a doubt, never a guess.
 
-use clap::ValueEnum;
+use std::{
+    collections::{HashMap, HashSet},
+    ops::Range,
+};
 
-use super::days::{DateOrder, date};
+use super::{
+    cells::{Cell, Origin},
+    days::{DateOrder, date},
+    names::Meaning,
+    numbers::{Decimal, is_number, is_shortened, number, stated_number},
+};
+use crate::cli::json::Json;
 
-/// What separates the decimals of numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Decimal {
-    /// 1234.5
-    Point,
-    /// 1234,5
-    Comma,
-}
+/// What spreadsheets of several languages save in place of a result.
+const ERRORS: &str = "#N/A #DIV/0! #REF! #VALUE! #NAME? #NUM! #NULL! #SPILL! #CALC! #ERROR! #NV #WERT! \
+    #BEZUG! #ZAHL! #VALEUR! #NOM? #NOMBRE! #N/D #¡VALOR! #¡REF! #¡DIV/0! #¿NOMBRE? #VALOR! #VALORE! #RIF! \
+    #N/B #WAARDE! #Н/Д #ЗНАЧ! #ДЕЛ/0! #ССЫЛКА!";
 
-impl Decimal {
-    fn char(self) -> char {
-        match self {
-            Self::Point => '.',
-            Self::Comma => ',',
-        }
-    }
-}
+/// What people write for a number that is missing.
+const MISSING: [&str; 9] = ["n/a", "na", "nan", "null", "none", "nil", "unknown", "tbd", "k.a."];
+
+/// The numbers of spreadsheets for the days from 1990 to 2040.
+const RECENT_DAYS: Range<u32> = 32_874..51_136;
 
 /// What the values of a column become.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,248 +36,280 @@ pub(super) enum Kind {
     Boolean,
 }
 
-/// What decides where a file does not.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Stated {
+/// What decides where the values do not.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Hints {
     pub(super) decimal: Option<Decimal>,
     pub(super) date: Option<DateOrder>,
+    pub(super) meaning: Meaning,
+    /// Whether `--number` names the column.
+    pub(super) is_number: bool,
 }
 
-/// The most digits that other programs keep.
-const DIGITS_MAX: usize = 15;
+/// Why a column has no kind. `--text` decides every doubt.
+#[derive(Debug)]
+pub(super) struct Doubt {
+    pub(super) why: String,
+    /// Whether `--number` decides it too.
+    pub(super) may_be_number: bool,
+}
 
-/// The kind of all texts of a column together, each with the number of its row.
-pub(super) fn kind_of<'a>(
-    values: impl Iterator<Item = (u64, &'a str)> + Clone,
-    Stated { decimal, date: order }: Stated,
-) -> Result<Kind, String> {
-    let mut all = values.clone().map(|(_, value)| value).peekable();
-    if all.peek().is_none() {
-        return Ok(Kind::Own);
+/// A text, and the number of its row.
+type Text<'a> = (u64, &'a str);
+
+impl Kind {
+    /// The value; `None` for an empty cell.
+    pub(super) fn json(self, cell: &Cell) -> Option<Json> {
+        let text = cell.shown();
+        let typed = match (self, cell) {
+            (_, Cell::Empty) => return None,
+            (Self::Text, _) => None,
+            (_, Cell::Typed(value)) => Some(value.clone()),
+            (Self::Own, _) => None,
+            (Self::Boolean, _) => Some(Json::Bool(text.eq_ignore_ascii_case("true"))),
+            (Self::Number(decimal), _) => stated_number(text, decimal).map(Json::Number),
+            (Self::Date(order), _) => date(text, order).map(Json::String),
+        };
+        Some(typed.unwrap_or_else(|| text.into()))
     }
-    if all.clone().all(|value| ["true", "false"].contains(&value.to_ascii_lowercase().as_str())) {
+}
+
+impl Doubt {
+    fn of((row, value): Text<'_>, what: &str) -> Self {
+        Self { why: format!("row {row}: {value:?} {what}"), may_be_number: false }
+    }
+
+    fn or_number(text: Text<'_>, what: &str) -> Self {
+        Self { may_be_number: true, ..Self::of(text, what) }
+    }
+}
+
+/// The kind of the filled cells of a column together, each with the number of its row.
+pub(super) fn kind_of(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
+    let select = |is_wanted: fn(&Cell) -> bool| -> Vec<Text<'_>> {
+        let wanted = cells.iter().filter(|(_, cell)| is_wanted(cell));
+        wanted.map(|(row, cell)| (*row, cell.shown())).collect()
+    };
+    let texts = select(|cell| matches!(cell, Cell::Text(..)));
+    let numbers = select(|cell| matches!(cell, Cell::Typed(Json::Number(_))));
+    let times = select(|cell| matches!(cell, Cell::Typed(Json::String(_))));
+    let formatted = select(|cell| matches!(cell, Cell::Text(_, Origin::Formatted)));
+    if hints.is_number {
+        return if texts.is_empty() { Ok(Kind::Own) } else { stated_numbers(&texts, hints) };
+    }
+    if let (Some(number), false) = (numbers.first(), times.is_empty()) {
+        return Err(Doubt::or_number(*number, "is a number, and others are dates or times"));
+    }
+    let is_serial = |(_, cell): &(u64, &Cell)| {
+        let days = cell.shown().split(['.', ',']).next().and_then(|days| days.parse().ok());
+        days.is_some_and(|days| RECENT_DAYS.contains(&days))
+    };
+    if let [(row, first), ..] = cells
+        && hints.meaning == Meaning::Date
+        && formatted.is_empty()
+        && cells.iter().all(is_serial)
+    {
+        let what =
+            "may be a date as a spreadsheet counts it: format the column as dates, and save again";
+        return Err(Doubt::or_number((*row, first.shown()), what));
+    }
+    match (&texts[..], &formatted[..], &numbers[..]) {
+        ([], ..) => return Ok(Kind::Own),
+        (_, [_, ..], []) => return Ok(Kind::Text),
+        _ => {}
+    }
+    if let Some(error) = texts.iter().find(|(_, text)| is_error(text)) {
+        return Err(Doubt::of(*error, "is an error of a spreadsheet: correct it"));
+    }
+    let kind = kind_of_texts(&texts, hints, has_words(cells))?;
+    let is_marked = |cell: &Cell| matches!(cell, Cell::Text(_, Origin::Quoted | Origin::Stored));
+    match (kind, formatted.first()) {
+        (Kind::Number(_), Some(text)) => {
+            Err(Doubt::or_number(*text, "is formatted as text, and others are numbers"))
+        }
+        (Kind::Number(_), None)
+            if hints.meaning != Meaning::Quantity && cells.iter().all(|it| is_marked(it.1)) =>
+        {
+            Err(Doubt::or_number(texts[0], "looks like a number, and the file has it as a text"))
+        }
+        (Kind::Number(_), None) => Ok(kind),
+        _ if numbers.is_empty() || has_words(cells) => Ok(kind),
+        _ => Err(no_number(&texts)),
+    }
+}
+
+fn kind_of_texts(texts: &[Text<'_>], hints: Hints, has_words: bool) -> Result<Kind, Doubt> {
+    let is_boolean = |text: &str| ["true", "false"].iter().any(|it| it.eq_ignore_ascii_case(text));
+    if texts.iter().all(|(_, text)| is_boolean(text)) {
         return Ok(Kind::Boolean);
     }
-    if let Some(kind) = dates(values.clone(), order)? {
+    if let Some(kind) = dates(texts, hints)? {
         return Ok(kind);
     }
-    // Spreadsheets shorten long numbers when they save a table, and the digits are lost.
-    if let Some((row, value)) = values.clone().find(|(_, value)| is_shortened(value)) {
-        return Err(format!(
-            "row {row}: {value:?} is how a spreadsheet shortens long numbers: format the column as text or without an exponent, and save again"
-        ));
+    if let Some(text) = texts.iter().find(|(_, text)| is_shortened(text)) {
+        let what = "is how a spreadsheet shortens long numbers: format the column as text or without an \
+                    exponent, and save again";
+        return Err(Doubt {
+            may_be_number: no_number(texts).may_be_number,
+            ..Doubt::of(*text, what)
+        });
     }
-    let possible: Vec<_> = [Decimal::Point, Decimal::Comma]
-        .into_iter()
-        .filter(|it| decimal.is_none_or(|wanted| wanted == *it))
-        .filter(|it| all.clone().all(|value| number(value, *it).is_some()))
-        .collect();
-    match possible[..] {
-        [] => {
-            // A column of numbers that gets one text would change all assets that were made from it before.
-            let is_number = |value: &str| {
-                [Decimal::Point, Decimal::Comma].iter().any(|it| number(value, *it).is_some())
-            };
-            let other = values.clone().find(|(_, value)| !is_number(value));
-            match other.filter(|_| all.clone().any(is_number)) {
-                None if all.clone().all(is_number) => Err(
-                    "its numbers do not all have the same decimal mark, or not that of --decimal"
-                        .to_owned(),
-                ),
-                None => Ok(Kind::Text),
-                Some((row, value)) => {
-                    Err(format!("row {row}: {value:?} is no number, and others are"))
-                }
-            }
+    match texts.iter().filter(|(_, text)| is_number(text)).count() {
+        numbers if numbers == texts.len() => {
+            let decimal = decimal_of(texts, hints, number)?;
+            identifiers(texts, decimal, hints).map_or(Ok(Kind::Number(decimal)), Err)
         }
-        [one] => Ok(Kind::Number(one)),
-        _ => {
-            let differs =
-                |value: &str| number(value, Decimal::Point) != number(value, Decimal::Comma);
-            match values.clone().find(|(_, value)| differs(value)) {
-                None => Ok(Kind::Number(Decimal::Point)),
-                Some((row, value)) => Err(format!(
-                    "row {row}: {value:?} can mean two numbers: --decimal point or --decimal comma says which"
-                )),
-            }
-        }
+        0 => Ok(Kind::Text),
+        _ if has_words => Ok(Kind::Text),
+        // A column of numbers that gets one text would change all assets that were made from it before.
+        _ => Err(no_number(texts)),
     }
+}
+
+/// Whether the first value and most others are words, as in a list of titles that has `1984`. No shorter
+/// version of such a file had a column of numbers.
+fn has_words(cells: &[(u64, &Cell)]) -> bool {
+    let is_word = |(_, cell): &(u64, &Cell)| {
+        let is_missing = MISSING.iter().any(|it| it.eq_ignore_ascii_case(cell.shown()));
+        matches!(cell, Cell::Text(text, _) if text.starts_with(char::is_alphabetic) && !is_missing)
+    };
+    cells.first().is_some_and(is_word)
+        && 2 * cells.iter().filter(|cell| is_word(cell)).count() > cells.len()
+}
+
+fn is_error(text: &str) -> bool {
+    let is_too_narrow = text.len() > 3 && text.bytes().all(|byte| byte == b'#');
+    text.starts_with('#') && (is_too_narrow || ERRORS.split_whitespace().any(|it| it == text))
+}
+
+fn is_stated_number(text: &str) -> bool {
+    Decimal::ALL.iter().any(|decimal| stated_number(text, *decimal).is_some())
+}
+
+fn no_number(texts: &[Text<'_>]) -> Doubt {
+    let other = texts.iter().find(|(_, text)| !is_number(text)).unwrap_or(&texts[0]);
+    let may_be_number = texts.iter().all(|(_, text)| is_stated_number(text));
+    Doubt { may_be_number, ..Doubt::of(*other, "is no number, and others are") }
+}
+
+fn stated_numbers(texts: &[Text<'_>], hints: Hints) -> Result<Kind, Doubt> {
+    match texts.iter().find(|(_, text)| !is_stated_number(text)) {
+        Some(other) => Err(Doubt::of(*other, "is no number, which --number asks for")),
+        None => decimal_of(texts, hints, stated_number).map(Kind::Number),
+    }
+}
+
+/// The decimal mark with which `parse` reads all texts.
+fn decimal_of(
+    texts: &[Text<'_>],
+    hints: Hints,
+    parse: fn(&str, Decimal) -> Option<String>,
+) -> Result<Decimal, Doubt> {
+    let misfit = |decimal| texts.iter().find(|(_, text)| parse(text, decimal).is_none());
+    let differs =
+        |(_, text): &&Text<'_>| parse(text, Decimal::Point) != parse(text, Decimal::Comma);
+    match (hints.decimal, misfit(Decimal::Point), misfit(Decimal::Comma)) {
+        (Some(stated), ..) => misfit(stated).map_or(Ok(stated), |text| {
+            Err(Doubt::of(*text, "does not have the decimal mark of --decimal"))
+        }),
+        (None, Some(text), Some(_)) => {
+            Err(Doubt::of(*text, "does not have the same decimal mark as others"))
+        }
+        (None, Some(_), None) => Ok(Decimal::Comma),
+        (None, None, Some(_)) => Ok(Decimal::Point),
+        (None, None, None) => texts.iter().find(differs).map_or(Ok(Decimal::Point), |text| {
+            let what = "can mean two numbers: --decimal point or --decimal comma says which";
+            Err(Doubt::of(*text, what))
+        }),
+    }
+}
+
+/// The doubt about numbers that may be identifiers, which would lose a part of their spelling.
+fn identifiers(texts: &[Text<'_>], decimal: Decimal, hints: Hints) -> Option<Doubt> {
+    let find = |is_it: &dyn Fn(&str) -> bool| texts.iter().find(|(_, text)| is_it(text)).copied();
+    let doubt = |text| Some(Doubt::or_number(text, "may be an identifier"));
+    let has_fractions = find(&|text| text.contains(decimal.char())).is_some();
+    let is_address = |text: &str| text.parse::<std::net::Ipv4Addr>().is_ok();
+    match hints.meaning {
+        _ if !has_fractions && find(&is_address).is_some() => return doubt(find(&is_address)?),
+        Meaning::Quantity => return None,
+        Meaning::Identifier => return doubt(find(&|text| text.parse::<i64>().is_err())?),
+        Meaning::Date | Meaning::Unknown => {}
+    }
+    if has_fractions {
+        return equal_numbers(texts).filter(|_| decimal == Decimal::Point);
+    }
+    // Identifiers have about one length, and quantities do not.
+    let lengths: HashSet<usize> = texts.iter().map(|(_, text)| text.len()).collect();
+    let is_varied = lengths.len() > 1 && lengths.iter().any(|length| *length <= "999 999".len());
+    if is_varied && find(&|text| text.contains('.')).is_none() {
+        return None;
+    }
+    // Only groups of three digits suggest thousands. Phones, parts and lists have them too.
+    let is_list = |text: &str| text.split(',').all(|group| group.len() == 3) && text.contains(',');
+    let is_doubtful = |text: &str| match hints.decimal {
+        Some(_) => text.contains(' '),
+        None => {
+            text.contains([' ', '.'])
+                || (is_list(text) && texts.iter().all(|it| it.1.len() % 4 == 3))
+        }
+    };
+    doubt(find(&is_doubtful)?)
+}
+
+/// The doubt about two texts that are one number, as `1998.1` and `1998.10` are.
+fn equal_numbers(texts: &[Text<'_>]) -> Option<Doubt> {
+    let mut spellings = HashMap::new();
+    texts.iter().filter(|(_, text)| text.contains('.')).find_map(|(row, text)| {
+        let other = *spellings.entry(text.trim_end_matches('0')).or_insert(*text);
+        let what = || format!("and {other:?} would be the same number");
+        (other != *text).then(|| Doubt::or_number((*row, text), &what()))
+    })
 }
 
 /// The kind of a column of dates; `None` for others.
-fn dates<'a>(
-    mut values: impl Iterator<Item = (u64, &'a str)> + Clone,
-    stated: Option<DateOrder>,
-) -> Result<Option<Kind>, String> {
-    let orders = DateOrder::ALL.into_iter().filter(|it| stated.is_none_or(|stated| stated == *it));
-    let of_all = |order: &DateOrder| values.clone().all(|(_, value)| date(value, *order).is_some());
+fn dates(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Doubt> {
+    let orders =
+        DateOrder::ALL.into_iter().filter(|it| hints.date.is_none_or(|stated| stated == *it));
+    let of_all = |order: &DateOrder| texts.iter().all(|(_, text)| date(text, *order).is_some());
     let possible: Vec<DateOrder> = orders.clone().filter(of_all).collect();
     if let [order, ref others @ ..] = possible[..] {
-        let differs = |value: &str| others.iter().any(|it| date(value, *it) != date(value, order));
-        return match values.find(|(_, value)| differs(value)) {
-            None => Ok(Some(Kind::Date(order))),
-            Some((row, value)) => Err(format!(
-                "row {row}: {value:?} can mean two days: --date day-month-year or --date month-day-year says which"
-            )),
-        };
+        let differs = |text: &str| others.iter().any(|it| date(text, *it) != date(text, order));
+        if let Some(text) = texts.iter().find(|(_, text)| differs(text)) {
+            let what =
+                "can mean two days: --date day-month-year or --date month-day-year says which";
+            return Err(Doubt::of(*text, what));
+        }
+        return versions(texts, order, hints).map_or(Ok(Some(Kind::Date(order))), Err);
     }
     // One text among dates would change all assets that were made from the column before.
-    let changes =
-        |value: &str| orders.clone().any(|it| date(value, it).is_some_and(|it| it != value));
-    let is_date = |value: &str| orders.clone().any(|it| date(value, it).is_some());
-    if !values.clone().any(|(_, value)| changes(value)) {
+    let changes = |text: &str| orders.clone().any(|it| date(text, it).is_some_and(|it| it != text));
+    let is_date = |text: &str| orders.clone().any(|it| date(text, it).is_some());
+    if !texts.iter().any(|(_, text)| changes(text)) {
         return Ok(None);
     }
-    Err(match values.clone().find(|(_, value)| !is_date(value)) {
-        Some((row, value)) => format!("row {row}: {value:?} is no date, and others are"),
-        None => {
-            let (row, value) = values.next().unwrap_or_default();
-            format!("row {row}: {value:?} has its day, month and year in another order than others")
-        }
+    Err(match texts.iter().find(|(_, text)| !is_date(text)) {
+        Some(text) => Doubt::of(*text, "is no date, and others are"),
+        None => Doubt::of(texts[0], "has its day, month and year in another order than others"),
     })
 }
 
-fn is_shortened(value: &str) -> bool {
-    let parts = value.split_once(['E', 'e']);
-    parts.is_some_and(|(front, exponent)| {
-        let is_number = |text: &str| number(&text.replace(',', "."), Decimal::Point).is_some();
-        let is_complete = |decimal| number(value, decimal).is_some();
-        is_number(front)
-            && exponent.trim_start_matches(['+', '-']).parse::<u32>().is_ok()
-            && ![Decimal::Point, Decimal::Comma].into_iter().any(is_complete)
-    })
-}
-
-/// A number such as `2.4999E+02` without its exponent. `None` if digits before the decimals are
-/// missing.
-fn without_exponent(value: &str, decimal: Decimal) -> Option<String> {
-    let (front, exponent) =
-        value.split_once(['E', 'e']).filter(|it| it.1.starts_with(['+', '-']) && it.1.len() > 2)?;
-    let (exponent, mark) = (exponent.parse::<i8>().ok()?, decimal.char());
-    let (sign, front) = front.strip_prefix('-').map_or(("", front), |rest| ("-", rest));
-    let (whole, fraction) = front.split_once(mark).unwrap_or((front, ""));
-    if whole.len() != 1 || !whole.bytes().chain(fraction.bytes()).all(|it| it.is_ascii_digit()) {
-        return None;
-    }
-    let places = usize::from(exponent.unsigned_abs());
-    let plain = match exponent < 0 {
-        true => format!("{sign}0{mark}{}{whole}{fraction}", "0".repeat(places - 1)),
-        false => {
-            let (moved, rest) = fraction.split_at_checked(places)?;
-            format!("{sign}{whole}{moved}{mark}{rest}")
-        }
+/// The doubt about dates that may be identifiers, as `10.2.2019` is under the name `firmware`.
+fn versions(texts: &[Text<'_>], order: DateOrder, hints: Hints) -> Option<Doubt> {
+    let has_part = |text: &str, is_it: fn(&str) -> bool| text.split('.').any(is_it);
+    let is_only_date =
+        |text: &str| text.contains(':') || has_part(text, |part| part.starts_with('0'));
+    // The versions of a list share their first parts, and days spread over the month.
+    let days: HashSet<u8> =
+        texts.iter().filter_map(|it| it.1.split('.').next()?.parse().ok()).collect();
+    let is_spread = days.len() > 2 && days.iter().any(|day| *day > 12);
+    let doubtful = match hints.meaning {
+        _ if hints.date.is_some() => None,
+        Meaning::Date => None,
+        Meaning::Identifier => texts.iter().find(|it| date(it.1, order).as_deref() != Some(it.1)),
+        _ if is_spread || texts.iter().any(|(_, text)| is_only_date(text)) => None,
+        _ => texts.iter().find(|(_, text)| has_part(text, |part| part.len() == 1)),
     };
-    // The format fills the decimals with zeros.
-    Some(plain.trim_end_matches('0').trim_end_matches(mark).to_owned())
-}
-
-/// The number as JSON writes it. `None` for what is none, for codes like `007`, and for more digits than
-/// other programs keep.
-pub(super) fn number(value: &str, decimal: Decimal) -> Option<String> {
-    let plain = without_exponent(value, decimal);
-    let value = plain.as_deref().unwrap_or(value);
-    let (sign, digits) = match value.strip_prefix(['-', '−']) {
-        Some(rest) => ("-", rest),
-        None => ("", value),
-    };
-    let (whole, fraction) = match digits.split_once(decimal.char()) {
-        Some((whole, fraction)) => (whole, Some(fraction)),
-        None => (digits, None),
-    };
-    let whole = without_groups(whole, decimal)?;
-    let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let is_code = whole.len() > 1 && whole.starts_with('0');
-    let count = whole.len() + fraction.map_or(0, str::len);
-    if !is_digits(&whole) || !fraction.is_none_or(is_digits) || is_code || count > DIGITS_MAX {
-        return None;
-    }
-    // A spreadsheet saves 2.00 as 2, and 2.0 would be another asset than 2.
-    Some(match fraction.filter(|digits| digits.bytes().any(|digit| digit != b'0')) {
-        Some(fraction) => format!("{sign}{whole}.{fraction}"),
-        None => format!("{sign}{whole}"),
-    })
-}
-
-/// Removes separators of thousands.
-fn without_groups(whole: &str, decimal: Decimal) -> Option<String> {
-    let other = if decimal == Decimal::Point { ',' } else { '.' };
-    let Some(separator) = whole.chars().find(|c| !c.is_ascii_digit()) else {
-        return Some(whole.to_owned());
-    };
-    if ![other, ' ', '\u{a0}', '\u{202f}', '\'', '’'].contains(&separator) {
-        return None;
-    }
-    let mut groups = whole.split(separator);
-    let first = groups.next().filter(|group| (1..=3).contains(&group.len()))?;
-    let rest: Vec<&str> = groups.collect();
-    rest.iter().all(|group| group.len() == 3).then(|| format!("{first}{}", rest.concat()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_column_has_one_kind() {
-        let point = Ok(Kind::Number(Decimal::Point));
-        let comma = Ok(Kind::Number(Decimal::Comma));
-        let day_first = Ok(Kind::Date(DateOrder::DayMonthYear));
-        #[rustfmt::skip]
-        let table: [(&[&str], Result<Kind, &str>, &str); 27] = [
-            (&["1", "-2.50", "3"],             point,                      "numbers"),
-            (&["1,5", "2"],                    comma,                      "a comma with one digit after it"),
-            (&["1.234,50", "7"],               comma,                      "as in Germany"),
-            (&["1,234.50", "7"],               point,                      "as in England"),
-            (&["1 234,5", "1\u{a0}000"],       comma,                      "as in France"),
-            (&["1'234.5"],                     point,                      "as in Switzerland"),
-            (&["1,234,567", "1"],              point,                      "groups, twice"),
-            (&["1,234"],                       Err("two numbers"),         "a thousand, or one and some"),
-            (&["1.234"],                       Err("two numbers"),         "the same with a point"),
-            (&["007", "12"],                   Err("\"007\" is no number"), "codes, of which one looks like a number"),
-            (&["007", "012"],                  Ok(Kind::Text),             "codes"),
-            (&["12", "A-17"],                  Err("\"A-17\" is no number"), "one is no number"),
-            (&["31.12.2026", "1.2.2026"],      day_first,                  "dates, as in Germany"),
-            (&["01/02/2026", "13/2/2026"],     day_first,                  "one shows the order of all"),
-            (&["01/02/2026", "2/13/2026"],     Ok(Kind::Date(DateOrder::MonthDayYear)), "as in America"),
-            (&["01/02/2026"],                  Err("two days"),            "January or February"),
-            (&["01/01/2026"],                  day_first,                  "the same day in both orders"),
-            (&["31.12.2026", "sold"],          Err("\"sold\" is no date"), "one is no date"),
-            (&["31.12.2026", "2026-12-31"],    Err("another order"),       "two programs wrote it"),
-            (&["2026-12-31", "sold"],          Ok(Kind::Text),             "what a date would not change"),
-            (&["TRUE", "false"],               Ok(Kind::Boolean),          "yes and no"),
-            (&["4.00638E+12"],                 Err("shortens"),            "digits are lost"),
-            (&["2.4999E+02", "7"],             point,                      "an exponent, and all digits"),
-            (&["1,5E-05"],                     comma,                      "a small number"),
-            (&["1.5", "2,5"],                  Err("same decimal mark"),   "two programs wrote the numbers"),
-            (&["6.62607E-34"],                 Err("exponent"),            "too many places"),
-            (&[],                              Ok(Kind::Own),              "nothing"),
-        ];
-        for (values, expected, why) in table {
-            let found = kind_of((2..).zip(values.iter().copied()), Stated::default());
-            match (found, expected) {
-                (Ok(found), Ok(expected)) => assert_eq!(found, expected, "{why}"),
-                (Err(found), Err(expected)) => assert!(found.contains(expected), "{why}: {found}"),
-                (found, _) => panic!("{why}: {found:?}"),
-            }
-        }
-        let stated = Stated { decimal: Some(Decimal::Comma), date: Some(DateOrder::MonthDayYear) };
-        for (value, kind) in [
-            ("1,234", Kind::Number(Decimal::Comma)),
-            ("01/02/2026", Kind::Date(DateOrder::MonthDayYear)),
-        ] {
-            assert_eq!(kind_of([(2, value)].into_iter(), stated), Ok(kind));
-        }
-        assert_eq!(number("1,234", Decimal::Comma).unwrap(), "1.234");
-        for (value, plain) in [
-            ("2.499900E+02", "249.99"),
-            ("-1E-05", "-0.00001"),
-            ("1.00E+02", "100"),
-            ("0.00E+00", "0"),
-        ] {
-            assert_eq!(number(value, Decimal::Point).as_deref(), Some(plain));
-        }
-        assert_eq!(number("2.00", Decimal::Point).unwrap(), "2");
-        assert_eq!(number("−1.234.567,5", Decimal::Comma).unwrap(), "-1234567.5");
-        assert_eq!(number("1234567890123456", Decimal::Point), None, "too long for other programs");
-    }
+    let what = format!("may be a version or a code: --date {} takes it for a date", order.name());
+    Some(Doubt::of(*doubtful?, &what))
 }

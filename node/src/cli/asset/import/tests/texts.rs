@@ -1,0 +1,254 @@
+//! CSV and JSON.
+
+use super::{Case, check, plan};
+
+fn check_texts(cases: &[Case<'_>]) {
+    check(cases, |text| text.as_bytes().to_vec());
+}
+
+#[test]
+fn a_table_is_the_same_however_it_was_saved() {
+    let clean = "serial,colour,price\nA-17,red,249.99\nB-3,\"sea, green\",7\n";
+    let semicolons = "serial;colour;price\nA-17;red;249,99\nB-3;sea, green;7\n";
+    let files = [
+        clean.to_owned(),
+        clean.replace('\n', "\r\n") + "\u{1a}",
+        clean.replace('\n', "\r"),
+        format!("\u{feff}sep=;\n{semicolons}"),
+        semicolons.replace(';', "\t"),
+        semicolons.replace(';', " | "),
+        format!("Stock of 2026\n\n{clean}"),
+        format!("Stock, March 2026\n{clean}"),
+        format!("Stock of 2026,,\n,,\n{clean}"),
+        clean.replace("A-17,", "\n,,\n A-17 ,"),
+        format!("```csv\n{clean}```\n"),
+        clean.replace("price", "price,").replace("249.99", "249.99,"),
+        format!("\"{}\"", semicolons.trim().replace(';', "\",\"").replace('\n', "\"\n\"")),
+    ];
+    let expected =
+        Ok("{colour:'red',price:249.99,serial:'A-17'} {colour:'sea, green',price:7,serial:'B-3'}");
+    check_texts(&files.each_ref().map(|file| (file.as_str(), "", expected)));
+}
+
+#[test]
+fn rows_have_the_numbers_that_an_editor_shows() {
+    for (text, expected) in [
+        ("a,b\nx,1\ny,2", [2, 3]),
+        ("\n\na,b\n\n\nx,1\n\ny,2\n\n", [6, 8]),
+        ("\r\na,b\r\n\r\nx,1\r\n,\r\ny,2", [4, 6]),
+        ("a,b\n\"x\n\nx\",1\n\ny,2", [2, 6]),
+        ("sep=;\r\n\r\na;b\r\nx;1\r\ny;2", [4, 5]),
+    ] {
+        let assets = plan(text.as_bytes(), "").unwrap().assets;
+        assert_eq!(assets.iter().map(|asset| asset.row).collect::<Vec<_>>(), expected, "{text}");
+    }
+}
+
+#[test]
+fn stray_quotation_marks_lose_neither_rows_nor_characters() {
+    let ditto = "tag,room,item\nT-1,Hall,Desk\nT-2,\",Chair\nT-3,\",Lamp\n";
+    let start = "tag\ttitle\nT-1\t\"Dawn\" (study)\n";
+    let backslash = "tag,item\nT-1,\"Monitor 24\\\" wide\"\n";
+    #[rustfmt::skip]
+    check_texts(&[
+        (ditto,     "",                   Err("line 3…--quotes none")),
+        (ditto,     "--quotes none",      Ok("{item:'Desk',room:'Hall',tag:'T-1'} {item:'Chair',room:'”',tag:'T-2'} {item:'Lamp',room:'”',tag:'T-3'}")),
+        (ditto,     "--quotes standard",  Ok(r"{item:'Desk',room:'Hall',tag:'T-1'} {item:'Lamp',room:',Chair\nT-3,',tag:'T-2'}")),
+        (start,     "",                   Err("line 2…--quotes none")),
+        (start,     "--quotes standard",  Err("line 2")),
+        (start,     "--quotes none",      Ok("{tag:'T-1',title:'”Dawn” (study)'}")),
+        (backslash, "",                   Err("line 2…--quotes backslash")),
+        (backslash, "--quotes backslash", Ok("{item:'Monitor 24” wide',tag:'T-1'}")),
+        ("tag,item\nT-1, \"Desk\"",                          "", Err("line 2…--quotes standard")),
+        ("tag,item\nT-1, \"Desk, oak\"",    "--quotes standard", Ok("{item:'Desk, oak',tag:'T-1'}")),
+        ("a\tb\tc\nT-1\t\"Big\t5\nT-2\tMonitor 24\"\t6",     "", Err("line 2")),
+        ("a,b,c\nT-1,x,y\nT-2,\",\"\nT-3,x,z",               "", Err("line 3")),
+        ("a;b\nT-1;x\nT-2;\"\nT-3;\"\n",                     "", Err("line 3")),
+        ("a;b\r\nx;\"open\r\ny;2",                           "", Err("line 2…no second one")),
+        ("a,b\nT-1,Monitor 24\"\nT-2,27\" one",              "", Ok("{a:'T-1',b:'Monitor 24”'} {a:'T-2',b:'27” one'}")),
+        ("a,b\nT-1,\"1 High St\r\nLeeds, UK\"",              "", Ok(r"{a:'T-1',b:'1 High St\nLeeds, UK'}")),
+        ("a,b,c\nT-1,\"Flat 2, High St,\nLeeds, UK\",5",     "", Ok(r"{a:'T-1',b:'Flat 2, High St,\nLeeds, UK',c:5}")),
+    ]);
+}
+
+#[test]
+fn identifiers_do_not_become_numbers() {
+    #[rustfmt::skip]
+    check_texts(&[
+        ("h;x\na;192.168.100.101",          "",                Err("\"x\"…identifier…--text 'x'…--number 'x'")),
+        ("h;x\na;192.168.100.101",          "--decimal comma", Err("identifier")),
+        ("h;x\na;192.168.100.101",          "--text x",        Ok("{h:'a',x:'192.168.100.101'}")),
+        ("h;x\na;100.200.300",              "",                Err("identifier")),
+        ("h;x\na;100.200.300",              "--number x",      Ok("{h:'a',x:100200300}")),
+        ("h;x\na;100.200.300",              "--decimal comma", Ok("{h:'a',x:100200300}")),
+        ("h;Kaufpreis\na;1.200.300",        "",                Ok("{Kaufpreis:1200300,h:'a'}")),
+        ("h;x\na;612 345 678",              "",                Err("identifier")),
+        ("h;x\na;101,102,103",              "",                Err("identifier")),
+        ("h;x\na;1998.1\nb;1998.10",        "",                Err("row 3…same number")),
+        ("h;price\na;12.50\nb;12.5",        "",                Ok("{h:'a',price:12.50} {h:'b',price:12.5}")),
+        ("h;tariff\na;8528.00",             "",                Err("identifier")),
+        ("h;priceCode\na;1.5",              "",                Err("identifier")),
+        ("id;x\n17;8528.00",                "",                Ok("{id:17,x:8528}")),
+        ("n,x\n1,\"2004.0\"",               "",                Err("has it as a text")),
+        ("n,x\n\"1\",\"2004.0\"",           "",                Ok("{n:1,x:2004}")),
+        ("n,x\n1,\"1,234.5\"",              "",                Ok("{n:1,x:1234.5}")),
+        ("x\n007\n012",                     "",                Ok("{x:'007'} {x:'012'}")),
+        ("x\n007\n12",                      "",                Err("\"007\" is no number…--number")),
+        ("x\n007\n12",                      "--number x",      Ok("{x:7} {x:12}")),
+        ("x\n12345678901234567",            "",                Ok("{x:'12345678901234567'}")),
+        ("x\n12E45\n0E9\nAB123",            "",                Ok("{x:'12E45'} {x:'0E9'} {x:'AB123'}")),
+        ("x\n4.00638E+12",                  "",                Err("shortens")),
+        ("x\n52.5\n43.930599212646484",     "",                Ok("{x:52.5} {x:43.930599212646484}")),
+    ]);
+}
+
+#[test]
+fn a_column_has_one_kind() {
+    #[rustfmt::skip]
+    check_texts(&[
+        ("h;x\na;1.234,50\nb;7",            "", Ok("{h:'a',x:1234.50} {h:'b',x:7}")),
+        ("x\n\"1,234.50\"\n\"1,234,567\"",  "", Ok("{x:1234.50} {x:1234567}")),
+        ("h;x\na;1 234,5\nb;1\u{a0}000",    "", Ok("{h:'a',x:1234.5} {h:'b',x:1000}")),
+        ("x\n1'234.5\n2.4999E+02",          "", Ok("{x:1234.5} {x:249.99}")),
+        ("x\n1.234",                        "", Err("two numbers…--decimal")),
+        ("h;x\na;1.5\nb;2,5",               "", Err("same decimal mark")),
+        ("x\n12\nA-17",                     "", Err("\"A-17\" is no number")),
+        ("x\nn/a\nn/a\n12",                 "", Err("\"n/a\" is no number")),
+        ("x\nDune\n1984\nEmma",             "", Ok("{x:'Dune'} {x:'1984'} {x:'Emma'}")),
+        ("h,x\na,Hall\nb,#N/A",             "", Err("row 3…error of a spreadsheet")),
+        ("x\nTRUE\nfalse",                  "", Ok("{x:true} {x:false}")),
+        ("x\n31.12.2026\n01.02.2026",       "", Ok("{x:'2026-12-31'} {x:'2026-02-01'}")),
+        ("x\n01/02/2026\n2/13/2026",        "", Ok("{x:'2026-01-02'} {x:'2026-02-13'}")),
+        ("x\n01/01/2026",                   "", Ok("{x:'2026-01-01'}")),
+        ("x\n01/02/2026",                   "", Err("two days")),
+        ("x\n31.12.2026\nsold",             "", Err("\"sold\" is no date")),
+        ("x\n31.12.2026\n2026-12-31",       "", Err("another order")),
+        ("x\n2026-12-31\nsold",             "", Ok("{x:'2026-12-31'} {x:'sold'}")),
+        ("firmware\n10.12.2019",            "", Err("version…--date day-month-year")),
+        ("x\n10.2.2019\n11.1.2020",         "", Err("version")),
+        ("x\n10.2.2019",  "--date day-month-year", Ok("{x:'2019-02-10'}")),
+        ("x\n1.2.2019\n7.3.2020\n21.3.2020", "", Ok("{x:'2019-02-01'} {x:'2020-03-07'} {x:'2020-03-21'}")),
+        ("bought\n46095\n46037.5",          "", Err("as a spreadsheet counts")),
+        ("h;x\na;12 500\nb;950",            "", Ok("{h:'a',x:12500} {h:'b',x:950}")),
+        ("Kaufdatum\n10.2.2019",            "", Ok("{Kaufdatum:'2019-02-10'}")),
+    ]);
+}
+
+#[test]
+fn totals_names_and_notes_do_not_become_assets() {
+    let stock = |rest: &str| format!("tag;item;price\nT-1;Desk;100\nT-2;Chair;50,5\n{rest}");
+    let two = "{item:'Desk',price:100,tag:'T-1'} {item:'Chair',price:50.5,tag:'T-2'}";
+    #[rustfmt::skip]
+    check_texts(&[
+        (&stock("Total assets;;150,5"),                    "", Err("row 4…totals…--skip 4 or --last 3…--keep 4")),
+        (&stock("Total assets;;151"),                      "", Err("row 4…totals")),
+        (&stock("Total;;150,5\nPrinted on Monday"),        "", Err("row 4…totals…row 5…note")),
+        (&stock("Total;;150,5\nPrinted on Monday"), "--skip 4-5", Ok(two)),
+        (&stock("Total;;150,5\nPrinted on Monday"),  "--last 3", Ok(two)),
+        (&stock("Subtotal;;150,5\nT-3;Lamp;2\nSubtotal;;2\nGrand total;;152,5"), "", Err("rows 4,6-7…totals")),
+        (&stock(";Zwischensumme:;\nT-3;Lamp;2"),           "", Err("row 4…totals")),
+        (&stock("合計;2 items;150,5"),                     "", Err("row 4…totals")),
+        (&stock("Kokku;;150,5"),                           "", Err("row 4…totals")),
+        (&stock(";;150,5\nT-3;Lamp;2"),                    "", Err("row 4…totals")),
+        (&stock("Tag;Item;Price\nT-3;Lamp;2"),             "", Err("row 4…names of columns")),
+        (&stock("Lamps;;\nT-3;Lamp;2"),                    "", Err("row 4…heading")),
+        (&stock(";;0\n;;0,00"),                            "", Err("rows 4-5…filler")),
+        ("n;item;value\n1;Desk;5\n2;;0\n3;;0",             "", Err("rows 3-4…filler")),
+        ("tag,item\nT-1,Desk\ntag,item\nT-2,Chair",        "", Err("row 3…names of columns")),
+        (&stock("Jami;2 ta;150,5"),                        "", Err("row 4…totals")),
+        ("a,b,n\nHall,x,5\nHall,y,7\nHall,Subtotal,12\nAttic,z,1", "", Err("row 4…totals")),
+        (&stock("T-3;La"),                                 "", Err("row 4…cut short")),
+        ("a,n\nx,100\ny,50\nz,7\nAll rooms,157",           "", Err("row 5…totals")),
+        ("a,n\nx,100\ny,50\nPrinted on Monday,",           "", Err("row 4…note")),
+        ("a,b\nT-1,x\nT-2,y\nT-3,z\n\nroom,floor\nHall,top", "", Err("row 6…names of columns")),
+        ("tag\nT-1\nT-2\n(2 rows)",                        "", Err("row 4…note")),
+        ("| a | b |\n|---|---|\n| x | 1 |",                "", Err("row 2…a line…--skip 2")),
+        ("| a | b |\n|---|---|\n| x | 1 |",        "--skip 2", Ok("{a:'x',b:1}")),
+        ("a;n\nx;2\ny;1\nTotal;3",                 "--last 4", Ok("{a:'x',n:2} {a:'y',n:1} {a:'Total',n:3}")),
+        ("a;n\nTotal;3\ny;1",                      "--keep 2", Ok("{a:'Total',n:3} {a:'y',n:1}")),
+    ]);
+}
+
+#[test]
+fn rows_that_only_resemble_totals_are_assets() {
+    for text in [
+        "title,price\nAlien,10\nHeat,12\nTotal Recall,15",
+        "tag,title,n\nT-1,Alien,1\nT-2,Heat,1\nT-3,Total Recall,2",
+        "title,by,price\nAlien,Scott,10\nHeat,Mann,12\nTotal Recall,,9",
+        "tag,brand,price\nT-1,Shell,5\nT-2,Total,6\nT-3,Total,7",
+        "item,n\nDesk,1\nChair,2\nLamp,3",
+        "tag,item,n\nT-1,Desk,1\nT-2,Chair,2\nT-3,,3\nT-4,,\nT-5,Lamp,0",
+        "a,b\n1,5\n2,7\n3,12",
+        "item,price\nDesk,10\nChair,20\nLamp,30",
+        "id,name,stock\n1,Desk,5\n2,,0\n3,Lamp,1",
+        "item,sold\nDesk,no\nChair,sold\nLamp,sold",
+        "tag,item,note\nT-1,Desk\nT-2,Chair,old\nT-3,Lamp,new\nT-4,Shelf",
+        "name,note\nDesk,old\nChair,\nLamp,new\nShelf,",
+        "country,2025,2026\nPeru,5,6\nChad,7,8",
+    ] {
+        let assets = plan(text.as_bytes(), "").map(|plan| plan.assets.len());
+        assert_eq!(assets, Ok(text.lines().count() - 1), "{text}");
+    }
+}
+
+#[test]
+fn each_column_has_a_name_or_a_flag_gives_it_one() {
+    let (index, list) = (",tag\n0,T-1\n1,T-2", "name\nMeyer, Anna\nKim, Bo");
+    #[rustfmt::skip]
+    check_texts(&[
+        ("a,b\n",                             "",                        Err("no rows")),
+        (index,                               "",                        Err("no name…--field 'column 1='")),
+        (index,                               "--field column_1=",       Ok("{tag:'T-1'} {tag:'T-2'}")),
+        ("a,a\n1,2",                          "",                        Err("two columns…--field 'column 2=a 2'")),
+        ("a,a\n1,2",                          "--field column_2=a_2",    Ok("{a:1,a 2:2}")),
+        ("Inv. no.,$x\nT-1,y",                "",                        Err("--field 'Inv. no.=Inv no'…--field '$x=x'")),
+        ("Inv. no.\nT-1",                     "--field Inv._no.=Inv_no", Ok("{Inv no:'T-1'}")),
+        ("a\nx",                              "--field a=$b",            Err("row 2…--field")),
+        ("a,b\nx,1\ny,2,3\nz,3",              "",                        Err("column 3, row 3…no name")),
+        ("a,b\nx,1\n,2",                      "--field b=",              Err("row 3…--skip 3")),
+        ("T-1,Desk\nT-2,Chair",               "",                        Err("row 1…--no-header…--header 1")),
+        ("Desk,100\nChair,50",                "",                        Err("--no-header")),
+        ("Desk,100",            "--no-header --field column_1=item",     Ok("{column 2:100,item:'Desk'}")),
+        ("price\n1,5\n2,5",                   "",                        Err("--separator none")),
+        ("price\n1,5",                        "--separator none",        Ok("{price:1.5}")),
+        (list,                                "",                        Err("--separator none")),
+        (list,                                "--separator none",        Ok("{name:'Meyer, Anna'} {name:'Kim, Bo'}")),
+        ("a;b, c\nx;1,5",                     "",                        Err("--separator ';'")),
+        ("a~b\nx~1",                          "",                        Err("--separator '~'")),
+        ("a~b\nx~1",                          "--separator ~",           Ok("{a:'x',b:1}")),
+        ("tag   item\nT-1   Desk",            "",                        Err("blanks")),
+        ("a,b\nA-1,x,new\nA-2,y,old",         "",                        Err("row 1 or row 2 may name")),
+        ("# by Ana, today\na,b\nx,y",         "",                        Err("row 1 or row 2 may name")),
+        ("Stock,March 2026\na,b\nA-1,x",      "",                        Err("row 1 or row 2 may name")),
+        ("a,b\nA-1,x\nA-2,x,new\nA-3,y,old\nA-4,z,old", "",              Err("row 1 or row 3 may name")),
+    ]);
+}
+
+#[test]
+fn a_file_is_read_as_what_it_is() {
+    #[rustfmt::skip]
+    check_texts(&[
+        ("// exported\n{\"a\":1}\n# more\n{\"a\":2}",            "", Ok("{a:1} {a:2}")),
+        ("Export\n{\"a\":1,\"b\":2}\n{\"a\":2,\"b\":3}",         "", Err("JSON below")),
+        ("[\n {\"a\": 1}\n]",                                    "", Ok("{a:1}")),
+        ("[1, 2]",                                               "", Err("no JSON object")),
+        ("[tag],[item]\nT-1,Desk",                               "", Ok("{[item]:'Desk',[tag]:'T-1'}")),
+        ("#,item\n#1,Desk",                              "--header 1", Ok("{#:'#1',item:'Desk'}")),
+        ("<a>,<b>\nx,1",                                         "", Ok("{<a>:'x',<b>:1}")),
+        ("<html><table>\n<tr><td>a</td></tr>\n</table></html>",  "", Err("it is HTML")),
+        ("<?xml version=\"1.0\"?>\n<Workbook>\n</Workbook>",     "", Err("it is XML")),
+        ("%PDF-1.7\nx",                                          "", Err("PDF")),
+        ("a\0,\0b\0\n\0x\0,\0y\0",                               "", Err("UTF-16")),
+    ]);
+}
+
+#[test]
+fn one_message_has_all_doubts_and_its_flags_decide_them() {
+    let text = "no.;ip;kg\nT-1;192.168.100.101;1,234\nno.;ip;kg\nT-2;192.168.100.102;2\nTotal;;\n";
+    let flags = "--skip 3,5 --field no.=no --text ip --decimal comma";
+    #[rustfmt::skip]
+    check_texts(&[
+        (text, "",    Err("5 things…--skip 3…--skip 5…--field 'no.=no'…--text 'ip'…--decimal comma")),
+        (text, flags, Ok("{ip:'192.168.100.101',kg:1.234,no:'T-1'} {ip:'192.168.100.102',kg:2,no:'T-2'}")),
+    ]);
+}
