@@ -44,7 +44,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let rollout = Rollout::begin(scenario, &federation)?;
     let volumes = volumes(scenario)?;
 
-    // The commands of docs/guides/kubernetes.md. Helm keeps the values.
+    // The commands of docs/guides/upgrade.md. Helm keeps the values.
     let [crds, operator] = PRESENT;
     helm(scenario, &["upgrade", "cairn-crds", crds])?;
     helm(scenario, &[&["upgrade", "cairn-operator", operator, "--wait"], &SYSTEM[..]].concat())?;
