@@ -37,7 +37,7 @@ test-costs: # instructions and allocations of a transaction in the ledger's rule
 .PHONY: chaos
 chaos: debug ## Breaks a real federation under load and holds the alerts of a real Prometheus against it; SPEED=, ONLY=, KEEP=1. As root
 	@e2e/monitoring/chaos.py --cairn $(TARGET)/debug/cairn --operator $(TARGET)/debug/cairn-operator \
-	  $(if $(ONLY),--only $(ONLY),--report docs/reference/alerts.md) $(if $(SPEED),--speed $(SPEED)) $(if $(KEEP),--keep)
+	  $(if $(ONLY),--only $(ONLY)) $(if $(SPEED),--speed $(SPEED)) $(if $(KEEP),--keep)
 
 .PHONY: tikv-build
 tikv-build: # PD and stores that speak TiKV's protocol, for tests and development; some minutes, once

@@ -7,7 +7,7 @@
 # SCENARIO=...      runs the scenarios whose names begin with this (STORY=... does the same)
 # TIMES=3           runs each this often
 # AT_ONCE=3         runs this many in parallel, if they do not disturb each other
-# REPORT=FILE       writes the results as a Markdown table: docs/internals/e2e.md
+# REPORT=FILE       writes the results as a Markdown table
 # KEEP=1            keeps the cluster running afterwards
 # MEANWHILE=...     a command that runs beside them at the lowest priority, and must succeed too
 # CLUSTER=existing  uses the cluster of the current kubeconfig; scenarios that break nodes are skipped there

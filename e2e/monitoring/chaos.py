@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
 """Tests the alerts: breaks a real federation in several ways, and checks which alerts a real Prometheus fires.
 
-  chaos.py [--cairn PROGRAM] [--operator PROGRAM] [--speed 30] [--only NAME,…] [--report FILE] [--keep]
+  chaos.py [--cairn PROGRAM] [--operator PROGRAM] [--speed 30] [--only NAME,…] [--keep]
 
 It runs four validators under steady load, an operator with an API server and etcd (if they are built), and a Prometheus
 with dashboards/rules. All durations in the rules are divided by --speed: an alert that waits for ten minutes waits for
 twenty seconds here. After each fault exactly the expected alerts must fire; after its repair all of them must end.
 
 Everything runs in namespaces of its own, which needs root. The network has only a loopback interface, so that firewall
-rules affect nothing else, and mounts disappear with the last process. Prints a table; with --report, writes it between
-the markers of that file. Exit code: 0 if everything was as expected, 75 if a program that it needs is missing."""
+rules affect nothing else, and mounts disappear with the last process. Prints a table.
+Exit code: 0 if everything was as expected, 75 if a program that it needs is missing."""
 
 import argparse
 import http.client
@@ -539,15 +539,6 @@ class Chaos:
         return "\n".join(lines) + "\n"
 
 
-def report(path, table, speed):
-    head = f"Written by `make chaos`. Durations were divided by {speed:g}, those of burn rates by {speed * BURN:g}, and none was shorter than {SHORTEST_S} s.\n\n"
-    with open(path) as file:
-        text = file.read()
-    replaced = re.sub(r"(<!-- chaos -->\n).*?(<!-- end of chaos -->)", lambda m: m[1] + head + table + m[2], text, flags=re.S)
-    with open(path, "w") as file:
-        file.write(replaced)
-
-
 def missing(arguments):
     # If Prometheus is not installed, the script unpacks it into a folder and prints the path.
     found = subprocess.run([os.path.join(ROOT, "e2e/monitoring/prometheus.sh")], stdout=subprocess.PIPE, text=True).stdout.strip()
@@ -565,7 +556,6 @@ def main():
     parser.add_argument("--operator", default=os.path.join(ROOT, "target/debug/cairn-operator"))
     parser.add_argument("--speed", type=float, default=30)
     parser.add_argument("--only", type=lambda text: text.split(","))
-    parser.add_argument("--report")
     parser.add_argument("--keep", action="store_true", help="leave the logs where they are")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
@@ -590,8 +580,6 @@ def main():
     finally:
         chaos.processes.end_all()
     print(chaos.table(), end="")
-    if arguments.report and chaos.rows:
-        report(arguments.report, chaos.table(), arguments.speed)
     if arguments.keep or not passed:
         print("logs:", folder)
     else:

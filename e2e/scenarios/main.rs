@@ -62,7 +62,7 @@ struct Arguments {
     /// Folder for support bundles
     #[arg(long, default_value = "target/scenarios", value_name = "FOLDER")]
     bundles: PathBuf,
-    /// Writes the results to this file, as a Markdown table (docs/internals/e2e.md)
+    /// Writes the results to this file, as a Markdown table
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! The results of the scenarios: a table on the terminal, and docs/internals/e2e.md.
+//! The results of the scenarios: a table on the terminal, and in a Markdown file.
 
 use std::{fmt::Write as _, fs, path::Path, time::Duration};
 
@@ -67,7 +67,7 @@ impl Report {
     pub(crate) fn write(&self, file: &Path) -> anyhow::Result<()> {
         let text = format!(
             "# End-to-end scenarios on Kubernetes\n\n\
-             Written by `make e2e REPORT=docs/internals/e2e.md`, from one run on a cluster of three nodes on\n\
+             Written by `make e2e REPORT=FILE`, from one run on a cluster of three nodes on\n\
              one machine of two cores. While each scenario runs, clients create and transfer assets through the\n\
              Service. Afterwards every acknowledged transaction must be on every validator, once, in the same\n\
              blocks. The longest silence is the longest time without an acknowledgement for any client.\n\n{}",

@@ -63,7 +63,7 @@ impl Electorate {
         Self { voters: voters.collect(), total: set.total_power(), federation }
     }
 
-    /// The voters, in the order of the genesis.
+    /// The voters, in the order of the validator set.
     pub fn voters(&self) -> &[Voter] {
         &self.voters
     }

@@ -89,9 +89,9 @@ pub struct RaftConfig {
     pub directory: PathBuf,
     /// The chain of the log. Files and requests of other chains are rejected.
     pub chain: ChainId,
-    /// This validator's index in the genesis record.
+    /// This validator's index in the current validator set.
     pub me: Peer,
-    /// The number of validators in the genesis record. All are members.
+    /// The number of validators in that set. All are members.
     pub validators: u16,
     /// False on a node that lost its disk: it appends through the others, and reads only
     /// blocks.

@@ -85,7 +85,7 @@ pub struct TikvConfig {
     pub space: Space,
     /// The chain. Slots and requests of other chains are rejected.
     pub chain: ChainId,
-    /// The index of this validator in the genesis.
+    /// The index of this validator in the current validator set.
     pub me: Peer,
     /// The number of validators.
     pub validators: u16,

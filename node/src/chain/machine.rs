@@ -91,8 +91,8 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// A machine with the given tip. `me` is the index of this validator in the genesis, if it has
-    /// one. Without `signer` it follows, verifies and serves the chain, but never votes.
+    /// A machine with the given tip. `me` is the index of this validator in the current set, if it
+    /// has one. Without `signer` it follows, verifies and serves the chain, but never votes.
     ///
     /// # Panics
     /// When `signer` is not the key of validator `me`.
