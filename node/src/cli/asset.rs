@@ -23,7 +23,7 @@ use cairn_ledger::{
 use clap::Subcommand;
 
 pub(super) use self::{
-    sending::{Sending, Wait, send},
+    sending::{Sending, Wait, send, send_advising},
     show::{owners, required_signers},
 };
 use super::{

@@ -59,12 +59,26 @@ pub(in crate::cli) fn send(
     transaction: &[u8],
     sending: &Sending,
 ) -> Result<Printed, Failure> {
+    send_advising(client, transaction, sending, |_| None)
+}
+
+/// The same as [`send`]. `advice` has the remedy for the code of a refusal.
+pub(in crate::cli) fn send_advising(
+    client: &Client,
+    transaction: &[u8],
+    sending: &Sending,
+    advice: impl Fn(&str) -> Option<String>,
+) -> Result<Printed, Failure> {
     if sending.dry_run {
         // The text must not change: the id is its hash.
         let text = String::from_utf8_lossy(transaction);
         return Ok(Printed { table: format!("{text}\n"), json: None });
     }
-    let report = post(client, transaction, sending.wait)?.success()?.json()?;
+    let answer = post(client, transaction, sending.wait)?;
+    if let Some(advice) = answer.json().unwrap_or_default()["code"].as_str().and_then(advice) {
+        return Err(answer.error().advise(&advice));
+    }
+    let report = answer.success()?.json()?;
     sent(&report, &Json::parse(transaction).map_err(Failure::general)?)
 }
 

@@ -19,7 +19,7 @@ use super::{ChainFields, Signing, Validators, chain, machines, validators};
 use crate::{
     cli::{
         Context,
-        asset::{send, signers},
+        asset::{send, send_advising, signers},
         client::Client,
         json::Json,
         pasted::pasted,
@@ -182,11 +182,8 @@ pub(super) fn propose(
         note!("this member has proposed that already");
         return Voter { client: &client, key, member }.vote(&client.transaction(&own.id)?, &change);
     }
-    let proposed = send(&client, &bytes, &member.sending).map_err(|failure| {
-        match failure.message.contains("ELECTION_POWER") {
-            true => failure.advise(&power_advice(chain.rules(), known.total_power)),
-            false => failure,
-        }
+    let proposed = send_advising(&client, &bytes, &member.sending, |code| {
+        (code == "ELECTION_POWER").then(|| power_advice(chain.rules(), known.total_power))
     })?;
     if member.sending.is_dry_run() {
         note_equal(open.iter().filter(|it| it.proposes(&change)));

@@ -79,7 +79,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             sent += reports.len();
             bad += reports.iter().filter(|report| !is_taken(report)).count();
             unknown += reports.iter().filter(|report| report["status"] == "unknown").count();
-            unsigned += reports.iter().filter(|report| lacks_signatures(report)).count();
+            let refused = lines(&batch).zip(&reports).filter(|(_, report)| !is_taken(report));
+            unsigned += refused.filter(|(line, _)| lacks_signatures(line)).count();
             progress.at(items.bytes);
             if !rows.print(reports.iter().map(row).collect())? {
                 break;
@@ -111,21 +112,22 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 /// The ids of a batch, as far as they fit in a message.
 fn ids(batch: &[u8]) -> String {
     const SHOWN: usize = 5;
-    let lines = || batch.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
     let id = |line| claimed_id(line).map_or_else(|| "no id".to_owned(), |id| id.to_string());
-    let mut text = lines().take(SHOWN).map(id).collect::<Vec<_>>().join(", ");
-    let rest = lines().count().saturating_sub(SHOWN);
+    let mut text = lines(batch).take(SHOWN).map(id).collect::<Vec<_>>().join(", ");
+    let rest = lines(batch).count().saturating_sub(SHOWN);
     if rest > 0 {
         text.push_str(&format!(", and {rest} more"));
     }
     text
 }
 
-/// Whether it was refused because it has no id yet.
-fn lacks_signatures(report: &Json) -> bool {
-    let reason = &report["reason"];
-    reason["code"] == "TX_ID_MISMATCH"
-        && reason["message"].as_str().is_some_and(|why| why.contains("'None'"))
+fn lines(batch: &[u8]) -> impl Iterator<Item = &[u8]> {
+    batch.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
+}
+
+/// Whether it is a prepared transaction, which gets its id with the last signature.
+fn lacks_signatures(transaction: &[u8]) -> bool {
+    Json::parse(transaction).is_ok_and(|it| it["id"].is_null() && !it["inputs"].is_null())
 }
 
 fn open(file: &Path) -> io::Result<(Box<dyn BufRead>, Option<u64>)> {
