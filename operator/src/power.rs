@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cairn_ledger::genesis::Genesis;
+use cairn_ledger::{genesis::Genesis, quorum};
 
 /// The voting power of each validator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,19 +41,18 @@ impl Power {
     /// Whether this voting power is a quorum: strictly more than two thirds.
     #[must_use]
     pub fn is_quorum(&self, votes: u64) -> bool {
-        u128::from(votes) * 3 > u128::from(self.total) * 2
+        quorum::is_quorum(votes, self.total)
     }
 
     /// The least voting power that is a quorum.
     #[must_use]
     pub fn needed(&self) -> u64 {
-        // The total is at most a quarter of the range of u64, so twice that fits.
-        self.total * 2 / 3 + 1
+        quorum::least_quorum(self.total)
     }
 
     /// How much voting power may be faulty (f) while the federation still decides correctly.
     #[must_use]
     pub fn tolerated(&self) -> u64 {
-        self.total.saturating_sub(1) / 3
+        quorum::tolerated(self.total)
     }
 }

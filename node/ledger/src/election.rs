@@ -17,6 +17,7 @@ use crate::{
     ids::{OutputReference, PublicKey, TransactionId},
     limits::{AMOUNT_MAX, OUTPUTS_MAX, VALIDATORS_MAX, VOTING_POWER_TOTAL_MAX},
     protocol::Protocol,
+    quorum::reaches_thirds,
     refusal::Refusal,
     rules::{OutputRow, OutputState, View},
     transaction::{Operation, Parsed},
@@ -111,7 +112,7 @@ pub(crate) fn check_election(electorate: &Electorate, election: &Parsed) -> Resu
     if election.operation() != Operation::ValidatorElection {
         return Ok(());
     }
-    let is_too_much = |power| u128::from(power) * 3 >= u128::from(electorate.total);
+    let is_too_much = |power| reaches_thirds(power, electorate.total, 1);
     match &electorate.federation {
         Some(federation) => federation.change(election).map(|_| ()),
         None if election.proposed_power().is_some_and(is_too_much) => Err(Refusal::PowerChange),
@@ -170,7 +171,7 @@ pub(crate) fn check_vote(
         }
     }
     let given = electorate.total - left;
-    if u128::from(given) * 3 >= u128::from(electorate.total) * 2 {
+    if reaches_thirds(given, electorate.total, 2) {
         return Err(Refusal::ConclusionUnsupported { election, given, total: electorate.total });
     }
     Ok(())

@@ -26,7 +26,8 @@
 //!     [`federation`]: the validators that vote on a block, and how they change. [`recovery`]: how a
 //!     chain continues after it lost its quorum for good. [`protocol`]: the rules in force, and
 //!     [`upgrade`]: how they change.
-//! 12. [`block`] and [`vote`]: headers, blocks, votes and certificates.
+//! 12. [`block`] and [`vote`]: headers, blocks, votes and certificates. [`quorum`]: shares of the
+//!     voting power.
 //! 13. [`receipt`]: an offline proof that a transaction was decided. The crate `cairn-verifier`
 //!     verifies it. [`trust`]: the recoveries and the checkpoint that a person has confirmed.
 //! 14. [`audit`]: verifies a whole ledger, from the first block to the last.
@@ -48,6 +49,7 @@ pub mod json;
 pub mod limits;
 pub mod merkle;
 pub mod protocol;
+pub mod quorum;
 pub mod receipt;
 pub mod recovery;
 pub mod refusal;

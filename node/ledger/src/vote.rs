@@ -1,6 +1,7 @@
 //! The bytes that validators sign, and the certificate: precommits of more than two thirds of the
 //! voting power.
 
+pub use crate::quorum::is_quorum;
 use crate::{
     block::Header,
     encoding::{DecodeError, Reader, Writer},
@@ -201,11 +202,6 @@ impl Certificate {
         reader.finish()?;
         Ok(Self { height, round, block, signatures })
     }
-}
-
-/// Whether `have` is more than two thirds of `total`.
-pub fn is_quorum(have: u64, total: u64) -> bool {
-    u128::from(have) * 3 > u128::from(total) * 2
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@
 use std::{io::Write, path::Path};
 
 use cairn_ledger::{
-    block::Header, genesis::Validator, ids::PublicKey, recovery::is_recovery,
-    validator_set::ValidatorSet,
+    block::Header, genesis::Validator, ids::PublicKey, quorum::exceeds_thirds,
+    recovery::is_recovery, validator_set::ValidatorSet,
 };
 use cairn_store::replace;
 
@@ -105,7 +105,7 @@ fn has_current_signers(other: &CertifiedHeader, then: &ValidatorSet, now: &Valid
         signers.map(|(index, _)| key_of(&then.validators()[usize::from(*index)])).collect();
     let current = now.validators().iter().filter(|it| signers.contains(&key_of(it)));
     let thirds = if is_recovery(&other.header) { 1 } else { 2 };
-    u128::from(current.map(|it| it.power).sum::<u64>()) * 3 > u128::from(now.total_power()) * thirds
+    exceeds_thirds(current.map(|it| it.power).sum(), now.total_power(), thirds)
 }
 
 #[cfg(test)]

@@ -7,6 +7,8 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use serde_json::json;
 
+use cairn_ledger::quorum::is_quorum;
+
 use super::{Member, federation_members, is_stopped, owned};
 use crate::{
     check::Checked,
@@ -99,7 +101,7 @@ impl Pods {
         let mut left = self.elsewhere + voting.iter().sum::<u64>();
         let leaves_quorum = |power: &&u64| {
             left -= **power;
-            u128::from(left) * 3 > u128::from(self.total) * 2
+            is_quorum(left, self.total)
         };
         voting.iter().take_while(leaves_quorum).count()
     }

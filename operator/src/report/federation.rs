@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use cairn_ledger::quorum;
+
 use super::{
     ReportInput,
     conditions::{ConditionStatus, Finding, running, unasked},
@@ -215,7 +217,7 @@ pub(super) fn trust(input: &ReportInput<'_>) -> TrustStatus {
         *held.entry(domain).or_default() += power;
     }
     let largest = held.values().max().copied().unwrap_or(0);
-    let tolerated = total.saturating_sub(1) / 3;
+    let tolerated = quorum::tolerated(total);
     TrustStatus {
         validators: super::count(validators.len()),
         admin_domains: super::count(held.len()),

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use super::{Details, Federation, Member};
-use crate::{genesis::Validator, refusal::Refusal, transaction::Parsed};
+use crate::{genesis::Validator, quorum::reaches_thirds, refusal::Refusal, transaction::Parsed};
 
 /// Maximum length of an address, in bytes: a DNS name and a port.
 pub(super) const ADDRESS_BYTES_MAX: usize = 260;
@@ -122,7 +122,7 @@ impl Federation {
         };
         let total = self.set.total_power().max(set.total_power());
         let is_smallest = concerned == 1 && self.protocol.allows_smallest_change();
-        if u128::from(concerned) * 3 >= u128::from(total) && !is_smallest {
+        if reaches_thirds(concerned, total, 1) && !is_smallest {
             return Err(Refusal::PowerChange);
         }
         let (elections, proposals_restored) = (Vec::new(), BTreeMap::new());

@@ -12,6 +12,7 @@ use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     genesis::Validator,
     ids::{Height, PublicKey, TransactionId},
+    quorum::least_quorum,
 };
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -84,7 +85,7 @@ async fn who_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let validators = api.query.validators_at(height);
     let total_power = validators.total_power();
     let fields = validators.validators().iter().map(ValidatorFields::of);
-    let quorum = quorum_of(total_power);
+    let quorum = least_quorum(total_power);
     let tip = api.query.history().tip();
     let is_next = parameters.text("height").is_none();
     let elected = tip.record().members().filter(|it| is_next && !it.address.is_empty());
@@ -149,8 +150,11 @@ async fn open_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
         votes: election.votes,
     });
     let total_power = tip.set().total_power();
-    let answer =
-        Elections { total_power, quorum: quorum_of(total_power), elections: elections.collect() };
+    let answer = Elections {
+        total_power,
+        quorum: least_quorum(total_power),
+        elections: elections.collect(),
+    };
     Ok(at(height, Json(answer)))
 }
 
@@ -166,10 +170,6 @@ pub(super) async fn followed(api: &Arc<Api>) -> Result<Height, ApiError> {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     Ok(height)
-}
-
-fn quorum_of(total_power: u64) -> u64 {
-    u64::try_from(u128::from(total_power) * 2 / 3 + 1).unwrap_or(total_power)
 }
 
 impl ValidatorFields {

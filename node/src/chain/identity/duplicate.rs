@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use cairn_ledger::validator_set::ValidatorSet;
+use cairn_ledger::{quorum::includes_correct, validator_set::ValidatorSet};
 
 use cairn_mesh::{Mesh, Peer};
 
@@ -11,7 +11,7 @@ use cairn_mesh::{Mesh, Peer};
 /// have none.
 pub(crate) fn is_more_than_a_third(set: &ValidatorSet, peers: impl Iterator<Item = Peer>) -> bool {
     let power = |peer| set.validators().get(usize::from(peer)).map_or(0, |it| it.power);
-    u128::from(peers.map(power).sum::<u64>()) * 3 > u128::from(set.total_power())
+    includes_correct(peers.map(power).sum(), set.total_power())
 }
 
 /// Returns when enough peers report another process of this validator: why, and what to do.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cairn_ledger::{
     block::{Header, Tip, follows},
     ids::{BlockId, Height},
+    quorum::exceeds_thirds,
     vote::{Certificate, VoteKind},
 };
 
@@ -473,7 +474,7 @@ impl Machine {
         let validators = self.set.validators().iter().zip(0..);
         let signed = validators.filter(|(_, index)| signers & bit(*index) != 0);
         let power: u64 = signed.map(|(validator, _)| validator.power).sum();
-        u128::from(power) * 3 > u128::from(self.set.total_power()) * thirds
+        exceeds_thirds(power, self.set.total_power(), thirds)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The checks of a message before it is queued: membership, voting power and signatures.
 
 use cairn_ledger::{
+    quorum::exceeds_thirds,
     signature::{self, Claim},
     validator_set::ValidatorSet,
     vote::{VoteKind, proposal_sign_bytes, vote_sign_bytes},
@@ -113,7 +114,7 @@ fn holds_more_than(
         // This cannot overflow, because the genesis limits the total power.
         have += validator.ok_or("the signer is not a validator")?.power;
     }
-    if u128::from(have) * 3 > u128::from(set.total_power()) * thirds {
+    if exceeds_thirds(have, set.total_power(), thirds) {
         Ok(())
     } else {
         Err("the signers hold too little power for a certificate")

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use cairn_ledger::{
     ids::{Height, PublicKey},
+    quorum::includes_correct,
     validator_set::ValidatorSet,
 };
 use cairn_mesh::Peer;
@@ -137,11 +138,11 @@ impl ReportedPeers {
         let claims = self.heights.iter();
         let mut heights: Vec<_> = claims.map(|(peer, height)| (*height, power(peer))).collect();
         heights.sort_unstable_by(|a, b| b.cmp(a));
-        let total: u128 = self.powers.iter().map(|power| u128::from(*power)).sum();
+        let total = self.powers.iter().sum();
         let mut passed = 0;
         let enough = heights.into_iter().find(|(_, power)| {
-            passed += u128::from(*power);
-            passed * 3 > total
+            passed += power;
+            includes_correct(passed, total)
         });
         enough.map_or(Height(0), |(height, _)| height)
     }

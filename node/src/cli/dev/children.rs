@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_ledger::quorum::is_quorum;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -146,7 +147,7 @@ async fn watch(
             if settled && let Some(ready) = ready.take() {
                 let (running, all) =
                     (children.iter().filter(|it| !it.ended).count(), children.len());
-                if running * 3 <= all * 2 {
+                if !is_quorum(running as u64, all as u64) {
                     return Err(Failure::general(format!(
                         "only {running} of {all} validators have started, which is no quorum; \
                          DIR/NAME/node.log has the reason"

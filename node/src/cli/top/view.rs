@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use cairn_ledger::quorum::is_quorum;
+
 use super::{
     histogram::Histogram,
     history::{
@@ -407,11 +409,6 @@ fn federation(history: &History, rows: &[ValidatorRow], chain: Option<&str>) -> 
         not_heard: not_heard.unwrap_or_default(),
         ..window(history, chain)
     }
-}
-
-/// Whether a power is more than two thirds of the total.
-fn is_quorum(power: u64, of_all: u64) -> bool {
-    u128::from(power) * 3 > u128::from(of_all) * 2
 }
 
 /// Rates and latencies of the federation.

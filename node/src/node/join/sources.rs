@@ -7,7 +7,7 @@
 use std::{cell::RefCell, collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
-use cairn_ledger::{ids::Height, validator_set::ValidatorSet};
+use cairn_ledger::{ids::Height, quorum::includes_correct, validator_set::ValidatorSet};
 use cairn_mesh::{AskError, Channel, Mesh, Peer};
 use cairn_store::embedded::IdRange;
 use futures_util::future::join_all;
@@ -49,7 +49,7 @@ impl Ask for Mesh {
 /// Whether these validators have more than a third of the voting power.
 pub(super) fn has_a_correct_one(set: &ValidatorSet, peers: impl IntoIterator<Item = Peer>) -> bool {
     let validators = peers.into_iter().filter_map(|peer| set.validators().get(usize::from(peer)));
-    validators.map(|validator| validator.power).sum::<u64>() * 3 > set.total_power()
+    includes_correct(validators.map(|validator| validator.power).sum(), set.total_power())
 }
 
 /// The validators that have the snapshot after a block.
