@@ -13,7 +13,7 @@ use super::{
     manifest::{BlocksFile, GENESIS, Manifest},
     manifest_file::ManifestFile,
     place::Place,
-    reader::{content, summary},
+    reader::summary,
     upstream::Upstream,
 };
 use crate::{
@@ -124,6 +124,14 @@ impl Writer<'_, '_> {
         // Files may have been removed meanwhile.
         if !mark_visible(self.place, &mut self.manifest)?.is_empty() {
             self.repair()?;
+            if let Some(Damage { file, why }) = mark_visible(self.place, &mut self.manifest)?.pop()
+            {
+                self.save()?;
+                return Err(self
+                    .place
+                    .fail(&file, &why)
+                    .advise("something else changes this place"));
+            }
         }
         Ok(self.manifest)
     }
@@ -168,15 +176,13 @@ impl Writer<'_, '_> {
     ) -> Result<CertifiedChain, Failure> {
         let (place, mut file) = (self.place, self.manifest.files[at].clone());
         let why = match before.after_file(place, &file) {
-            Ok(after) => match intact_size(place, &file, before)? {
-                Some(bytes) => {
-                    after.record(&mut self.manifest);
-                    self.manifest.mark_repaired(&file.name);
-                    self.manifest.files[at].bytes = bytes;
-                    return Ok(after);
-                }
-                None => "has another size".to_owned(),
-            },
+            Ok(after) => {
+                after.record(&mut self.manifest);
+                self.manifest.mark_repaired(&file.name);
+                // Another validator may have written the file, with its certificates.
+                self.manifest.files[at].bytes = place.size(&file.name)?.unwrap_or(file.bytes);
+                return Ok(after);
+            }
             Err(error) => error.into_damage()?.why,
         };
         self.manifest.mark_damaged(&file.name);
@@ -255,19 +261,6 @@ impl Writer<'_, '_> {
         let advice = format!("the same command continues at block {next}");
         self.interrupt.check().map_err(|failure| failure.advise(&advice))
     }
-}
-
-/// The size of a file whose blocks hold; `None` if it has more than these. The size may differ from the
-/// listed one, because another validator may have written the file, with its certificates.
-fn intact_size(
-    place: &Place,
-    file: &BlocksFile,
-    before: &CertifiedChain,
-) -> Result<Option<u64>, Failure> {
-    let size = place.size(&file.name)?;
-    let is_intact = size == Some(file.bytes)
-        || size == Some(pack(&content(place, file)?, before)?.len() as u64);
-    Ok(size.filter(|_| is_intact))
 }
 
 /// Checks and compresses the next blocks of a chain.

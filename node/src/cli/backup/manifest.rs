@@ -59,6 +59,15 @@ pub(super) struct BlocksFile {
     pub(super) sha256: String,
 }
 
+impl BlocksFile {
+    fn has_valid_name(&self) -> bool {
+        let Self { name, first, last, .. } = self;
+        let hash = name.strip_prefix(&format!("{BLOCKS}/{first:012}-{last:012}-"));
+        let hash = hash.and_then(|rest| rest.strip_suffix(".gz"));
+        hash.is_some_and(|hash| hash.bytes().all(|digit| digit.is_ascii_hexdigit()))
+    }
+}
+
 /// The version of the format.
 const FORMAT: u32 = 1;
 
@@ -97,9 +106,13 @@ impl Manifest {
             if file.first != next || file.last < file.first {
                 return Err(fail(format!("lacks block {next}")));
             }
-            next = file.last + 1;
+            // Files are written and removed by these names, and others may write to the place.
+            if !file.has_valid_name() {
+                return Err(fail(format!("is damaged: {:?} is no file of blocks", file.name)));
+            }
+            next = file.last.saturating_add(1);
         }
-        if manifest.height + 1 != next {
+        if manifest.height != next - 1 {
             return Err(fail(format!(
                 "says height {}, and its files end at {}",
                 manifest.height,
@@ -225,4 +238,32 @@ impl Manifest {
 
 fn new_generation() -> String {
     hex::encode(clock::random::<8>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_manifest_names_only_files_of_blocks() {
+        let place = Place::open(&std::env::temp_dir()).unwrap();
+        #[rustfmt::skip]
+        let table = [
+            ("blocks/000000000001-000000000002-0a.gz",         true),
+            ("blocks/000000000001-000000000003-0a.gz",         false),
+            ("blocks/000000000001-000000000002-/../../../a.gz", false),
+            ("../member.key",                                  false),
+            ("/etc/cairn/member.key",                          false),
+            ("genesis.json",                                   false),
+        ];
+        for (name, is_valid) in table {
+            let file = json!({"name": name, "first": 1, "last": 2, "bytes": 1, "sha256": ""});
+            let text = json!({"format": 1, "federation": "", "chain_id": "", "height": 2, "files": [file]});
+            assert_eq!(
+                Manifest::parse(text.to_string().as_bytes(), &place).is_ok(),
+                is_valid,
+                "{name}"
+            );
+        }
+    }
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use cairn_ledger::block;
-use flate2::read::GzDecoder;
+use flate2::bufread::GzDecoder;
 use sha2::{Digest, Sha256};
 
 use super::{
@@ -103,11 +103,11 @@ pub(super) fn content(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, ReadE
     let BlocksFile { name, first, last, .. } = file;
     let fail = |why: &str| ReadError::damaged(place, file, why);
     let packed = place.get(name)?.ok_or_else(|| fail("is missing"))?.content;
-    let mut records = Vec::new();
-    let unpacked = GzDecoder::new(&*packed).take(FILE_BYTES_MAX).read_to_end(&mut records);
+    let (mut records, mut rest) = (Vec::new(), &*packed);
+    let unpacked = GzDecoder::new(&mut rest).take(FILE_BYTES_MAX).read_to_end(&mut records);
     unpacked.map_err(|error| fail(&format!("is damaged: {error}")))?;
     let (count, sha256) = summary(&records);
-    if count != last - first + 1 || sha256 != file.sha256 {
+    if count != last - first + 1 || sha256 != file.sha256 || !rest.is_empty() {
         return Err(fail("has been changed"));
     }
     Ok(records)
