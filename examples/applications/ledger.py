@@ -52,6 +52,8 @@ def from_base58(text: str) -> bytes:
         if letter not in DIGITS:
             raise ValueError(f"{text!r} is not a key")
         number = number * 58 + DIGITS.index(letter)
+    if number >> 256:
+        raise ValueError(f"{text!r} is too long for a key")
     return number.to_bytes(32)
 
 
@@ -109,6 +111,8 @@ class Ledger:
     def __init__(self, url: str, key: Key) -> None:
         self.url = url.rstrip("/")
         self.key = key
+        # The highest block that a refusal has shown.
+        self.height = 0
 
     def request(
         self, path: str, query: Json | None = None, body: bytes | None = None
@@ -123,6 +127,9 @@ class Ledger:
             with urllib.request.urlopen(request, timeout=60) as response:
                 answer: Json = json.load(response)
         except urllib.error.HTTPError as error:
+            if error.code >= 500:
+                raise
+            self.height = max(self.height, int(error.headers.get("Cairn-Height", 0)))
             problem = json.load(error)
             why = problem.get("detail") or str(error)
             raise Refused(why, problem.get("code", "")) from error
@@ -158,20 +165,23 @@ class Ledger:
             )
             one["fulfillment"] = self.key.sign(unsigned + end.encode())
         transaction["id"] = hashlib.sha3_256(canonical(transaction)).hexdigest()
-        self.commit(canonical(transaction))
+        self.commit(transaction)
         return str(transaction["id"])
 
-    def commit(self, transaction: bytes) -> None:
-        """Send a transaction, again while a pending one holds its inputs."""
-        deadline = time.monotonic() + 60
-        while True:
+    def commit(self, transaction: Json) -> None:
+        """Send the same bytes until the transaction is committed or refused."""
+        body, deadline = canonical(transaction), time.monotonic() + 60
+        while time.monotonic() < deadline:
             try:
-                self.request("transactions", {"wait": "committed"}, transaction)
+                self.request("transactions", {"wait": "committed"}, body)
                 return
             except Refused as refusal:
-                if refusal.code != "INPUT_PENDING" or time.monotonic() > deadline:
+                if refusal.code != "INPUT_PENDING":
                     raise
-                time.sleep(0.05)
+            except OSError:
+                time.sleep(1)
+            time.sleep(0.05)
+        raise Refused(f"transaction {transaction['id']} may still be committed")
 
     def create(self, data: Json, amount: int = 1, metadata: Json | None = None) -> str:
         """Create an asset. Its id is that of the transaction."""
@@ -216,7 +226,8 @@ class Ledger:
 
     def unspent(self, **query: object) -> list[Json]:
         """List the unspent outputs that name this key, alone or with others."""
-        return self.items("outputs", public_key=self.key.public, spent="false", **query)
+        query.update(public_key=self.key.public, min_height=self.height)
+        return self.items("outputs", spent="false", **query)
 
     def is_own(self, one: Json) -> bool:
         """Say whether an output belongs to this key alone."""

@@ -139,6 +139,12 @@ impl Parsed {
     pub fn signers(&self, input: usize) -> impl Iterator<Item = &PublicKey> {
         self.claims.iter().filter(move |claim| claim.input == input).map(|claim| &claim.key)
     }
+    /// The signatures of an input, with their keys. Whoever passes a transaction on can rearrange its
+    /// fulfillments, and so change its id, but not these.
+    pub fn signatures_of(&self, input: usize) -> impl Iterator<Item = (&PublicKey, &[u8; 64])> {
+        let claims = self.claims.iter().filter(move |claim| claim.input == input);
+        claims.map(|claim| (&claim.key, &claim.signature))
+    }
     /// The first input with an invalid signature, once [`admit`] has found one. Error messages
     /// contain it; blocks do not record it.
     pub fn unsigned_input(&self) -> Option<usize> {

@@ -152,13 +152,18 @@ fn a_payment_with_a_key_is_made_once() {
     let again = [0, 1].map(|_| bank.run(&back).unwrap()["resubmitted"].take());
     assert_eq!((again, bank.balances(&asset)), ([false, true].map(Value::from), [84, 0, 1, 15]));
 
-    let create = r#"asset create --key c.key --data {"n":1} --idempotency-key order-1"#;
+    let part = pay("--to @A:15 --idempotency-key part").replace("a.key", "d.key");
+    bank.run(&pay("--to @D:1").replace("a.key", "c.key")).unwrap();
+    bank.run(&part).unwrap();
+    assert_stops(bank.run(&part.replace(":15", "")), "only a part of what the payer held");
+
+    let create = r#"asset create --key c.key --data {"n":100000000000000000000001} --idempotency-key order-1"#;
     let made = bank.at_once(&vec![create.to_owned(); 4]);
     assert!(
         made.iter()
             .all(|it| it.as_ref().unwrap()["asset_id"] == made[0].as_ref().unwrap()["asset_id"])
     );
-    assert_stops(bank.run(&create.replace(":1}", ":2}")), "other data");
+    assert_stops(bank.run(&create.replace("01}", "02}")), "other data");
 }
 
 #[test]

@@ -2,6 +2,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::{
+    condition::Condition,
     election::Electorate,
     execution::{
         Outcome, candidates,
@@ -112,6 +113,29 @@ fn earlier_protocols_refuse_the_reserved_name_before_anything_in_it() {
         let earlier = format!("KEY_NAME ValidationError: Invalid key name \"{name}\" in metadata");
         assert!(found[..2].iter().all(|it| it.starts_with(&earlier)), "{metadata}: {found:?}");
         assert_eq!(found[2].split(' ').next(), Some(in_3), "{metadata}");
+    }
+}
+
+#[test]
+fn the_signature_of_the_payer_is_needed_and_kept() {
+    let owners = [1, 2, 3].map(|seed| key(seed).public());
+    let subconditions = owners.map(Condition::Ed25519).to_vec();
+    let condition = Condition::Threshold { threshold: 2, subconditions };
+    let output = OutputReference { transaction: TransactionId([1; 32]), index: 0 };
+    let spend = [Spend { output, condition, owners: owners.to_vec() }];
+    for payer in 1..=3 {
+        let to = [Share::to(owners[0], 1)];
+        let mut prepared =
+            build::prepare(output.transaction, &keyed(payer, "a"), &spend, &to).unwrap();
+        for other in (1..=3).filter(|other| *other != payer) {
+            prepared.sign(&[&key(other)]);
+        }
+        assert_eq!(
+            (prepared.missing(), prepared.signed()),
+            (Some((1, vec![key(payer).public()])), None)
+        );
+        prepared.sign(&[&key(payer)]);
+        transaction::parse(prepared.signed().unwrap().into(), Strictness::Strict).unwrap();
     }
 }
 

@@ -148,19 +148,42 @@ impl Prepared {
     }
 
     /// How many signatures the first unfinished input lacks, and the keys that can still sign it.
-    /// `None` when every input has enough.
+    /// `None` when every input has enough, and the payer of an idempotency key has signed.
     pub fn missing(&self) -> Option<(usize, Vec<PublicKey>)> {
-        self.inputs.iter().find_map(|PreparedInput { condition, signatures, .. }| {
-            let missing = lacks(condition, signatures);
-            let mut keys = condition.keys();
-            keys.retain(|key| !signatures.contains_key(key));
-            (missing > 0).then_some((missing, keys))
-        })
+        let has_signed =
+            |key: &PublicKey| self.inputs.iter().any(|it| it.signatures.contains_key(key));
+        let payer = self.payer().filter(|payer| !has_signed(payer));
+        let missing =
+            self.inputs.iter().find_map(|PreparedInput { condition, signatures, .. }| {
+                let missing = lacks(condition, signatures);
+                let mut keys = condition.keys();
+                keys.retain(|key| !signatures.contains_key(key));
+                (missing > 0).then_some((missing, keys))
+            });
+        missing.or(payer.map(|payer| (1, vec![payer])))
+    }
+
+    /// The payer of its idempotency key.
+    fn payer(&self) -> Option<PublicKey> {
+        super::reserved::member(&self.value())?
+            .get("idempotency")?
+            .get("payer")?
+            .as_str()?
+            .parse()
+            .ok()
     }
 
     /// The signed transaction; `None` while signatures are missing.
     pub fn signed(&self) -> Option<Vec<u8>> {
+        let payer = self.missing().is_none().then(|| self.payer())?;
         let fulfillment = |PreparedInput { condition, signatures, .. }: &PreparedInput| {
+            // A fulfillment has no more signatures than it needs, and that of the payer has to stay.
+            let mut signatures = signatures.clone();
+            for key in condition.keys().into_iter().filter(|key| payer.is_some_and(|it| it != *key))
+            {
+                let removed = signatures.remove_entry(&key);
+                signatures.extend(removed.filter(|_| lacks(condition, &signatures) > 0));
+            }
             let made = Fulfillment::with(condition, &mut |key| signatures.get(key).copied())?;
             Some(Some(made.to_text()))
         };

@@ -73,8 +73,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         let found = key.map(|key| Earlier::find(&client, &key, 0)).transpose()?.flatten();
         let Some(earlier) = found else { return Ok(None) };
         let outputs = earlier.transaction.outputs().iter().map(|it| (it.amount, &it.condition));
-        let is_same = earlier.has("/asset/data", &data)
-            && earlier.has("/metadata", &metadata)
+        let is_same = earlier.has(&["asset", "data"], &data)
+            && earlier.has(&["metadata"], &metadata)
             && outputs.eq(shares.iter().map(|it| (it.amount, &it.condition)));
         match is_same {
             true => earlier.printed(&arguments.sending).map(Some),

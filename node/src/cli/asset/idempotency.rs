@@ -3,14 +3,14 @@
 use cairn_ledger::{
     idempotency::IdempotencyKey,
     ids::PublicKey,
-    json::Strictness,
+    json::{self, Strictness},
     protocol::Protocol,
-    transaction::{self, Parsed},
+    transaction::Parsed,
 };
 use clap::Args;
 use serde_json::Value;
 
-use super::sending::{Sending, sent};
+use super::sending::{Sending, sent, signed_transaction};
 use crate::{
     cli::{client::Client, json::Json, print::Printed},
     exit::Failure,
@@ -68,20 +68,32 @@ impl Earlier {
         let path = format!("/api/v2/idempotency-keys/{payer}/{hash}?min_height={min_height}");
         let Some(answer) = client.find(&path)? else { return Ok(None) };
         let mut report = answer.json()?;
-        let text = report["transaction"].to_string();
-        let parsed = transaction::parse(text.as_bytes().into(), Strictness::Lenient).ok();
-        let signed = parsed.and_then(|parsed| transaction::admit(vec![parsed]).pop()?.ok());
-        let signed = signed.filter(|it| it.idempotency_key() == Some(key)).ok_or_else(|| {
-            Failure::general(format!("{} returned a transaction without this key", answer.url))
-        })?;
+        let signed = signed_transaction(&report)
+            .filter(|it| it.idempotency_key() == Some(key))
+            .ok_or_else(|| {
+                Failure::general(format!("{} returned a transaction without this key", answer.url))
+            })?;
         report.set("resubmitted", Value::Bool(true));
         Ok(Some(Self { transaction: Parsed::clone(&signed), report }))
     }
 
-    /// Whether a part of the transaction, given by a JSON pointer, equals a JSON text.
-    pub(super) fn has(&self, pointer: &str, text: &str) -> bool {
-        let whole = serde_json::from_slice::<Value>(self.transaction.bytes()).unwrap_or_default();
-        serde_json::from_str(text).is_ok_and(|part: Value| whole.pointer(pointer) == Some(&part))
+    /// The height of its block.
+    pub(super) fn height(&self) -> u64 {
+        self.report["height"].as_u64().unwrap_or(0)
+    }
+
+    /// Whether the part of the transaction at a path equals a JSON text, in the form that is signed.
+    pub(super) fn has(&self, path: &[&str], text: &str) -> bool {
+        let canonical = |bytes, path: &[&str]| {
+            let (whole, mut text) = (json::parse(bytes, Strictness::Strict).ok()?, Vec::new());
+            json::write_canonical(
+                path.iter().try_fold(&whole, |it, name| it.get(name))?,
+                &mut text,
+            );
+            Some(text)
+        };
+        canonical(self.transaction.bytes(), path)
+            .is_some_and(|it| Some(it) == canonical(text.as_bytes(), &[]))
     }
 
     /// The failure for a command that differs from the first one in `what`.

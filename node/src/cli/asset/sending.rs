@@ -1,6 +1,9 @@
 //! Sends a transaction that a command has signed, and reports its outcome.
 
-use cairn_ledger::transaction::claimed_id;
+use cairn_ledger::{
+    json::Strictness,
+    transaction::{self, Admitted, claimed_id},
+};
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
@@ -114,6 +117,11 @@ fn may_be_committed(transaction: &[u8]) -> String {
 pub(super) fn sent(report: &Json, made: &Json) -> Result<Printed, Failure> {
     let id = made["id"].as_str().unwrap_or_default().to_owned();
     let asset = asset_of(made).unwrap_or_default().to_owned();
+    if report["id"] != made["id"] {
+        return Err(Failure::general(format!(
+            "the validator answered {report} for transaction {id}"
+        )));
+    }
     let outcome = match report["status"].as_str() {
         Some("committed") => "committed",
         Some("pending") => "accepted",
@@ -135,4 +143,11 @@ pub(super) fn sent(report: &Json, made: &Json) -> Result<Printed, Failure> {
         "height": height, "index": report["index"].as_u64(),
     });
     Ok(Printed::fields(&fields, json))
+}
+
+/// The transaction in a report, if its id and its signatures are valid.
+pub(super) fn signed_transaction(report: &Json) -> Option<Admitted> {
+    let text = report["transaction"].to_string();
+    let parsed = transaction::parse(text.as_bytes().into(), Strictness::Strict).ok()?;
+    transaction::admit(vec![parsed]).pop()?.ok()
 }

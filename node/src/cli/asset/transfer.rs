@@ -62,7 +62,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let public: Vec<PublicKey> = keys.iter().map(SigningKey::public).collect();
     let payment = Payment::of(change, &client, public[0])?;
     let wallet = Wallet { client: &client, keys: &public, asset: payment.asset };
-    let mut payer = Payer { wallet, keys, payment, sending, height: 0, lost: Vec::new() };
+    let mut payer =
+        Payer { wallet, keys, payment, sending, height: 0, sent: Vec::new(), lost: Vec::new() };
     for _ in 0..CHOICES_MAX {
         if let Some(earlier) = payer.payment.earlier(&client, payer.height)? {
             return earlier.printed(sending);
@@ -93,6 +94,8 @@ struct Payer<'a> {
     sending: &'a Sending,
     /// The next choice must see the blocks up to this height.
     height: u64,
+    /// Its transactions so far, merges included.
+    sent: Vec<Parsed>,
     /// Its payments that a validator has called refused.
     lost: Vec<TransactionId>,
 }
@@ -111,11 +114,12 @@ impl Payer<'_> {
         if is_named || self.sending.is_dry_run() {
             return send(client, transfer.bytes(), self.sending).map(Some);
         }
-        match attempt(client, &transfer, self.sending.wait, &self.lost)? {
+        match attempt(client, &transfer, self.sending.wait, &self.sent)? {
             Attempt::Sent(printed) => Ok(Some(printed)),
             Attempt::Lost(height) => {
                 self.height = self.height.max(height);
                 self.lost.push(transfer.id());
+                self.sent.push(transfer);
                 Ok(None)
             }
         }
@@ -147,7 +151,12 @@ impl Payer<'_> {
                         sum(&held.locked)
                     );
                 }
-                Ok(Some(spent))
+                let shared: Vec<_> =
+                    spent.iter().filter(|it| held.shared.contains(it)).cloned().collect();
+                if !shared.is_empty() {
+                    note!("it spends outputs of {} that other keys can spend too", sum(&shared));
+                }
+                self.wallet.confirm(spent).map(Some)
             }
         }
     }
@@ -159,10 +168,12 @@ impl Payer<'_> {
             return Err(too_many(outputs, self.payment.room()));
         }
         note!("{} outputs do not fit into one transaction: they are merged first", outputs.len());
-        for spent in merges {
+        for listed in merges {
+            let spent = self.wallet.confirm(listed)?;
             let spends: Vec<Spend> = spent.iter().map(|it| it.spend.clone()).collect();
             let merge = self.sign("null", &spends, &change(&spent, 0))?;
-            let outcome = attempt(self.wallet.client, &merge, Wait::Committed, &[]);
+            let outcome = attempt(self.wallet.client, &merge, Wait::Committed, &self.sent);
+            self.sent.push(merge);
             let height = match outcome {
                 Ok(Attempt::Sent(printed)) => printed.json.and_then(|it| it["height"].as_u64()),
                 Ok(Attempt::Lost(height)) => Some(height),
@@ -182,20 +193,29 @@ impl Payer<'_> {
         let fresh: Vec<_> = self.keys.iter().map(|key| key.with_entropy(clock::random())).collect();
         let keys = if self.payment.named.is_empty() { &fresh } else { &self.keys };
         let keys: Vec<&SigningKey> = keys.iter().collect();
-        let bytes = build::transfer(self.payment.asset, metadata, spends, shares, &keys);
-        transaction::parse(bytes.map_err(Failure::general)?.into(), Strictness::Strict).map_err(
-            |refusal| Failure::general(format!("{}: {}", refusal.code(), refusal.detail())),
-        )
+        let mut prepared = build::prepare(self.payment.asset, metadata, spends, shares)
+            .map_err(Failure::general)?;
+        prepared.sign(&keys);
+        let bytes = prepared.signed().ok_or_else(|| Failure::general("a signature is missing"))?;
+        transaction::parse(bytes.into(), Strictness::Strict).map_err(|refusal| {
+            Failure::general(format!("{}: {}", refusal.code(), refusal.detail()))
+        })
     }
 }
 
 fn too_many(outputs: &[Unspent], room: Room) -> Failure {
     let fitting = &outputs[..room.takes(outputs)];
+    let merge = merges(outputs.to_vec()).first().map(|first| {
+        format!(
+            ", or merge outputs first: a transfer of {} to their owners makes one of them",
+            sum(first)
+        )
+    });
     Failure::general(format!(
-        "the amount takes {} outputs, and one transaction has room for {}, which hold {}. A transfer of \
-         everything to its owner merges them",
+        "the amount takes {} outputs, and one transaction has room for {}. Pay at most {} at a time{}",
         outputs.len(),
         fitting.len(),
-        sum(fitting)
+        sum(fitting),
+        merge.unwrap_or_default()
     ))
 }

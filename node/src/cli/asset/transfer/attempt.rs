@@ -3,15 +3,11 @@
 use std::{thread, time::Duration};
 
 use cairn_base::clock::{self, Stopwatch};
-use cairn_ledger::{
-    ids::TransactionId,
-    json::Strictness,
-    transaction::{self, Parsed},
-};
+use cairn_ledger::{ids::TransactionId, transaction::Parsed};
 
 use crate::{
     cli::{
-        asset::sending::{Wait, post, sent, unsure},
+        asset::sending::{Wait, post, sent, signed_transaction, unsure},
         client::{ApiResponse, Client},
         json::Json,
         print::Printed,
@@ -33,12 +29,12 @@ pub(super) enum Attempt {
     Lost(u64),
 }
 
-/// `earlier` has the ids of the attempts that the same command has lost.
+/// `earlier` has the transactions that the same command has sent before.
 pub(super) fn attempt(
     client: &Client,
     transfer: &Parsed,
     wait: Wait,
-    earlier: &[TransactionId],
+    earlier: &[Parsed],
 ) -> Result<Attempt, Failure> {
     let (since, mut pause_ms, mut was_refused) = (Stopwatch::start(), PAUSE_MS.0, false);
     loop {
@@ -50,7 +46,10 @@ pub(super) fn attempt(
         let (problem, lost) = (answer.json().unwrap_or_default(), answer.height.unwrap_or(0));
         let rival = problem["spent_by"].as_str().and_then(|id| id.parse().ok());
         match (problem["code"].as_str(), rival) {
-            (Some("IDEMPOTENCY_KEY_USED"), _) => return Ok(Attempt::Lost(lost)),
+            // With a key, signing again is safe whatever the validator says.
+            (Some("IDEMPOTENCY_KEY_USED"), _) if transfer.idempotency_key().is_some() => {
+                return Ok(Attempt::Lost(lost));
+            }
             (Some("DOUBLE_SPEND"), Some(rival)) => {
                 check_rival(client, &answer, transfer, (rival, earlier))?;
                 return Ok(Attempt::Lost(lost));
@@ -75,24 +74,13 @@ fn check_rival(
     client: &Client,
     answer: &ApiResponse,
     transfer: &Parsed,
-    (rival, earlier): (TransactionId, &[TransactionId]),
+    (rival, earlier): (TransactionId, &[Parsed]),
 ) -> Result<(), Failure> {
     // The next request may reach another validator.
     let path = format!("/api/v2/transactions/{rival}?min_height={}", answer.height.unwrap_or(0));
     let report = client.get(&path).and_then(|found| found.json());
-    let text =
-        report.map_err(|failure| unsure(failure, transfer.bytes()))?["transaction"].to_string();
-    let parsed = transaction::parse(text.as_bytes().into(), Strictness::Lenient).ok();
-    let signed = parsed.and_then(|parsed| transaction::admit(vec![parsed]).pop()?.ok());
-    let is_rival = signed.is_some_and(|rival| {
-        let is_own = rival.id() == transfer.id() || earlier.contains(&rival.id());
-        let inputs = || rival.inputs().iter().map(|it| (it.spends, it.fulfils));
-        !is_own
-            && transfer
-                .inputs()
-                .iter()
-                .any(|own| inputs().any(|it| it == (own.spends, own.fulfils)))
-    });
+    let report = report.map_err(|failure| unsure(failure, transfer.bytes()))?;
+    let is_rival = signed_transaction(&report).is_some_and(|it| is_rival(&it, transfer, earlier));
     if is_rival {
         return Ok(());
     }
@@ -100,12 +88,33 @@ fn check_rival(
     Err(unsure(Failure::general(why), transfer.bytes()))
 }
 
+/// Whether a key that signs an input of the transfer has made, for the same output, a signature that this
+/// command has not. Ids do not tell: a validator can rearrange the signatures of a joint output.
+fn is_rival(rival: &Parsed, transfer: &Parsed, earlier: &[Parsed]) -> bool {
+    let is_own = |signature| {
+        let mut own = earlier.iter().chain([transfer]);
+        own.any(|own| {
+            (0..own.inputs().len()).any(|at| own.signatures_of(at).any(|it| it.1 == signature))
+        })
+    };
+    rival.inputs().iter().enumerate().any(|(theirs, input)| {
+        let ours = transfer.inputs().iter().position(|it| it.spends == input.spends);
+        let signs = |key| ours.is_some_and(|at| transfer.signers(at).any(|own| own == key));
+        rival.signatures_of(theirs).any(|(key, signature)| signs(key) && !is_own(signature))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use cairn_ledger::{
+        condition::Condition,
         ids::OutputReference,
+        json::Strictness,
         signature::SigningKey,
-        transaction::build::{self, Share, Spend},
+        transaction::{
+            self,
+            build::{self, Share, Spend},
+        },
     };
 
     use super::*;
@@ -131,16 +140,37 @@ mod tests {
     }
 
     #[test]
+    fn the_same_signatures_in_another_fulfillment_are_no_rival() {
+        let (own, key) = (transfer(1, 0, 5), SigningKey::from_seed([1; 32]));
+        let sign = |condition, key: &SigningKey| {
+            let output = own.inputs()[0].spends.unwrap();
+            let spend = Spend { output, condition, owners: vec![key.public()] };
+            let share = Share::to(key.public(), 5);
+            let bytes = build::transfer(own.asset(), "null", &[spend], &[share], &[key]).unwrap();
+            transaction::parse(bytes.into(), Strictness::Lenient).unwrap()
+        };
+        let plain = Condition::Ed25519(key.public());
+        let wrapped =
+            sign(Condition::Threshold { threshold: 1, subconditions: vec![plain.clone()] }, &key);
+        assert!(wrapped.id() != own.id() && !is_rival(&wrapped, &own, &[]));
+        assert!(is_rival(&sign(plain, &key.with_entropy([1; 32])), &own, &[]), "an equal payment");
+    }
+
+    #[test]
     fn a_payment_is_lost_only_to_a_rival_that_its_owner_has_signed() {
         let (own, earlier, rival) = (transfer(1, 0, 5), transfer(1, 0, 6), transfer(1, 0, 7));
         let (pending, by_block) = (problem("INPUT_PENDING", ""), problem("DOUBLE_SPEND", ""));
+        let report =
+            |of: &Parsed| (200, &*format!(r#"{{"id":"{}","status":"committed"}}"#, of.id()).leak());
         let after = |first| [vec![first], refused_for(&rival)].concat();
         #[rustfmt::skip]
         let table = [
             (refused_for(&rival),                                "lost",      "a rival"),
             (after(pending),                                     "lost",      "that was pending"),
             (after(by_block),                                    "lost",      "in the same block"),
-            (vec![pending, (200, r#"{"status":"committed"}"#)],  "sent",      "the rival lost"),
+            (vec![pending, report(&own)],                        "sent",      "the rival lost"),
+            (vec![report(&rival)],                               "answered",  "the report of another"),
+            (vec![problem("IDEMPOTENCY_KEY_USED", "")],          "409",       "it has no key"),
             (vec![by_block, by_block],                           "409",       "none is named"),
             (refused_for(&own),                                  "not prove", "itself"),
             (refused_for(&earlier),                              "not prove", "an earlier attempt"),
@@ -149,7 +179,12 @@ mod tests {
         ];
         for (answers, wanted, why) in table {
             let stub = Stub::start(answers);
-            let found = match attempt(&stub.client(), &own, Wait::Committed, &[earlier.id()]) {
+            let found = match attempt(
+                &stub.client(),
+                &own,
+                Wait::Committed,
+                std::slice::from_ref(&earlier),
+            ) {
                 Ok(Attempt::Sent(_)) => "sent".to_owned(),
                 Ok(Attempt::Lost(_)) => "lost".to_owned(),
                 Err(failure) => failure.message,

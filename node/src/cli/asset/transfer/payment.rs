@@ -19,7 +19,7 @@ use crate::{
             idempotency::{Earlier, Idempotency},
             json_text,
             recipient::Recipient,
-            unspent::{Unspent, sum},
+            unspent::{Unspent, UnspentPages, sum},
         },
         client::Client,
         number,
@@ -146,8 +146,20 @@ impl<'a> Payment<'a> {
         if !is_paid || !rest.iter().all(is_change) {
             return Err(earlier.differs("other recipients or amounts"));
         }
-        if !earlier.has("/metadata", &self.metadata) {
+        if !earlier.has(&["metadata"], &self.metadata) {
             return Err(earlier.differs("other metadata"));
+        }
+        if self.amount.is_none() && self.named.is_empty() {
+            // An earlier payment of a part can look like one of everything.
+            let mut pages =
+                UnspentPages::new(client, &key.payer, Some(&self.asset), earlier.height());
+            while let Some(page) = pages.next()? {
+                let is_left =
+                    |it: &Unspent| it.height < earlier.height() && it.spend.owners.len() == 1;
+                if page.iter().any(is_left) {
+                    return Err(earlier.differs("only a part of what the payer held"));
+                }
+            }
         }
         Ok(Some(earlier))
     }

@@ -56,7 +56,7 @@ fn choose(wallet: &Wallet<'_>, payment: &Payment<'_>) -> Result<Vec<Unspent>, Fa
         alone.extend(held.own.extract_if(.., is_alone).chain(held.shared.extract_if(.., is_alone)));
     }
     match held.select(amount, room) {
-        Selection::Fits(spent) => Ok(spent),
+        Selection::Fits(spent) => wallet.confirm(spent),
         Selection::TooMany(spent) => Err(too_many(&spent, room)),
         Selection::Short if alone.is_empty() => Err(wallet.short(&held, amount)),
         Selection::Short => {

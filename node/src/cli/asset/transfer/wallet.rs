@@ -1,6 +1,6 @@
 //! What some keys hold of an asset, and why that does not pay an amount.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet, hash_map::Entry};
 
 use cairn_ledger::{
     ids::{OutputReference, PublicKey, TransactionId},
@@ -74,11 +74,32 @@ impl Wallet<'_> {
         Ok(held)
     }
 
-    /// The outputs that `--spend` names. The ledger decides whether they are unspent.
+    /// Compares listed outputs with the transactions that created them, whose ids are hashes. The change goes
+    /// to the listed condition, and a signature does not cover the condition that it fulfils.
+    pub(super) fn confirm(&self, listed: Vec<Unspent>) -> Result<Vec<Unspent>, Failure> {
+        let found = self.named(&listed.iter().map(|it| it.spend.output).collect::<Vec<_>>())?;
+        let differs = |(it, made): &(&Unspent, &Unspent)| {
+            (it.amount, &it.spend) != (made.amount, &made.spend)
+        };
+        match listed.iter().zip(&found).find(differs).map(|(it, _)| it.spend.output) {
+            None => Ok(listed),
+            Some(OutputReference { transaction, index }) => Err(Failure::general(format!(
+                "{} lists output {transaction}:{index} otherwise than its transaction has it; nothing was \
+                 signed. Use another validator",
+                self.client.url()
+            ))),
+        }
+    }
+
+    /// Outputs from the transactions that created them. The ledger decides whether they are unspent.
     pub(super) fn named(&self, outputs: &[OutputReference]) -> Result<Vec<Unspent>, Failure> {
+        let mut makers = HashMap::new();
         let one = |output: &OutputReference| {
             let (name, asset) = (format!("{}:{}", output.transaction, output.index), self.asset);
-            let maker = self.client.transaction(&output.transaction)?;
+            let maker = match makers.entry(output.transaction) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(self.client.transaction(&output.transaction)?),
+            };
             if maker.asset() != asset {
                 self.client.check_asset(&asset)?;
                 let other = maker.asset();
@@ -92,7 +113,7 @@ impl Wallet<'_> {
             let (condition, owners) = (found.condition.clone(), found.public_keys.clone());
             let spend = Spend { output: *output, condition, owners };
             if can_spend(&spend.condition, self.keys) {
-                return Ok(Unspent { asset, amount: found.amount, spend });
+                return Ok(Unspent { asset, amount: found.amount, spend, height: 0 });
             }
             Err(match spend.owners.iter().any(|owner| self.keys.contains(owner)) {
                 true => self.needs_others(&spend),
@@ -141,5 +162,41 @@ impl Wallet<'_> {
     /// The keys, for a message.
     pub(super) fn who(&self) -> String {
         self.keys.iter().map(PublicKey::to_string).collect::<Vec<_>>().join(" and ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::{
+        condition::Condition,
+        signature::SigningKey,
+        transaction::{
+            build::{self, Share},
+            claimed_id,
+        },
+    };
+
+    use super::*;
+    use crate::cli::stub::Stub;
+
+    #[test]
+    fn a_listed_output_is_spent_only_as_its_transaction_has_it() {
+        let [alice, thief] = [1, 2].map(|seed| SigningKey::from_seed([seed; 32]));
+        let made = build::create("null", "null", &[Share::to(alice.public(), 9)], &alice).unwrap();
+        let (asset, keys) = (claimed_id(&made).unwrap(), [alice.public()]);
+        let own = Spend::of(keys[0], OutputReference { transaction: asset, index: 0 });
+        let subconditions = [&alice, &thief].map(|key| Condition::Ed25519(key.public())).to_vec();
+        let either = Spend {
+            condition: Condition::Threshold { threshold: 1, subconditions },
+            ..own.clone()
+        };
+        for (amount, spend, is_true) in
+            [(9, own.clone(), true), (8, own, false), (9, either, false)]
+        {
+            let stub = Stub::start(vec![(200, str::from_utf8(&made).unwrap())]);
+            let wallet = Wallet { client: &stub.client(), keys: &keys, asset };
+            let confirmed = wallet.confirm(vec![Unspent { asset, amount, spend, height: 1 }]);
+            assert_eq!(confirmed.is_ok(), is_true, "{confirmed:?}");
+        }
     }
 }
