@@ -192,8 +192,11 @@ class Ledger:
     def transfer(
         self, asset: str, to: str, amount: int = 1, metadata: Json | None = None
     ) -> str:
-        """Give an amount of an asset to another key. Each call pays once."""
-        while True:
+        """Give an amount of an asset to another key. Each call pays once.
+
+        It believes the validator that refuses a payment. An idempotency key would not have to.
+        """
+        for _ in range(100):
             spent, held = self.choose(asset, amount)
             outputs = [output(to, amount)]
             if held > amount:
@@ -206,6 +209,7 @@ class Ledger:
                 # Only then a block has given an output to another payment.
                 if refusal.code != "DOUBLE_SPEND":
                     raise
+        raise Refused("other payments have spent the chosen outputs 100 times")
 
     def choose(self, asset: str, amount: int) -> tuple[list[Json], int]:
         """Choose own outputs for an amount, the largest first. Return them and their sum."""

@@ -41,8 +41,17 @@ impl IdempotencyKey {
 
     /// Adds the key to metadata: JSON text that is `null` or an object with members.
     pub fn add_to(&self, metadata: &str) -> String {
+        self.add_with(None, metadata)
+    }
+
+    /// The same with the hash of a request, by which a client can recognise its own payment. The rules do
+    /// not compare it.
+    pub fn add_with(&self, request: Option<&str>, metadata: &str) -> String {
         let Self { payer, hash } = self;
-        let member = format!(r#""$cairn":{{"idempotency":{{"key":"{hash}","payer":"{payer}"}}}}"#);
+        let request =
+            request.map(|it| format!(r#","request":"{}""#, Hash(Sha256::digest(it).into())));
+        let fields = format!(r#""key":"{hash}","payer":"{payer}"{}"#, request.unwrap_or_default());
+        let member = format!(r#""$cairn":{{"idempotency":{{{fields}}}}}"#);
         match metadata.trim_start().strip_prefix('{') {
             Some(members) => format!("{{{member},{members}"),
             None => format!("{{{member}}}"),

@@ -7,7 +7,7 @@
 
 mod undecided;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 
 use cairn_ledger::{
     ids::{Height, OutputReference, TransactionId},
@@ -73,6 +73,15 @@ pub(super) enum Behind {
     Alone,
     /// A quorum reports this height, which is not stored here yet.
     Below(Height),
+}
+
+impl fmt::Display for Behind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Alone => write!(f, "no quorum of them answers"),
+            Self::Below(height) => write!(f, "they decide block {height}, which is not here yet"),
+        }
+    }
 }
 
 impl RejectedTransaction {
@@ -181,7 +190,7 @@ impl Admission {
     }
 
     /// Waits until this validator has every block that may have been reported to a client.
-    async fn catch_up(&self) -> Result<Result<(), Behind>, ApiError> {
+    pub(super) async fn catch_up(&self) -> Result<Result<(), Behind>, ApiError> {
         let Ok(_place) = self.catching_up.try_acquire() else { return Err(ApiError::Overloaded) };
         let Some(highest) = self.quorum_height.highest().await else {
             return Ok(Err(Behind::Alone));

@@ -197,10 +197,6 @@ impl ApiError {
     /// The failure for a transaction whose input is unknown here while this validator may be
     /// behind.
     pub(super) fn behind(why: Behind) -> Self {
-        let why = match why {
-            Behind::Alone => "no quorum of them answers".to_owned(),
-            Behind::Below(height) => format!("they decide block {height}, which is not here yet"),
-        };
         Self::NotCurrent(format!("what is spent is not known here, and {why}"))
     }
 

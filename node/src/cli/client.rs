@@ -146,6 +146,12 @@ impl Client {
         if answer.status == 404 { Ok(None) } else { answer.success().map(Some) }
     }
 
+    /// A height with every block that was decided before this call; 0 if the validator is too old to say.
+    pub(super) fn current_height(&self) -> Result<u64, Failure> {
+        let answer = self.ask(|url| self.send_get(url, &format!("{STATUS}?current=true")))?;
+        if answer.status == 400 { Ok(0) } else { Ok(answer.success()?.height.unwrap_or(0)) }
+    }
+
     /// Posts an idempotent request, which may be sent twice. Responses with an error status are
     /// returned too.
     pub(super) fn post(

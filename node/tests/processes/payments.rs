@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::{
     commands::{Shell, text},
-    federation::{Federation, until},
+    federation::{Federation, Node, until},
 };
 
 /// A ledger, and the command beside it with the keys `a.key` to `d.key`.
@@ -153,9 +153,8 @@ fn a_payment_with_a_key_is_made_once() {
     assert_eq!((again, bank.balances(&asset)), ([false, true].map(Value::from), [84, 0, 1, 15]));
 
     let part = pay("--to @A:15 --idempotency-key part").replace("a.key", "d.key");
-    bank.run(&pay("--to @D:1").replace("a.key", "c.key")).unwrap();
     bank.run(&part).unwrap();
-    assert_stops(bank.run(&part.replace(":15", "")), "only a part of what the payer held");
+    assert_stops(bank.run(&part.replace(":15", "")), "another way to name its amount");
 
     let create = r#"asset create --key c.key --data {"n":100000000000000000000001} --idempotency-key order-1"#;
     let made = bank.at_once(&vec![create.to_owned(); 4]);
@@ -164,6 +163,19 @@ fn a_payment_with_a_key_is_made_once() {
             .all(|it| it.as_ref().unwrap()["asset_id"] == made[0].as_ref().unwrap()["asset_id"])
     );
     assert_stops(bank.run(&create.replace("01}", "02}")), "other data");
+}
+
+#[test]
+fn a_validator_that_is_cut_off_says_neither_what_is_everything_nor_what_is_too_little() {
+    let mut bank = Bank::open(3, "cut-off", 4);
+    let asset = bank.create(&["@A:10"]);
+    let pay = |to: &str| format!("asset transfer --key a.key --asset {asset} --to {to} --dry-run");
+    bank.federation.nodes[2..].iter_mut().for_each(Node::kill);
+    let waiting = ["@B", "@B:11", "@B:10"].map(|to| bank.spawn(&pay(to)));
+    let [everything, more, some] = waiting.map(|it| result(&it.wait_with_output().unwrap()));
+    assert_stops(everything, "NOT_CURRENT");
+    assert_stops(more, "NOT_CURRENT");
+    assert_eq!(some.unwrap()["operation"], "TRANSFER");
 }
 
 #[test]

@@ -91,11 +91,14 @@ fn the_row_of_a_key_is_no_output() {
 fn earlier_protocols_refuse_the_reserved_name_before_anything_in_it() {
     let good = keyed(1, "a");
     let hash = IdempotencyKey::of_text(key(1).public(), "a").hash.to_string();
+    let asked = |request: &str| good.replace("}}}", &format!(r#","request":{request}}}}}}}"#));
     let beside = |members| IdempotencyKey::of_text(key(1).public(), "a").add_to(members);
     #[rustfmt::skip]
     let table = [
         (good.clone(),                              "",              "$cairn"),
         (beside(r#"{"language":"ja"}"#),            "",              "$cairn"),
+        (asked(&format!("{hash:?}")),               "",              "$cairn"),
+        (asked(r#""all""#),                         "FIELD_VALUE",   "$cairn"),
         (keyed(2, "a"),                             "FIELD_VALUE",   "$cairn"),
         (good.replace(&hash, &hash.to_uppercase()), "FIELD_VALUE",   "$cairn"),
         (good.replace(&hash, "invoice 17"),         "FIELD_VALUE",   "$cairn"),

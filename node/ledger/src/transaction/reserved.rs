@@ -23,16 +23,19 @@ pub(super) fn idempotency_key(
     claims: &[OwnedClaim],
 ) -> Result<IdempotencyKey, Refusal> {
     const PATH: &str = "metadata.$cairn.idempotency";
-    let idempotency = members(reserved, "metadata.$cairn", &["idempotency"])?[0];
-    let fields = members(idempotency, PATH, &["key", "payer"])?;
-    let invalid = |why: &str| fault(SchemaFault::Value, format!("`{PATH}.{why}"));
-    let hash = fields[0]
-        .as_str()
-        .and_then(|text| text.parse::<Hash>().ok().filter(|hash| hash.to_string() == text));
-    let hash = hash.ok_or_else(|| invalid("key` must be 64 hexadecimal digits in lower case"))?;
+    let idempotency = members(reserved, "metadata.$cairn", &["idempotency"], &[])?[0];
+    let fields = members(idempotency, PATH, &["key", "payer"], &["request"])?;
+    let invalid = |name, why| fault(SchemaFault::Value, format!("`{PATH}.{name}` must be {why}"));
+    let hash = |name, value: &Value<'_>| {
+        let hash = value.as_str().and_then(|text| text.parse::<Hash>().ok());
+        let hash = hash.filter(|hash| value.as_str() == Some(&hash.to_string()));
+        hash.ok_or_else(|| invalid(name, "64 hexadecimal digits in lower case"))
+    };
+    idempotency.get("request").map(|request| hash("request", request)).transpose()?;
+    let hash = hash("key", fields[0])?;
     let payer = fields[1].as_str().and_then(|text| text.parse::<PublicKey>().ok());
     let payer = payer.filter(|payer| claims.iter().any(|claim| claim.key == *payer));
-    let payer = payer.ok_or_else(|| invalid("payer` must be a public key that signs an input"))?;
+    let payer = payer.ok_or_else(|| invalid("payer", "a public key that signs an input"))?;
     Ok(IdempotencyKey { payer, hash })
 }
 
@@ -48,16 +51,18 @@ pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
     free_form::check_names(&value).err()
 }
 
-/// The values of an object that has exactly these names.
+/// The values of an object that has these names, and no others but the optional ones.
 fn members<'v, 'a>(
     value: &'v Value<'a>,
     path: &str,
     names: &[&str],
+    optional: &[&str],
 ) -> Result<Vec<&'v Value<'a>>, Refusal> {
     let Some(object) = value.as_object() else {
         return Err(fault(SchemaFault::Type, format!("`{path}` must be an object")));
     };
-    if let Some((name, _)) = object.iter().find(|(name, _)| !names.contains(&&**name)) {
+    let is_known = |name: &str| names.contains(&name) || optional.contains(&name);
+    if let Some((name, _)) = object.iter().find(|(name, _)| !is_known(name)) {
         let name = truncated(name, 100);
         return Err(fault(SchemaFault::Unknown, format!("`{path}` has no member `{name}`")));
     }

@@ -275,6 +275,7 @@ pub(super) struct Versions {
     path = "/api/v2/status",
     operation_id = "get_status",
     tag = "federation",
+    params(("current" = Option<bool>, Query, description = "Waits until this validator has every block that a quorum has, or fails with `NOT_CURRENT`. The height can be the `min_height` of other reads")),
     responses((status = 200, description = "The status", body = Status), CommonFailures),
 )]
 pub(super) async fn status(State(api): ApiState, uri: Uri) -> Response {
@@ -282,7 +283,11 @@ pub(super) async fn status(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    if QueryParameters::ask(api, uri, &["current"]).await?.boolean("current")? == Some(true) {
+        let behind =
+            |why| ApiError::NotCurrent(format!("the others may have more blocks, and {why}"));
+        api.admission.catch_up().await?.map_err(behind)?;
+    }
     let current = api.status.borrow().clone();
     let NodeStatus { validator, round, voting, not_voting_because, ready, .. } = current;
     let NodeStatus { not_ready_because, peers, order, version, best_peer, .. } = current;

@@ -77,11 +77,6 @@ impl Earlier {
         Ok(Some(Self { transaction: Parsed::clone(&signed), report }))
     }
 
-    /// The height of its block.
-    pub(super) fn height(&self) -> u64 {
-        self.report["height"].as_u64().unwrap_or(0)
-    }
-
     /// Whether the part of the transaction at a path equals a JSON text, in the form that is signed.
     pub(super) fn has(&self, path: &[&str], text: &str) -> bool {
         let canonical = |bytes, path: &[&str]| {

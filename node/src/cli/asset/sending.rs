@@ -92,7 +92,21 @@ pub(super) fn post(
     wait: Wait,
 ) -> Result<ApiResponse, Failure> {
     let path = format!("/api/v2/transactions?wait={}", wait.word());
-    let post = || client.post(&path, BodyKind::Json, transaction);
+    let post = || {
+        let mut answer = client.post(&path, BodyKind::Json, transaction)?;
+        // One validator may be cut off from the others.
+        for _ in 1..client.urls().len() {
+            if answer.status >= 500 {
+                client.use_next_url();
+                let next = client.post(&path, BodyKind::Json, transaction)?;
+                // Any other rejection does not say what became of the first request.
+                if matches!(next.status, 200..300 | 409) {
+                    answer = next;
+                }
+            }
+        }
+        Ok(answer)
+    };
     match interrupt::explained(may_be_committed(transaction), post) {
         Ok(answer) if answer.status < 500 => Ok(answer),
         Ok(answer) => Err(unsure(answer.error(), transaction)),
@@ -150,4 +164,20 @@ pub(super) fn signed_transaction(report: &Json) -> Option<Admitted> {
     let text = report["transaction"].to_string();
     let parsed = transaction::parse(text.as_bytes().into(), Strictness::Strict).ok()?;
     transaction::admit(vec![parsed]).pop()?.ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::stub::{Stub, client_of};
+
+    #[test]
+    fn a_validator_without_a_decision_is_passed_over() {
+        for (second, status) in [(200, Some(200)), (409, Some(409)), (403, None), (503, None)] {
+            let stubs = [503, second].map(|status| Stub::start(vec![(status, r#"{"status":1}"#)]));
+            let client = client_of(&[&stubs[0].url, &stubs[1].url]);
+            let answer = post(&client, b"{}", Wait::Committed);
+            assert_eq!(answer.ok().map(|it| it.status), status, "{second}");
+        }
+    }
 }

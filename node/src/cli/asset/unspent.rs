@@ -17,8 +17,6 @@ pub(super) struct Unspent {
     pub(super) asset: TransactionId,
     pub(super) amount: u64,
     pub(super) spend: Spend,
-    /// The height of the block that created it; 0 if it was not listed.
-    pub(super) height: u64,
 }
 
 /// The unspent outputs of a key, oldest first. All pages are true at one height.
@@ -79,7 +77,6 @@ fn output(listed: &Json) -> Option<Unspent> {
     Some(Unspent {
         asset: listed["asset_id"].as_str()?.parse().ok()?,
         amount: listed["amount"].as_str()?.parse().ok()?,
-        height: listed["created"]["height"].as_u64()?,
         spend: Spend { output, condition, owners: owners.collect::<Option<_>>()? },
     })
 }

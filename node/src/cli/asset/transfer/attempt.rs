@@ -47,7 +47,9 @@ pub(super) fn attempt(
         let rival = problem["spent_by"].as_str().and_then(|id| id.parse().ok());
         match (problem["code"].as_str(), rival) {
             // With a key, signing again is safe whatever the validator says.
-            (Some("IDEMPOTENCY_KEY_USED"), _) if transfer.idempotency_key().is_some() => {
+            (Some("IDEMPOTENCY_KEY_USED" | "DOUBLE_SPEND"), _)
+                if transfer.idempotency_key().is_some() =>
+            {
                 return Ok(Attempt::Lost(lost));
             }
             (Some("DOUBLE_SPEND"), Some(rival)) => {
@@ -60,6 +62,9 @@ pub(super) fn attempt(
             (Some("INPUT_PENDING"), _) if since.elapsed() < PENDING_WITHIN => {
                 let jitter = u64::from_le_bytes(clock::random()) % pause_ms;
                 thread::sleep(Duration::from_millis(pause_ms / 2 + jitter));
+                if pause_ms == PAUSE_MS.1 {
+                    client.use_next_url();
+                }
                 pause_ms = (2 * pause_ms).min(PAUSE_MS.1);
             }
             (Some("INPUT_PENDING"), _) => return Err(unsure(answer.error(), transfer.bytes())),
@@ -84,7 +89,10 @@ fn check_rival(
     if is_rival {
         return Ok(());
     }
-    let why = format!("{} says that {rival} spent an input, and does not prove it", answer.url);
+    let why = format!(
+        "{} says that {rival} spent an input, and does not prove it by a signature of these keys",
+        answer.url
+    );
     Err(unsure(Failure::general(why), transfer.bytes()))
 }
 

@@ -19,7 +19,7 @@ use crate::{
             idempotency::{Earlier, Idempotency},
             json_text,
             recipient::Recipient,
-            unspent::{Unspent, UnspentPages, sum},
+            unspent::{Unspent, sum},
         },
         client::Client,
         number,
@@ -86,7 +86,12 @@ impl<'a> Payment<'a> {
         }
         let metadata = json_text("--metadata", &change.metadata)?;
         let key = change.idempotency.key(client, payer)?;
-        let metadata = key.map(|key| key.add_to(&metadata)).unwrap_or(metadata);
+        // A transaction does not show that its amount was everything, or all of some outputs.
+        let outputs = named.iter().map(|it| format!(" {}:{}", it.transaction, it.index));
+        let request =
+            amount.is_none().then(|| format!("everything{}", outputs.collect::<String>()));
+        let metadata =
+            key.map(|key| key.add_with(request.as_deref(), &metadata)).unwrap_or(metadata);
         Ok(Self { change, asset: change.asset, amount, named, metadata, key })
     }
 
@@ -147,19 +152,7 @@ impl<'a> Payment<'a> {
             return Err(earlier.differs("other recipients or amounts"));
         }
         if !earlier.has(&["metadata"], &self.metadata) {
-            return Err(earlier.differs("other metadata"));
-        }
-        if self.amount.is_none() && self.named.is_empty() {
-            // An earlier payment of a part can look like one of everything.
-            let mut pages =
-                UnspentPages::new(client, &key.payer, Some(&self.asset), earlier.height());
-            while let Some(page) = pages.next()? {
-                let is_left =
-                    |it: &Unspent| it.height < earlier.height() && it.spend.owners.len() == 1;
-                if page.iter().any(is_left) {
-                    return Err(earlier.differs("only a part of what the payer held"));
-                }
-            }
+            return Err(earlier.differs("other metadata, or another way to name its amount"));
         }
         Ok(Some(earlier))
     }

@@ -127,7 +127,7 @@ mod tests {
             let (condition, owners) = (Condition::all_of(&owners), owners.clone());
             let spend =
                 Spend { output: OutputReference { transaction: ASSET, index }, condition, owners };
-            Unspent { asset: ASSET, amount, spend, height: 1 }
+            Unspent { asset: ASSET, amount, spend }
         };
         (0..).zip(amounts).map(output).collect()
     }

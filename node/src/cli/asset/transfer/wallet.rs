@@ -45,13 +45,25 @@ impl Holdings {
 }
 
 impl Wallet<'_> {
-    /// Reads the outputs, until the oldest ones cover the amount within the room.
+    /// The outputs for an amount. A validator that lags could show a part as everything, or too little.
     pub(super) fn holdings(
         &self,
         amount: Option<u64>,
         room: Room,
         min_height: u64,
     ) -> Result<Holdings, Failure> {
+        if amount.is_some() {
+            let held = self.read(amount, room, min_height)?;
+            if held.select(amount, room) != Selection::Short {
+                return Ok(held);
+            }
+        }
+        let current = self.client.current_height().map_err(|it| it.advise("nothing was paid"))?;
+        self.read(amount, room, min_height.max(current))
+    }
+
+    /// Reads the outputs, until the oldest ones cover the amount within the room.
+    fn read(&self, amount: Option<u64>, room: Room, min_height: u64) -> Result<Holdings, Failure> {
         let (mut held, mut seen) = (Holdings::default(), HashSet::new());
         for key in self.keys {
             let mut pages = UnspentPages::new(self.client, key, Some(&self.asset), min_height);
@@ -113,7 +125,7 @@ impl Wallet<'_> {
             let (condition, owners) = (found.condition.clone(), found.public_keys.clone());
             let spend = Spend { output: *output, condition, owners };
             if can_spend(&spend.condition, self.keys) {
-                return Ok(Unspent { asset, amount: found.amount, spend, height: 0 });
+                return Ok(Unspent { asset, amount: found.amount, spend });
             }
             Err(match spend.owners.iter().any(|owner| self.keys.contains(owner)) {
                 true => self.needs_others(&spend),
@@ -195,7 +207,7 @@ mod tests {
         {
             let stub = Stub::start(vec![(200, str::from_utf8(&made).unwrap())]);
             let wallet = Wallet { client: &stub.client(), keys: &keys, asset };
-            let confirmed = wallet.confirm(vec![Unspent { asset, amount, spend, height: 1 }]);
+            let confirmed = wallet.confirm(vec![Unspent { asset, amount, spend }]);
             assert_eq!(confirmed.is_ok(), is_true, "{confirmed:?}");
         }
     }
