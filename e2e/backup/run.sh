@@ -56,9 +56,12 @@ create >/dev/null
 
 # A file that a lifecycle rule has removed is written again.
 rm "$data"/s3/backups/dev/blocks/000000000001-*.gz
-[[ $(cairn backup list "$place") == *"is missing"* ]]
+said=$(cairn backup list "$place") && { echo "a damaged backup was listed as whole: $said" >&2; exit 1; }
+[[ $said == *"is missing"* ]]
 create >/dev/null
 [[ $(cairn backup list "$place") != *damaged* ]]
+rm "$data/s3/backups/dev/manifest.json"
+cairn backup rebuild "$place"
 [[ $(cairn backup list s3://absent/dev 2>&1) == *"no such bucket"* ]]
 
 started=$(date +%s%N)

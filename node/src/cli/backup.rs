@@ -10,27 +10,25 @@ mod create;
 mod credentials;
 mod damage;
 mod delete;
+mod findings;
+mod list;
 mod manifest;
 mod manifest_file;
 mod place;
 mod reader;
+mod rebuild;
+mod restore;
 mod source;
+mod survey;
 mod upstream;
 mod verify;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use cairn_base::clock::Stopwatch;
 use clap::{Args, Subcommand};
 
-use self::{manifest::Manifest, manifest_file::ManifestFile, place::Place, source::Source};
-use super::{
-    Context,
-    interrupt::Interrupt,
-    ledger::{into_directory, printed, was_imported},
-    print::Printed,
-    progress::Progress,
-};
+use self::{manifest::Manifest, place::Place, source::Source};
+use super::{Context, ledger::was_imported, print::Printed};
 use crate::exit::Failure;
 
 const PLACES: &str = "\
@@ -50,7 +48,9 @@ pub(super) enum Command {
         cairn backup create --to s3://backups/bikes --admin demo-alice:9986,demo-bob:9986 --rate 20"))]
     Create(create::Arguments),
     /// Show what a backup has, and which of its files are missing or damaged
-    #[command(after_help = "Example:\n  cairn backup list s3://backups/bikes")]
+    #[command(
+        after_help = "The exit code is 1 if a file is damaged.\n\nExample:\n  cairn backup list s3://backups/bikes"
+    )]
     List {
         /// The backup
         #[arg(value_name = "PLACE")]
@@ -80,7 +80,7 @@ pub(super) enum Command {
         /// The data directory to create; it must be missing or empty
         #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
         data: PathBuf,
-        /// Do nothing if the data directory was restored before
+        /// Do nothing if the data directory was restored before, from the same chain
         #[arg(long)]
         unless_exists: bool,
     },
@@ -92,6 +92,12 @@ pub(super) enum Command {
         cairn dev --data ./test --base-port 20000 &\n  \
         cairn backup copy s3://backups/bikes --url http://127.0.0.1:20000")]
     Copy(copy::Arguments),
+    /// Write a lost or damaged manifest again from the files, without a validator
+    #[command(after_help = "\
+        Every hash and certificate is checked, and no file is removed. The command stops if files disagree or\n\
+        blocks are missing, and names the files that it leaves out.\n\n\
+        Example:\n  cairn backup rebuild s3://backups/bikes --genesis genesis.json")]
+    Rebuild(rebuild::Arguments),
     /// Remove a backup with all its files, or its newest blocks
     #[command(after_help = "Stop the backups to the place first: they write the blocks again.\n\n\
         Example:\n  cairn backup delete s3://backups/old --yes")]
@@ -119,32 +125,14 @@ impl ResultFile {
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Create(arguments) => create::run(arguments, context),
-        Command::List { from } => {
-            let place = Place::open(from)?;
-            let mut manifest = ManifestFile::read(&place)?.existing()?;
-            let seen = damage::mark_visible(&place, &mut manifest)?;
-            Ok(manifest.printed("backup", &place, &seen))
-        }
+        Command::List { from } => list::run(from, context),
         Command::Verify { source, report } => verify::run(source, report),
-        Command::Restore { data, unless_exists: true, .. } if was_imported(data) => {
-            let fields = [("kept", format!("{} was restored before", data.display()))];
-            Ok(Printed::fields(&fields, serde_json::json!({ "kept": data })))
+        Command::Restore { source, data, unless_exists: true } if was_imported(data) => {
+            restore::keep(source, data)
         }
-        Command::Restore { source, data, unless_exists: _ } => restore(source, data),
+        Command::Restore { source, data, unless_exists: _ } => restore::run(source, data),
         Command::Copy(arguments) => copy::run(arguments, context),
+        Command::Rebuild(arguments) => rebuild::run(arguments),
         Command::Delete(arguments) => delete::run(arguments),
     }
-}
-
-fn restore(source: &Source, data: &Path) -> Result<Printed, Failure> {
-    let watch = Stopwatch::start();
-    let (place, manifest) = source.locate()?;
-    let mut opened = source.open(&place, &manifest)?;
-    let interrupt = Interrupt::listen()?;
-    let progress = Progress::bytes("restoring", opened.reader.size()).alone();
-    let audit = into_directory(&mut opened.reader, &opened.trusted, data, &interrupt, &progress)?;
-    progress.done();
-    let mut printed = printed("restored", &audit, &opened.trusted, watch.seconds());
-    source.warn_past_end(&opened, &audit, &mut printed);
-    Ok(printed)
 }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use axum::{http::StatusCode, response::IntoResponse};
+use cairn_store::{memory::MemoryStore, testing};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
@@ -53,6 +54,18 @@ impl Fixture {
         copy_directory(&self.shell.home.join("whole"), &copy);
         let files = listed(&copy).into_iter().map(|(name, _)| name);
         ["genesis.json".to_owned()].into_iter().chain(files).collect()
+    }
+
+    /// The error message of a command that ends with 1.
+    fn fails(&self, line: &str) -> String {
+        self.shell.fails(1, &words(line))
+    }
+
+    /// What `list` prints about `copy`, which is damaged.
+    fn list_damaged(&self) -> Value {
+        let done = self.shell.run(&words("-o json backup list copy"));
+        assert_eq!(done.status.code(), Some(1));
+        serde_json::from_slice(&done.stdout).unwrap()
     }
 
     /// The place has the listed files and no others, and restores all four blocks.
@@ -113,27 +126,36 @@ fn forge(file: &Path) {
 #[test]
 fn damage_lowers_the_claims_and_the_next_backup_repairs_it() {
     let fixture = Fixture::new("backup-damage");
-    let (shell, verify) = (&fixture.shell, words("backup verify copy --genesis own.json"));
-    // The damage; its files, where 0 is the genesis; whether `verify` runs; the verified height after it.
+    let (shell, verify) = (&fixture.shell, "backup verify copy --genesis own.json");
+    let target = Federation::start("backup-damage-target", 1);
+    let copy = format!("backup copy copy --url http://127.0.0.1:{}", target.nodes[0].api);
+    let restore = "backup restore copy --data new";
+    let timed = "backup restore copy --data new --to-time 2999-01-01";
+    // The damage; its files, where 0 is the genesis; the command that reads it; the verified height after it.
     #[rustfmt::skip]
     let table = [
-        (remove as fn(&Path), &[1][..], false, 0),
-        (remove,              &[2, 3],  true,  1),
-        (cut,                 &[2],     false, 1),
-        (cut,                 &[3],     true,  2),
-        (lengthen,            &[3],     false, 2),
-        (flip,                &[2, 3],  true,  1),
-        (forge,               &[2],     true,  1),
-        (remove,              &[0],     false, 0),
-        (cut,                 &[0],     true,  0),
+        (remove as fn(&Path), &[1][..], None,          0),
+        (remove,              &[2, 3],  Some(verify),  1),
+        (cut,                 &[2],     None,          1),
+        (cut,                 &[3],     Some(verify),  2),
+        (lengthen,            &[3],     None,          2),
+        (flip,                &[2, 3],  Some(verify),  1),
+        (flip,                &[2],     Some(restore), 1),
+        (flip,                &[3],     Some(timed),   2),
+        (flip,                &[2],     Some(&*copy),  1),
+        (forge,               &[2],     Some(verify),  1),
+        (forge,               &[3],     Some(restore), 2),
+        (remove,              &[0],     None,          0),
+        (cut,                 &[0],     Some(verify),  0),
+        (cut,                 &[0],     Some(restore), 0),
     ];
-    for (case, (damage, files, verifies, verified)) in table.into_iter().enumerate() {
+    for (case, (damage, files, reader, verified)) in table.into_iter().enumerate() {
         let (names, case) = (fixture.fresh_copy(), format!("case {case}"));
         files.iter().for_each(|at| damage(&shell.home.join("copy").join(&names[*at])));
-        if verifies {
-            assert!(shell.fails(1, &verify).contains("writes the file again"), "{case}");
+        if let Some(reader) = reader {
+            assert!(fixture.fails(reader).contains("writes the file again"), "{case}");
         }
-        let shown = fixture.value("backup list copy");
+        let shown = fixture.list_damaged();
         assert_eq!(shown["verified"], verified, "{case}");
         assert_eq!(shown["damaged"][0], names[files[0]], "{case}");
         let created = fixture.value(&fixture.create("copy"));
@@ -145,15 +167,150 @@ fn damage_lowers_the_claims_and_the_next_backup_repairs_it() {
     let file = shell.home.join("copy").join(&fixture.fresh_copy()[2]);
     let manifest = || fs::read(shell.home.join("copy/manifest.json")).unwrap();
     let before = manifest();
-    let other = Federation::found("backup-damage-other", 1);
-    fs::write(shell.home.join("other.json"), other.genesis.to_json()).unwrap();
+    fs::write(shell.home.join("other.json"), target.genesis.to_json()).unwrap();
     for wrong in ["--genesis other.json", "--chain 00", "--to-height 9"] {
         shell.fails(1, &words(&format!("backup verify copy {wrong}")));
     }
     remove(&file);
     fs::create_dir(&file).unwrap();
-    assert!(shell.fails(1, &verify).contains("cannot be read"));
+    assert!(fixture.fails(verify).contains("cannot be read"));
     assert_eq!(manifest(), before);
+}
+
+/// Changes a field of a manifest. Without a checksum it is the manifest of an earlier version.
+fn edit(manifest: &Path, pointer: &str, value: Value, keeps_checksum: bool) {
+    let mut fields: Value = serde_json::from_slice(&fs::read(manifest).unwrap()).unwrap();
+    *fields.pointer_mut(pointer).unwrap() = value;
+    fields.as_object_mut().unwrap().retain(|name, _| keeps_checksum || name != "checksum");
+    fs::write(manifest, fields.to_string()).unwrap();
+}
+
+#[test]
+fn a_lost_or_damaged_manifest_is_named_and_rebuilt() {
+    let fixture = Fixture::new("backup-manifest");
+    let (manifest, create) =
+        (fixture.shell.home.join("copy/manifest.json"), fixture.create("copy"));
+    let (verify, restore) = ("backup verify copy", "backup restore copy --data new");
+    let chain = format!("backup delete copy --yes --chain {}", fixture.federation.genesis.chain());
+    let all = ["backup list copy", verify, restore, &create, "backup delete copy --yes", &chain];
+    let hash = || json!("1".repeat(64));
+    // The damage, and the commands that must name the remedy.
+    #[rustfmt::skip]
+    let table: [(&dyn Fn(), &[&str]); 9] = [
+        (&|| remove(&manifest),                                 &all),
+        (&|| cut(&manifest),                                    &all),
+        (&|| edit(&manifest, "/block", hash(), true),           &all),
+        (&|| edit(&manifest, "/verified", json!(2), true),      &all),
+        (&|| edit(&manifest, "/files/1/sha256", hash(), true),  &all),
+        (&|| edit(&manifest, "/block", hash(), false),          &[verify]),
+        (&|| edit(&manifest, "/changes", json!([2]), false),    &[verify]),
+        (&|| edit(&manifest, "/chain_id", hash(), false),       &[&create]),
+        (&|| edit(&manifest, "/files/0/sha256", hash(), false), &[verify, restore, &create]),
+    ];
+    for (case, (damage, lines)) in table.into_iter().enumerate() {
+        fixture.fresh_copy();
+        damage();
+        for line in lines {
+            let said = fixture.fails(line);
+            assert!(said.contains("cairn backup rebuild copy"), "case {case}, {line}: {said}");
+        }
+        let rebuilt = fixture.value("backup rebuild copy");
+        assert_eq!((&rebuilt["certified"], &rebuilt["verified"]), (&json!(3), &json!(0)));
+        fixture.value(&create);
+        fixture.assert_whole("copy", &format!("case {case}"));
+    }
+    fixture.fresh_copy();
+    edit(&manifest, "/block", hash(), false);
+    fixture.value(&create);
+    fixture.assert_whole("copy", "create checks an earlier manifest again");
+
+    // A first run that was stopped before its manifest continues.
+    fixture.value(&fixture.create("first"));
+    remove(&fixture.shell.home.join("first/manifest.json"));
+    fixture.value(&fixture.create("first"));
+    fixture.assert_whole("first", "a stopped first run");
+}
+
+/// Copies the files of blocks of one backup to another.
+fn add_blocks(from: &Path, to: &Path) {
+    for (name, _) in listed(from) {
+        fs::copy(from.join(&name), to.join(&name)).unwrap();
+    }
+}
+
+#[test]
+fn a_certified_block_that_breaks_a_rule_is_no_damage() {
+    let (scratch, federation) = (Scratch::new("backup-rules"), testing::Federation::new(1));
+    let key = testing::key(1);
+    let asset = testing::create(&key, "a", &[(&[key.public()], 1)]);
+    let (block, _) = federation.decide(&MemoryStore::new(&federation.genesis), &[asset.bytes]);
+    let mut block = cairn_ledger::block::Block::clone(&block);
+    block.header.state_root = block.header.outcomes_root;
+    block.certificate = federation.certify(&block.header);
+    fs::create_dir_all(scratch.0.join("copy/blocks")).unwrap();
+    fs::write(scratch.0.join("copy/genesis.json"), federation.genesis.to_json()).unwrap();
+    let file = fs::File::create(scratch.0.join("copy/blocks/000000000001-000000000001-00.gz"));
+    let mut file = flate2::write::GzEncoder::new(file.unwrap(), flate2::Compression::fast());
+    for record in <[Vec<u8>; 2]>::from(block.encode_apart(1)) {
+        file.write_all(&u32::try_from(record.len()).unwrap().to_be_bytes()).unwrap();
+        file.write_all(&record).unwrap();
+    }
+    file.finish().unwrap();
+    let shell = Shell::at(&scratch.0, 1);
+    shell.value(&words("backup rebuild copy"));
+    for line in ["backup verify copy", "backup restore copy --data new"] {
+        let said = shell.fails(1, &words(line));
+        assert!(said.contains("another version") && !said.contains("backup create"), "{said}");
+    }
+    assert_eq!(shell.value(&words("backup list copy"))["damaged"], json!([]));
+}
+
+#[test]
+fn a_rebuild_guesses_nothing() {
+    let mut fixture = Fixture::new("backup-rebuild");
+    let home = fixture.shell.home.clone();
+    let (copy, rebuild) = (home.join("copy"), "backup rebuild copy");
+    let names = fixture.fresh_copy();
+    [&names[0], &names[2], "manifest.json"]
+        .map(|name| copy.join(name))
+        .iter()
+        .for_each(|it| remove(it));
+    assert!(fixture.fails(rebuild).contains("--genesis"));
+    assert!(fixture.fails("backup rebuild copy --genesis own.json").contains("--to-height 1"));
+    assert_eq!(fixture.value("backup rebuild copy --genesis own.json --to-height 1")["height"], 1);
+    assert_eq!(fixture.value("backup verify copy")["blocks"], 1);
+
+    // Files that were given up come back, as from a mirror.
+    fixture.fresh_copy();
+    fixture.value("backup delete copy --above 1 --yes");
+    add_blocks(&home.join("whole"), &copy);
+    remove(&copy.join("manifest.json"));
+    let rebuilt = fixture.value(rebuild);
+    assert_eq!((&rebuilt["height"], rebuilt["left_out"].as_array().unwrap().len()), (&json!(1), 2));
+    assert!(!fixture.shell.says(&words("backup delete copy --yes")).contains("verified"));
+    assert!(!copy.join("deleted.txt").exists());
+
+    // Generations that agree give the longest chain.
+    fixture.fresh_copy();
+    fixture.value(&fixture.create("long"));
+    add_blocks(&home.join("long"), &copy);
+    remove(&copy.join("manifest.json"));
+    assert_eq!(fixture.value(rebuild)["height"], 4);
+
+    // The validator continues twice from block 4.
+    let saved = home.join("saved");
+    assert!(fixture.federation.nodes[0].stop().success());
+    copy_directory(&fixture.federation.nodes[0].data(), &saved);
+    for place in ["copy", "long"] {
+        let node = &mut fixture.federation.nodes[0];
+        copy_directory(&saved, &node.data());
+        node.start_and_serve();
+        node.commits();
+        fixture.value(&fixture.create(place));
+        fixture.federation.nodes[0].kill();
+    }
+    add_blocks(&home.join("long"), &copy);
+    assert!(fixture.fails(rebuild).contains("has another block 5"));
 }
 
 #[test]
@@ -220,6 +377,9 @@ fn a_restore_says_the_time_of_its_last_block_and_how_it_read_the_flag() {
         let notes = (said.contains("ends before --to-time"), said.contains("read as UTC"));
         assert_eq!(notes, (is_past, lacks_zone), "{time}: {said}");
     }
+    let first = fixture.value("backup verify whole --to-height 1");
+    let said = fixture.fails("backup restore whole --data early --to-time 2001-01-01");
+    assert!(said.contains(text(&first, "time")), "{said}");
     for flag in ["query assets --until", "query assets --since", "backup verify whole --to-time"] {
         let said = fixture.shell.fails(2, &words(&format!("{flag} {local}[Mars/Olympus]")));
         assert!(said.contains("does not know the zone"), "{said}");
@@ -228,6 +388,23 @@ fn a_restore_says_the_time_of_its_last_block_and_how_it_read_the_flag() {
             String::from_utf8(said).unwrap().contains(&format!("read as UTC: {time}")),
             "{flag}"
         );
+    }
+}
+
+#[test]
+fn a_copy_names_the_protocol_that_idempotency_keys_need() {
+    let fixture = Fixture::new("backup-keys");
+    for (protocol, is_named) in [(2, true), (3, false)] {
+        let server = MockServer::start(move |path| {
+            let body = match path == "/api/v2/status" {
+                true => json!({"chain_id": "other", "protocol": protocol}),
+                false => json!([{"status": "refused", "reason": {"code": "KEY_NAME"}}]),
+            };
+            ([("content-type", "application/json")], body.to_string()).into_response()
+        });
+        let said = fixture.fails(&format!("backup copy whole --url {}", server.url));
+        assert!(said.contains("3 KEY_NAME"), "{said}");
+        assert_eq!(said.contains("need protocol 3"), is_named, "{said}");
     }
 }
 

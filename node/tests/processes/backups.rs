@@ -67,7 +67,31 @@ fn a_backup_grows_and_gives_the_same_ledger() {
     other.nodes[0].commits();
     let admin = format!("127.0.0.1:{}", other.nodes[0].admin);
     let foreign = ["backup", "create", "--to", "copy", "--admin", &admin];
-    assert!(shell.fails(1, &foreign).contains("is of chain"));
+    assert!(shell.fails(1, &foreign).contains("use another place"));
+    federation.nodes[0].start_and_serve();
+    keeps_chains_apart(&shell, create[5], &admin);
+}
+
+/// `restored` is a directory of the chain at the admin port `own`.
+fn keeps_chains_apart(shell: &Shell, own: &str, other: &str) {
+    let create = ["backup", "create", "--to", "other", "--admin"];
+    let said = shell.fails(1, &[&create[..], &[&format!("{own},{other}")]].concat());
+    assert!(said.contains("several chains"), "{said}");
+    shell.value(&[&create[..], &[other]].concat());
+    #[rustfmt::skip]
+    let table = [
+        ("copy --genesis genesis.json",       0),
+        ("gone",                              0),
+        ("other",                             12),
+        ("other --genesis genesis.json",      12),
+        ("copy --genesis other/genesis.json", 12),
+        ("gone --chain 00",                   12),
+    ];
+    for (source, code) in table {
+        let line = format!("backup restore {source} --data restored --unless-exists");
+        let done = shell.run(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!(done.status.code(), Some(code), "{line}");
+    }
 }
 
 #[test]

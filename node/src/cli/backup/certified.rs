@@ -15,7 +15,7 @@ use cairn_ledger::{
 
 use super::{
     damage::ReadError,
-    manifest::{BlocksFile, MANIFEST, Manifest},
+    manifest::{BlocksFile, Manifest, manifest_damaged},
     place::Place,
     reader::{content, pairs},
 };
@@ -30,22 +30,33 @@ pub(super) struct CertifiedChain {
 }
 
 impl CertifiedChain {
+    /// The chain before its first block.
+    pub(super) fn founded(genesis: Genesis) -> Self {
+        Self {
+            federation: FederationTip::founded(&genesis),
+            height: Height(0),
+            block: BlockId(genesis.chain().0),
+            changes: Vec::new(),
+            genesis,
+        }
+    }
+
+    /// The id of the last block.
+    pub(super) fn block(&self) -> BlockId {
+        self.block
+    }
+
     /// Continues after the last block that was checked.
     pub(super) fn resume(
         place: &Place,
         manifest: &Manifest,
         genesis: Genesis,
     ) -> Result<Self, ReadError> {
-        let mut chain = Self {
-            federation: FederationTip::founded(&genesis),
-            height: Height(0),
-            block: BlockId(genesis.chain().0),
-            changes: Vec::new(),
-            genesis,
-        };
+        let mut chain = Self::founded(genesis);
         for height in &manifest.changes {
-            let file =
-                manifest.file_with(*height).ok_or_else(|| place.fail(MANIFEST, "is damaged"))?;
+            let file = manifest
+                .file_with(*height)
+                .ok_or_else(|| manifest_damaged(place, "a change is in no file"))?;
             let records = content(place, file)?;
             let at = usize::try_from(height - file.first).unwrap_or(usize::MAX);
             let pair = pairs(&records).nth(at).ok_or_else(|| "it is missing".to_owned());

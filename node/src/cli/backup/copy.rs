@@ -1,5 +1,7 @@
 //! `cairn backup copy`: sends the transactions of a backup to another federation, for tests.
 
+use std::sync::Arc;
+
 use cairn_ledger::{
     execution::Outcome,
     transaction::{Operation, operation_of},
@@ -11,7 +13,7 @@ use super::source::Source;
 use crate::{
     cli::{
         Context,
-        bulk::{Bulk, Item},
+        bulk::{Bulk, Counts, Item},
         client::{Client, text},
         dates,
         interrupt::Interrupt,
@@ -35,7 +37,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let client = Client::new(&arguments.connection, context)?;
     let (place, manifest) = arguments.source.locate()?;
     let mut opened = arguments.source.open(&place, &manifest)?;
-    let genesis = opened.trusted.genesis();
+    let genesis = Arc::clone(opened.trusted.genesis());
     let status = client.get("/api/v2/status")?.success()?.json()?;
     let chain = text(&status["chain_id"]);
     if chain == genesis.chain().to_string() {
@@ -58,7 +60,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             }
         }
         bulk.send(&items, |_, _| {})
-    })?;
+    });
+    let audit = audit.map_err(|error| opened.report(error))?;
     progress.done();
     let counts = &bulk.counts;
     let fields = [
@@ -79,6 +82,20 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     arguments.source.warn_past_end(&opened, &audit, &mut printed);
     match counts.refused() {
         0 => Ok(printed),
-        _ => Err(Failure::general(format!("not everything was taken:\n{}", printed.table))),
+        _ => {
+            let hint = protocol_hint(counts, &status["protocol"].to_string());
+            Err(Failure::general(format!("not everything was taken:\n{}{hint}", printed.table)))
+        }
     }
+}
+
+/// The only key name that one chain commits and another one refuses is that of idempotency keys.
+fn protocol_hint(counts: &Counts, protocol: &str) -> String {
+    if !counts.refused.contains_key("KEY_NAME") || !["1", "2"].contains(&protocol) {
+        return String::new();
+    }
+    format!(
+        "transactions with idempotency keys need protocol 3, and the federation at --url has protocol \
+         {protocol}: upgrade it, and copy again"
+    )
 }

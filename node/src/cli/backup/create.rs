@@ -10,10 +10,12 @@ use super::{
     ResultFile,
     certified::CertifiedChain,
     damage::{Damage, mark_visible, stored_genesis},
-    manifest::{BlocksFile, GENESIS, Manifest},
+    findings::{Findings, Verdict},
+    manifest::{BlocksFile, GENESIS, Manifest, manifest_missing},
     manifest_file::ManifestFile,
     place::Place,
     reader::summary,
+    survey::Survey,
     upstream::Upstream,
 };
 use crate::{
@@ -49,48 +51,79 @@ pub(in crate::cli) struct Arguments {
 }
 
 impl Arguments {
-    /// The validator with the most blocks: one that is cut off answers, too.
-    fn validator(&self, context: &Context) -> Result<AdminPort<'_>, Failure> {
-        let (mut best, mut failed) = (None, Vec::new());
+    /// The validator with the most blocks: one that is cut off answers, too. All must be of one chain.
+    fn validator(&self, context: &Context) -> Result<Upstream<'_>, Failure> {
+        let (mut found, mut failed) = (Vec::new(), Vec::new());
         for admin in &self.admin {
             let port = AdminPort::new(admin, self.ca.as_deref(), context)?;
-            match port.get(&format!("/blocks?from={}", u64::MAX >> 1)) {
-                Ok((_, height)) if best.as_ref().is_none_or(|(_, most)| height > *most) => {
-                    best = Some((port, height));
-                }
-                Ok(_) => {}
+            let answer = port.get(&format!("/blocks?from={}", u64::MAX >> 1));
+            match answer.and_then(|(_, height)| Ok((Upstream::open(port, self.rate)?, height))) {
+                Ok((upstream, height)) => found.push((admin.url(), upstream, height)),
                 Err(failure) => failed.push(failure.message),
             }
         }
-        best.map(|(port, _)| port).ok_or_else(|| Failure::general(failed.join("; ")))
+        if found.windows(2).any(|pair| pair[0].1.genesis.chain() != pair[1].1.genesis.chain()) {
+            let all = found
+                .iter()
+                .map(|(url, it, _)| format!("{url} is of chain {}", it.genesis.chain()));
+            let why =
+                format!("--admin names several chains: {}", all.collect::<Vec<_>>().join(", "));
+            return Err(Failure::general(why).advise("name the validators of one chain"));
+        }
+        let best = found.into_iter().rev().max_by_key(|(_, _, height)| *height);
+        best.map(|(_, upstream, _)| upstream).ok_or_else(|| Failure::general(failed.join("; ")))
     }
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let place = Place::open(&arguments.to)?;
-    let upstream = Upstream::open(arguments.validator(context)?, arguments.rate)?;
+    let upstream = arguments.validator(context)?;
     let interrupt = Interrupt::listen()?;
     let manifest = ManifestFile::update(&place, |file| {
-        let manifest = match file.manifest() {
+        let mut manifest = match file.manifest() {
             Some(manifest) => manifest.clone(),
-            None => begin(&place, &upstream)?,
+            None => begin(&place, &upstream, &interrupt)?,
         };
-        manifest.check_chain(&upstream.genesis, &place)?;
+        let remedy = "use another place, or name a validator of the backup's chain with --admin";
+        manifest.check_chain(&upstream.genesis, &place, ("the validator", remedy))?;
+        manifest.add_checksum();
         Writer { place: &place, upstream: &upstream, interrupt: &interrupt, file, manifest }.run()
     })?;
     arguments.report.write(&manifest, &place)?;
     Ok(manifest.printed("backed up", &place, &[]))
 }
 
-/// Begins a backup. Of two chains that begin at once, the one whose genesis is written first has the place.
-fn begin(place: &Place, upstream: &Upstream<'_>) -> Result<Manifest, Failure> {
-    let (own, manifest) = (upstream.genesis.chain(), Manifest::new(&upstream.genesis));
+/// Begins a backup, with the file that a stopped first run has left.
+fn begin(
+    place: &Place,
+    upstream: &Upstream<'_>,
+    interrupt: &Interrupt,
+) -> Result<Manifest, Failure> {
+    // Credentials that may not list suffice for a backup.
+    let files = BlocksFile::found_in(place).unwrap_or_default();
+    if files.iter().any(|file| file.first > 1) {
+        return Err(manifest_missing(place));
+    }
+    claim(place, upstream)?;
+    if files.is_empty() {
+        return Ok(Manifest::new(&upstream.genesis));
+    }
+    let manifest = Survey::take(place, &upstream.genesis, u64::MAX, interrupt)?.manifest;
+    if manifest.height > 0 {
+        note!("{place} has no manifest: the backup continues after block {}", manifest.height);
+    }
+    Ok(manifest)
+}
+
+/// Writes the genesis. Of two chains that begin at once, the one whose genesis is written first has the place.
+fn claim(place: &Place, upstream: &Upstream<'_>) -> Result<(), Failure> {
+    let own = upstream.genesis.chain();
     // If the write fails, the second round reads what was written instead.
     for _ in 0..2 {
         let found = place.get(GENESIS)?;
         let text = found.as_ref().map(|file| String::from_utf8_lossy(&file.content));
         match text.and_then(|text| Genesis::from_json(&text).ok()).map(|it| it.chain()) {
-            Some(chain) if chain == own => return Ok(manifest),
+            Some(chain) if chain == own => return Ok(()),
             Some(chain) => {
                 let why = format!("is of chain {chain}, the validator is of {own}");
                 return Err(place.fail(GENESIS, &why).advise("use another place"));
@@ -98,7 +131,7 @@ fn begin(place: &Place, upstream: &Upstream<'_>) -> Result<Manifest, Failure> {
             None => {}
         }
         if place.put_if(GENESIS, upstream.genesis_text.clone(), found.as_ref())?.is_some() {
-            return Ok(manifest);
+            return Ok(());
         }
     }
     Err(place.fail(GENESIS, "cannot be written: another command writes it"))
@@ -185,15 +218,23 @@ impl Writer<'_, '_> {
             }
             Err(error) => error.into_damage()?.why,
         };
+        let packed = self.upstream.blocks_of(&file).and_then(|records| pack(&records, before));
+        let findings = Findings { place, read: &self.manifest };
+        if packed.is_err()
+            && !matches!(findings.judge(&file, &self.upstream.genesis)?, Verdict::FileDamaged)
+        {
+            let failure = findings.wrong_about(&file);
+            self.manifest.mark_unverified(&file.name);
+            self.save()?;
+            return Err(failure);
+        }
         self.manifest.mark_damaged(&file.name);
         self.save()?;
-        let packed = self.upstream.blocks_of(&file).and_then(|records| pack(&records, before));
         let packed = packed.map_err(|failure| {
-            let keep = format!("cairn backup delete {place} --above {} --yes", file.first - 1);
-            let failure =
-                place.fail(&file.name, &format!("{why}, and cannot be written again: {failure}"));
-            failure
-                .advise(&format!("name another validator, or give up the later blocks with {keep}"))
+            let why = format!("{why}, and cannot be written again: {failure}");
+            place.fail(&file.name, &why).advise(
+                "name another validator, put the file back from a copy, or back up to a new place",
+            )
         })?;
         place.put(&file.name, &packed)?;
         file.bytes = packed.len() as u64;

@@ -1,14 +1,14 @@
 //! `cairn backup delete`. The manifest changes first, so that no half of a backup looks like a whole one.
 //! After a stop the same command removes the files that are left.
 
-use std::path::PathBuf;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use clap::Args;
 use serde_json::json;
 
 use super::{
     damage::mark_visible,
-    manifest::{BLOCKS, GENESIS, MANIFEST, Manifest},
+    manifest::{BLOCKS, DELETED, GENESIS, MANIFEST, Manifest},
     manifest_file::ManifestFile,
     place::Place,
 };
@@ -44,7 +44,7 @@ struct Deletion {
 pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     let place = Place::open(&arguments.from)?;
     let deletion = ManifestFile::update(&place, |file| truncate(file, arguments))?;
-    let Some(Deletion { before, mut after, unlisted }) = deletion else {
+    let Some(Deletion { mut before, mut after, unlisted }) = deletion else {
         return Ok(Printed::fields(&[("deleted", format!("{place} has no backup"))], json!({})));
     };
     unlisted.iter().try_for_each(|name| place.remove(name))?;
@@ -57,9 +57,22 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
         let why = format!("{place} was deleted, and another command has begun a new backup there");
         return Err(Failure::general(why).advise("stop that, and delete again"));
     }
-    place.remove(GENESIS)?;
-    place.remove(MANIFEST)?;
-    Ok(before.printed("deleted", &place, &[]))
+    [DELETED, GENESIS, MANIFEST].into_iter().try_for_each(|name| place.remove(name))?;
+    let fields = [
+        ("deleted", format!("{} blocks in {} files", before.height, before.files.len())),
+        ("place", place.to_string()),
+        ("chain", before.chain_id.clone()),
+    ];
+    // A deleted backup proves nothing, and needs no repair.
+    (before.certified, before.verified) = (0, 0);
+    before.damaged.clear();
+    Ok(Printed::fields(&fields, before.json(&place)))
+}
+
+/// The files that deletions have given up. A stopped deletion or a copy of the place may have left them there.
+pub(super) fn deleted_names(place: &Place) -> Result<BTreeSet<String>, Failure> {
+    let text = place.get(DELETED)?.map(|it| it.content).unwrap_or_default();
+    Ok(String::from_utf8_lossy(&text).lines().map(str::to_owned).collect())
 }
 
 /// Takes the files out of the manifest. `None` without a backup.
@@ -67,10 +80,10 @@ fn truncate(
     file: &mut ManifestFile<'_>,
     arguments: &Arguments,
 ) -> Result<Option<Deletion>, Failure> {
-    if arguments.chain.is_some() && file.manifest().is_none() {
+    if arguments.chain.is_some() && file.manifest().is_none() && !file.is_lost() {
         return Ok(None);
     }
-    let mut before = file.existing()?;
+    let before = file.existing()?;
     if let Some(wanted) = arguments.chain.as_ref().filter(|wanted| before.chain_id != **wanted) {
         let why = format!("is of chain {}, not of {wanted}: nothing was removed", before.chain_id);
         return Err(file.place.fail(MANIFEST, &why));
@@ -82,8 +95,15 @@ fn truncate(
     for kept in &after.files {
         found.remove(&kept.name);
     }
+    if !found.is_empty() {
+        let mut names = deleted_names(file.place)?;
+        names.extend(found.keys().cloned());
+        let lines: Vec<_> = names.iter().flat_map(|name| [name.as_str(), "\n"]).collect();
+        // A deletion must work on a full disk.
+        if let Err(failure) = file.place.put(DELETED, lines.concat().as_bytes()) {
+            note!("warning: {failure}");
+        }
+    }
     file.replace(&after)?;
-    // A deleted backup needs no repair.
-    before.damaged.clear();
     Ok(Some(Deletion { before, after, unlisted: found.into_keys().collect() }))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cairn_base::clock;
 use cairn_ledger::{genesis::Genesis, ids::BlockId};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::{damage::Damage, place::Place};
@@ -17,6 +17,8 @@ use crate::{
 /// The names of the two files beside the blocks.
 pub(super) const MANIFEST: &str = "manifest.json";
 pub(super) const GENESIS: &str = "genesis.json";
+/// The names of the files that deletions have given up, one a line.
+pub(super) const DELETED: &str = "deleted.txt";
 /// The folder with the blocks.
 pub(super) const BLOCKS: &str = "blocks";
 
@@ -45,6 +47,9 @@ pub(super) struct Manifest {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) damaged: BTreeSet<String>,
     pub(super) files: Vec<BlocksFile>,
+    /// Whether the file has a checksum. Earlier versions write none.
+    #[serde(skip)]
+    has_checksum: bool,
 }
 
 /// A file with consecutive blocks.
@@ -60,6 +65,17 @@ pub(super) struct BlocksFile {
 }
 
 impl BlocksFile {
+    /// The files of blocks in a place, in the order of their first blocks, and without their hashes.
+    pub(super) fn found_in(place: &Place) -> Result<Vec<Self>, Failure> {
+        let named = |(name, bytes): (String, u64)| {
+            let mut parts = name.strip_prefix(BLOCKS)?.strip_prefix('/')?.split('-');
+            let (first, last) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+            let file = Self { name, first, last, bytes, sha256: String::new() };
+            (file.has_valid_name() && (1..=last).contains(&first)).then_some(file)
+        };
+        Ok(place.list(BLOCKS)?.into_iter().filter_map(named).collect())
+    }
+
     fn has_valid_name(&self) -> bool {
         let Self { name, first, last, .. } = self;
         let hash = name.strip_prefix(&format!("{BLOCKS}/{first:012}-{last:012}-"));
@@ -70,6 +86,8 @@ impl BlocksFile {
 
 /// The version of the format.
 const FORMAT: u32 = 1;
+/// The field with the hash of all other fields.
+const CHECKSUM: &str = "checksum";
 
 /// The most damaged files that a table names.
 const DAMAGED_SHOWN: usize = 10;
@@ -88,33 +106,37 @@ impl Manifest {
             generation: new_generation(),
             damaged: BTreeSet::new(),
             files: Vec::new(),
+            has_checksum: true,
         }
     }
 
     pub(super) fn parse(text: &[u8], place: &Place) -> Result<Self, Failure> {
-        let fail = |why: String| place.fail(MANIFEST, &why);
-        let mut manifest: Self =
-            serde_json::from_slice(text).map_err(|error| fail(format!("is damaged: {error}")))?;
+        let fail = |why: String| manifest_damaged(place, &why);
+        let mut fields: Value = serde_json::from_slice(text).map_err(|it| fail(it.to_string()))?;
+        check_format(&fields, place)?;
+        let stored = fields.as_object_mut().and_then(|it| it.remove(CHECKSUM));
+        let mut manifest = Self::deserialize(&fields).map_err(|it| fail(it.to_string()))?;
+        manifest.has_checksum = stored.is_some();
+        if stored.is_some_and(|stored| stored != checksum(fields)) {
+            return Err(fail("its checksum does not match".to_owned()));
+        }
         if manifest.format != FORMAT {
-            return Err(fail(format!(
-                "has format {}, and this program reads {FORMAT}",
-                manifest.format
-            )));
+            return Err(fail(format!("there is no format {}", manifest.format)));
         }
         let mut next = 1;
         for file in &manifest.files {
             if file.first != next || file.last < file.first {
-                return Err(fail(format!("lacks block {next}")));
+                return Err(fail(format!("it lacks block {next}")));
             }
             // Files are written and removed by these names, and others may write to the place.
             if !file.has_valid_name() {
-                return Err(fail(format!("is damaged: {:?} is no file of blocks", file.name)));
+                return Err(fail(format!("{:?} is no file of blocks", file.name)));
             }
             next = file.last.saturating_add(1);
         }
         if manifest.height != next - 1 {
             return Err(fail(format!(
-                "says height {}, and its files end at {}",
+                "it says height {}, and its files end at {}",
                 manifest.height,
                 next - 1
             )));
@@ -123,12 +145,40 @@ impl Manifest {
         Ok(manifest)
     }
 
-    pub(super) fn check_chain(&self, genesis: &Genesis, place: &Place) -> Result<(), Failure> {
-        if self.chain_id == genesis.chain().to_string() {
+    /// The content of the file.
+    pub(super) fn text(&self) -> Result<Vec<u8>, Failure> {
+        let mut fields = serde_json::to_value(self).map_err(Failure::general)?;
+        if self.has_checksum {
+            fields[CHECKSUM] = checksum(fields.clone()).into();
+        }
+        serde_json::to_vec_pretty(&fields).map_err(Failure::general)
+    }
+
+    /// Adds a checksum. It must not cover an unchecked claim, so the certificates are checked again.
+    pub(super) fn add_checksum(&mut self) {
+        if !std::mem::replace(&mut self.has_checksum, true) {
+            self.forget_certificates();
+        }
+    }
+
+    /// Fails unless the backup is of the chain of a genesis. `whose` names the origin of that genesis.
+    pub(super) fn check_chain(
+        &self,
+        genesis: &Genesis,
+        place: &Place,
+        (whose, remedy): (&str, &str),
+    ) -> Result<(), Failure> {
+        let (own, other) = (&self.chain_id, genesis.chain());
+        if *own == other.to_string() {
             return Ok(());
         }
-        let why = format!("is of chain {}, the genesis is of {}", self.chain_id, genesis.chain());
-        Err(place.fail(MANIFEST, &why))
+        let stored = place.get(GENESIS)?.filter(|_| !self.has_checksum);
+        let stored = stored.map(|it| Genesis::from_json(&String::from_utf8_lossy(&it.content)));
+        if matches!(stored, Some(Ok(stored)) if stored.chain() == other) {
+            return Err(manifest_damaged(place, &format!("it names another chain than {GENESIS}")));
+        }
+        let why = format!("{place} is of chain {own}, and {whose} is of chain {other}");
+        Err(Failure::general(why).advise(remedy))
     }
 
     /// The name for a new file. No other generation has it, so a deletion that still runs spares it.
@@ -163,12 +213,17 @@ impl Manifest {
 
     /// Lowers the claims for a damaged file, so that the next backup checks all files again.
     pub(super) fn mark_damaged(&mut self, name: &str) {
-        let file = self.files.iter().find(|file| file.name == name);
-        self.verified = self.verified.min(file.map_or(0, |file| file.first - 1));
+        self.mark_unverified(name);
         if self.damaged.insert(name.to_owned()) {
             self.forget_certificates();
             self.generation = new_generation();
         }
+    }
+
+    /// Lowers `verified` to the block before a file.
+    pub(super) fn mark_unverified(&mut self, name: &str) {
+        let file = self.files.iter().find(|file| file.name == name);
+        self.verified = self.verified.min(file.map_or(0, |file| file.first - 1));
     }
 
     pub(super) fn mark_repaired(&mut self, name: &str) {
@@ -234,6 +289,37 @@ impl Manifest {
         }
         Printed::fields(&fields, self.json(place))
     }
+}
+
+/// The error for a manifest that cannot be used.
+pub(super) fn manifest_damaged(place: &Place, why: &str) -> Failure {
+    place.fail(MANIFEST, &format!("is damaged: {why}")).advise(&how_to_rebuild(place))
+}
+
+/// The error for files of blocks without a manifest.
+pub(super) fn manifest_missing(place: &Place) -> Failure {
+    place.fail(MANIFEST, "is missing, and files of blocks are there").advise(&how_to_rebuild(place))
+}
+
+/// Fails for the manifest of a later version.
+pub(super) fn check_format(fields: &Value, place: &Place) -> Result<(), Failure> {
+    let Some(format) = fields["format"].as_u64().filter(|it| *it > u64::from(FORMAT)) else {
+        return Ok(());
+    };
+    let why = format!("has format {format}, and this program reads {FORMAT}");
+    let remedy =
+        format!("use a later version; if none wrote it, move it away: {}", how_to_rebuild(place));
+    Err(place.fail(MANIFEST, &why).advise(&remedy))
+}
+
+fn how_to_rebuild(place: &Place) -> String {
+    format!("cairn backup rebuild {place} writes it again from the files of blocks")
+}
+
+/// The SHA-256 of compact JSON with sorted keys.
+fn checksum(mut fields: Value) -> String {
+    fields.sort_all_objects();
+    hex::encode(Sha256::digest(fields.to_string()))
 }
 
 fn new_generation() -> String {

@@ -3,7 +3,7 @@
 //! A command replaces only the version that it has read. If another command was faster, it begins again.
 
 use super::{
-    manifest::{MANIFEST, Manifest},
+    manifest::{BlocksFile, MANIFEST, Manifest, manifest_missing},
     place::{FileVersion, Place},
 };
 use crate::exit::{ExitCode, Failure};
@@ -46,9 +46,17 @@ impl<'a> ManifestFile<'a> {
     pub(super) fn existing(&self) -> Result<Manifest, Failure> {
         let place = self.place;
         self.manifest().cloned().ok_or_else(|| {
+            if self.is_lost() {
+                return manifest_missing(place);
+            }
             let why = format!("{place} has no backup: cairn backup create --to {place} makes one");
             Failure::general(why)
         })
+    }
+
+    /// Whether the place has files of blocks, and no manifest.
+    pub(super) fn is_lost(&self) -> bool {
+        self.stored.is_none() && BlocksFile::found_in(self.place).is_ok_and(|it| !it.is_empty())
     }
 
     /// Fails if another command has changed the manifest.
@@ -56,7 +64,7 @@ impl<'a> ManifestFile<'a> {
         if self.manifest() == Some(manifest) {
             return Ok(());
         }
-        let text = serde_json::to_vec_pretty(manifest).map_err(Failure::general)?;
+        let text = manifest.text()?;
         let written = self.place.put_if(MANIFEST, text, self.stored.as_ref().map(|it| &it.1))?;
         let why = "cannot be written: another command writes it, or the server refuses every \
                    conditional write (in S3, AWS_CONDITIONAL_PUT=disabled does without them)";

@@ -16,7 +16,7 @@ use super::{
     manifest::{BlocksFile, Manifest},
     place::Place,
 };
-use crate::exit::Failure;
+use crate::{cli::dates, exit::Failure};
 
 /// More than any file that is written.
 const FILE_BYTES_MAX: u64 = 1 << 30;
@@ -91,23 +91,37 @@ pub(super) fn height_before(place: &Place, manifest: &Manifest, ms: u64) -> Resu
         if is_before { low = middle } else { high = middle }
     }
     let Some(file) = files.get(low) else { return Ok(0) };
-    let before = pairs(&read(file)?).take_while(|pair| time(*pair) < ms).count() as u64;
+    let records = read(file)?;
+    let before = pairs(&records).take_while(|pair| time(*pair) < ms).count() as u64;
     match file.first - 1 + before {
-        0 => Err(Failure::general(format!("{place} has no block of that time or before")).into()),
+        0 => {
+            let first = dates::utc(pairs(&records).next().map_or(0, time));
+            let why =
+                format!("{place} has no block of that time or before: its first is of {first}");
+            Err(Failure::general(why).into())
+        }
         height => Ok(height),
     }
 }
 
 /// The records of a file, after a comparison with the manifest.
 pub(super) fn content(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, ReadError> {
+    let records = unpack(place, file)?;
+    if summary(&records).1 != file.sha256 {
+        return Err(ReadError::damaged(place, file, "has been changed"));
+    }
+    Ok(records)
+}
+
+/// The records of a file, if it has as many blocks as its name says.
+pub(super) fn unpack(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, ReadError> {
     let BlocksFile { name, first, last, .. } = file;
     let fail = |why: &str| ReadError::damaged(place, file, why);
     let packed = place.get(name)?.ok_or_else(|| fail("is missing"))?.content;
     let (mut records, mut rest) = (Vec::new(), &*packed);
     let unpacked = GzDecoder::new(&mut rest).take(FILE_BYTES_MAX).read_to_end(&mut records);
     unpacked.map_err(|error| fail(&format!("is damaged: {error}")))?;
-    let (count, sha256) = summary(&records);
-    if count != last - first + 1 || sha256 != file.sha256 || !rest.is_empty() {
+    if pairs(&records).count() as u64 != last - first + 1 || !rest.is_empty() {
         return Err(fail("has been changed"));
     }
     Ok(records)

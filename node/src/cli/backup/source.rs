@@ -6,7 +6,8 @@ use cairn_ledger::audit::Audit;
 use clap::Args;
 
 use super::{
-    damage::{ReadError, stored_genesis},
+    damage::{Damage, ReadError, stored_genesis},
+    findings::Findings,
     manifest::{GENESIS, Manifest},
     manifest_file::ManifestFile,
     place::Place,
@@ -15,7 +16,7 @@ use super::{
 use crate::{
     cli::{
         dates,
-        ledger::{LedgerReader, Trusted},
+        ledger::{LedgerReader, Trusted, WalkError},
         number,
         print::Printed,
     },
@@ -44,38 +45,60 @@ pub(in crate::cli) struct Source {
 }
 
 /// The blocks that were asked for.
-pub(super) struct BackupSource {
+pub(super) struct BackupSource<'a> {
+    findings: Findings<'a>,
     pub(super) reader: LedgerReader,
     pub(super) trusted: Trusted,
     /// Why the reader has failed.
-    pub(super) error: Rc<Cell<Option<ReadError>>>,
+    error: Rc<Cell<Option<ReadError>>>,
     /// Whether the last block of the backup is among them.
     pub(super) reads_to_end: bool,
 }
 
+impl BackupSource<'_> {
+    /// Records the damage that has stopped the reader. Returns the error with its remedy.
+    pub(super) fn report(&self, WalkError { failure, block }: WalkError) -> Failure {
+        let invalid = || {
+            let why = format!("is damaged at block {}", block?);
+            Some(Damage { file: self.findings.read.file_with(block?.0)?.name.clone(), why })
+        };
+        let damage = self.error.take().map_or_else(invalid, |it| it.damage);
+        self.findings.report(ReadError { failure, damage }, Some(self.trusted.genesis()))
+    }
+}
+
 impl Source {
+    /// The id of the chain that the flags name.
+    pub(super) fn trusted_chain(&self) -> Result<Option<String>, Failure> {
+        let trusted = self.genesis.as_deref().map(Trusted::read).transpose()?;
+        let named = self.chain.as_deref().map(|it| it.trim().to_owned());
+        Ok(trusted.map(|it| it.genesis().chain().to_string()).or(named))
+    }
+
     pub(super) fn locate(&self) -> Result<(Arc<Place>, Manifest), Failure> {
         let place = Arc::new(Place::open(&self.from)?);
         let manifest = ManifestFile::read(&place)?.existing()?;
         Ok((place, manifest))
     }
 
-    pub(super) fn open(
+    pub(super) fn open<'a>(
         &self,
-        place: &Arc<Place>,
-        manifest: &Manifest,
-    ) -> Result<BackupSource, ReadError> {
-        let trusted = self.trusted(place, manifest)?;
+        place: &'a Arc<Place>,
+        manifest: &'a Manifest,
+    ) -> Result<BackupSource<'a>, Failure> {
+        let findings = Findings { place, read: manifest };
+        let trusted = self.trusted(place, manifest).map_err(|it| findings.report(it, None))?;
         let height = match self.to_time {
             Some(time) => {
                 time.note_zone("--to-time");
-                height_before(place, manifest, time.end_ms())?
+                height_before(place, manifest, time.end_ms())
+                    .map_err(|error| findings.report(error, Some(trusted.genesis())))?
             }
             None => self.to_height.unwrap_or(manifest.height),
         };
         if height > manifest.height {
             let why = format!("{place} ends at height {}", manifest.height);
-            return Err(Failure::general(why).into());
+            return Err(Failure::general(why));
         }
         let reads_to_end = height == manifest.height;
         let mut manifest = manifest.clone();
@@ -84,14 +107,14 @@ impl Source {
         let reader = BackupReader::new(Arc::clone(place), manifest);
         let error = Rc::clone(&reader.error);
         let reader = LedgerReader::stream(place.to_string(), Box::new(reader));
-        Ok(BackupSource { reader, trusted, error, reads_to_end })
+        Ok(BackupSource { findings, reader, trusted, error, reads_to_end })
     }
 
     /// Adds a warning to a result if the backup ends before `--to-time`. That is no error: a chain has no
     /// empty blocks, so the backup may have all blocks up to that time.
     pub(super) fn warn_past_end(
         &self,
-        source: &BackupSource,
+        source: &BackupSource<'_>,
         audit: &Audit,
         printed: &mut Printed,
     ) {
@@ -113,7 +136,12 @@ impl Source {
     fn trusted(&self, place: &Place, manifest: &Manifest) -> Result<Trusted, ReadError> {
         if let Some(file) = &self.genesis {
             let trusted = Trusted::read(file)?;
-            manifest.check_chain(trusted.genesis(), place)?;
+            let remedy = "name the backup of that chain, or the genesis of this one";
+            manifest.check_chain(
+                trusted.genesis(),
+                place,
+                (&file.display().to_string(), remedy),
+            )?;
             return Ok(trusted);
         }
         let (genesis, found) = (stored_genesis(place, manifest)?, &manifest.chain_id);

@@ -11,7 +11,7 @@ use cairn_ledger::audit::Audit;
 use clap::Args;
 
 use super::{
-    Trusted, printed,
+    Trusted, WalkError, printed,
     records::{LedgerReader, unwritable},
     walk,
 };
@@ -65,14 +65,17 @@ pub(in crate::cli) fn into_directory(
     directory: &Path,
     interrupt: &Interrupt,
     progress: &Progress,
-) -> Result<Audit, Failure> {
+) -> Result<Audit, WalkError> {
     let (draft, genesis) = (DraftDirectory::new(directory)?, trusted.genesis());
     let store = Embedded::open(&draft.path, Arc::clone(genesis), DamagedBlocks::Refuse)
         .map_err(store_failure)?;
     let audit = walk(source, trusted, interrupt, progress, |block, changes| {
         store.commit(&Arc::new(block), &changes).map_err(store_failure)
     });
-    let audit = audit.map_err(|error| error.failure.advise("nothing was imported"))?;
+    let audit = audit.map_err(|WalkError { failure, block }| WalkError {
+        failure: failure.advise("nothing was imported"),
+        block,
+    })?;
     store.require(audit.rules()).map_err(store_failure)?;
     store.stop();
     drop(store);
