@@ -4,6 +4,7 @@ use std::{
     fs,
     io::{Read, Write},
     path::Path,
+    process::{Command, Stdio},
 };
 
 use axum::{http::StatusCode, response::IntoResponse};
@@ -348,6 +349,25 @@ fn a_command_between_the_reading_and_the_writing_of_a_manifest_makes_no_false_on
         let created = fixture.value(&format!("backup create --to {place} --admin {}", proxy.url));
         assert_eq!((codes.try_recv(), &created["height"]), (Ok(Some(code)), &json!(4)), "{line}");
         fixture.assert_whole(place, &line);
+    }
+
+    // `verify` waits at its first file, which is a pipe, while the backup is deleted.
+    for delete in ["backup delete copy --yes", "backup delete copy --yes --above 0"] {
+        let first = fixture.shell.home.join("copy").join(&fixture.fresh_copy()[1]);
+        let content = fs::read(&first).unwrap();
+        remove(&first);
+        assert!(Command::new("mkfifo").arg(&first).status().unwrap().success());
+        let mut verify = fixture.shell.command(&words("backup verify copy"));
+        let verify = verify.stderr(Stdio::piped()).spawn().unwrap();
+        let mut pipe = fs::File::options().write(true).open(&first).unwrap();
+        fixture.value(delete);
+        pipe.write_all(&content).unwrap();
+        drop(pipe);
+        let said = String::from_utf8(verify.wait_with_output().unwrap().stderr).unwrap();
+        assert!(
+            said.ends_with("changed or deleted copy meanwhile; run this one again\n"),
+            "{said}"
+        );
     }
 }
 
