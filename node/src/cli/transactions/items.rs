@@ -36,7 +36,7 @@ pub(in crate::cli) struct Items<R> {
     place: ParserState,
     largest: usize,
     /// Bytes read so far.
-    pub(super) bytes: u64,
+    pub(in crate::cli) bytes: u64,
     /// Items found so far.
     pub(super) found: u64,
 }

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use super::{
     cells::{Cell, Origin, Reading, Row},
-    names::meaning,
+    days::DateOrder,
+    names::{Meaning, meaning},
     numbers::Decimal,
     options::{Hidden, Options, named_rows, quoted, row_list},
     sheet::Table,
-    values::{Doubt, Hints, Kind, kind_of},
+    values::{Doubt, Hints, Kind, is_missing, kind_of, may_be_codes, orders_of},
 };
-use crate::cli::json::Json;
+use crate::cli::{json::Json, print::harmless};
 
 /// A column that becomes a field.
 pub(super) struct Column {
@@ -28,6 +29,8 @@ pub(super) struct Column {
 struct Stated {
     path: Option<Vec<String>>,
     choice: Option<Choice>,
+    order: Option<DateOrder>,
+    has_missing: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -44,7 +47,10 @@ pub(super) fn decide(
     doubts: &mut Vec<String>,
 ) -> Result<Vec<Column>, String> {
     let (stated, mut columns) = (stated(table, options)?, Vec::new());
-    for (at, Stated { path, choice }) in stated.iter().enumerate() {
+    let common = options.date.iter().rfind(|it| it.column.is_none()).map(|it| it.order);
+    let (date_columns, has_codes) = survey_dates(table, &stated);
+    let names_column = date_columns > 1 || common.is_some() || table.grid.sheet.is_some();
+    for (at, flags @ Stated { path, choice, order, .. }) in stated.iter().enumerate() {
         let is_hidden = table.grid.hidden_columns.contains(&at) && path.is_none();
         let is_empty = table.grid.rows.iter().all(|row| *row.cell(at) == Cell::Empty);
         let is_left_out = path.as_ref().is_some_and(Vec::is_empty);
@@ -60,16 +66,25 @@ pub(super) fn decide(
         let path = path.clone().map_or_else(own, Ok).map_err(|why| whys.push(why));
         let hints = Hints {
             decimal: options.decimal,
-            date: options.date,
+            date: order.or(common),
+            keeps_timestamps: order.is_none() && !has_codes,
+            is_date: order.is_some(),
             meaning: meaning(&table.names[at]),
             is_number: *choice == Some(Choice::Number),
         };
-        whys.extend(settle(&mut table.grid.rows, at, *choice, &name));
+        whys.extend(settle(
+            &mut table.grid.rows,
+            at,
+            flags,
+            (hints.meaning, options.hidden),
+            &name,
+        ));
         let cells = table.grid.rows.iter().map(|row| (row.number, row.cell(at)));
         let cells: Vec<_> = cells.filter(|(_, cell)| **cell != Cell::Empty).collect();
         let kind = match choice {
             Some(Choice::Text | Choice::Link) => Ok(Kind::Text),
-            _ => kind_of(&cells, hints).map_err(|doubt| whys.push(with_flags(&doubt, &name))),
+            _ => kind_of(&cells, hints)
+                .map_err(|doubt| whys.push(with_flags(&doubt, &name, names_column))),
         };
         let label = if name == table.place(at) { name.clone() } else { format!("column {name:?}") };
         doubts.extend(whys.iter().map(|why| format!("{label}, {why}")));
@@ -78,6 +93,22 @@ pub(super) fn decide(
         }
     }
     Ok(columns)
+}
+
+/// How many columns have dates as texts, and whether one of them may have codes instead.
+fn survey_dates(table: &Table, stated: &[Stated]) -> (usize, bool) {
+    let (mut count, mut has_codes) = (0, false);
+    for (at, name) in table.names.iter().enumerate() {
+        let texts = table.grid.rows.iter().filter_map(|row| match row.cell(at) {
+            Cell::Text(text, _) => Some((row.number, text.as_str())),
+            _ => None,
+        });
+        let texts: Vec<_> = texts.collect();
+        count += usize::from(!orders_of(&texts[..texts.len().min(1)]).is_empty());
+        let is_open = stated[at].choice.is_none() && stated[at].order.is_none();
+        has_codes |= is_open && may_be_codes(&texts, meaning(name));
+    }
+    (count, has_codes)
 }
 
 /// The data of the row's asset.
@@ -108,6 +139,14 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
         let path = path.split('.').filter(|part| !part.is_empty()).map(str::to_owned);
         stated[find(column)?].path = Some(path.collect());
     }
+    for name in &options.empty {
+        stated[find(name)?].has_missing = true;
+    }
+    for date in &options.date {
+        if let Some(name) = &date.column {
+            stated[find(name)?].order = Some(date.order);
+        }
+    }
     let choices = [
         (&options.text, Choice::Text),
         (&options.number, Choice::Number),
@@ -125,10 +164,18 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
     Ok(stated)
 }
 
-/// The name of a column, or its place if it has no name of its own.
+/// The name of a column, or its place if it has no name of its own that a message can show.
 fn name_for_flags(table: &Table, at: usize) -> String {
     let name = &table.names[at];
-    if name.is_empty() || table.names[..at].contains(name) { table.place(at) } else { name.clone() }
+    if name.is_empty()
+        || name.contains(char::is_control)
+        || harmless(name) != *name
+        || table.names[..at].contains(name)
+    {
+        table.place(at)
+    } else {
+        name.clone()
+    }
 }
 
 /// The field of a column that `--field` does not name.
@@ -148,7 +195,9 @@ fn own_field(table: &Table, at: usize, stated: &[Stated]) -> Result<String, Stri
         let rows: Vec<u64> = filled.map(|row| row.number).collect();
         let is_beyond =
             table.names[at..].iter().all(String::is_empty) && table.grid.sheet.is_none();
-        let cause = if is_beyond {
+        let cause = if table.lost_names.contains(&at) {
+            " (its name is a formula without a result: recalculate the file, and save it again)"
+        } else if is_beyond {
             " (a separator within a value needs quotation marks around the value)"
         } else {
             ""
@@ -165,18 +214,35 @@ fn own_field(table: &Table, at: usize, stated: &[Stated]) -> Result<String, Stri
 
 /// Gives each twofold cell of a column the reading that flags choose, and empties the undecided and the
 /// lost cells. Returns the messages about those.
-fn settle(rows: &mut [Row], at: usize, choice: Option<Choice>, name: &str) -> Vec<String> {
+fn settle(
+    rows: &mut [Row],
+    at: usize,
+    stated: &Stated,
+    (meaning, hidden): (Meaning, Option<Hidden>),
+    name: &str,
+) -> Vec<String> {
     let (flag, omit) = (quoted(name), quoted(&format!("{name}=")));
     let (mut lost, mut undecided) = (BTreeMap::<String, Vec<u64>>::new(), None);
-    for Row { number, cells, .. } in rows {
-        let Some(cell) = cells.get_mut(at) else { continue };
+    for row in rows {
+        let number = row.number;
+        let mut cell = match row.cell(at) {
+            Cell::Text(text, _) if stated.has_missing && is_missing(text) => Cell::Empty,
+            cell @ (Cell::Twofold(_) | Cell::Lost(_)) => cell.clone(),
+            _ => continue,
+        };
         while let Cell::Twofold(twofold) = cell {
-            let (value, reading) = (**twofold).clone();
-            *cell = match (reading, choice) {
-                (Reading::Code(text), Some(Choice::Text | Choice::Link))
+            let (value, reading) = *twofold;
+            cell = match (reading, stated.choice) {
+                (
+                    Reading::Code(text) | Reading::Padded(text),
+                    Some(Choice::Text | Choice::Link),
+                )
                 | (Reading::Link(text), Some(Choice::Link)) => Cell::of(&text, Origin::Formatted),
-                (_, Some(_)) => value,
-                (reading, None) => {
+                (Reading::Hidden, _) if hidden == Some(Hidden::Skip) => Cell::Empty,
+                (Reading::Hidden, _) if hidden.is_some() => value,
+                (Reading::Padded(_), None) if meaning != Meaning::Identifier => value,
+                (reading, Some(_)) if reading != Reading::Hidden => value,
+                (reading, _) => {
                     let why =
                         || format!("row {number}: {}", reading_doubt(&value, &reading, &flag));
                     undecided.get_or_insert_with(why);
@@ -185,9 +251,10 @@ fn settle(rows: &mut [Row], at: usize, choice: Option<Choice>, name: &str) -> Ve
             };
         }
         if let Cell::Lost(why) = cell {
-            lost.entry(std::mem::take(why)).or_default().push(*number);
-            *cell = Cell::Empty;
+            lost.entry(why).or_default().push(number);
+            cell = Cell::Empty;
         }
+        row.set(at, cell);
     }
     let message = |(why, rows): (String, Vec<u64>)| {
         let (named, list) = (named_rows(&rows), row_list(&rows));
@@ -199,7 +266,10 @@ fn settle(rows: &mut [Row], at: usize, choice: Option<Choice>, name: &str) -> Ve
 fn reading_doubt(value: &Cell, reading: &Reading, flag: &str) -> String {
     let value = value.shown();
     match reading {
-        Reading::Code(shown) => format!(
+        Reading::Hidden => {
+            "its format hides the value: --hidden skip leaves out what is hidden, --hidden keep imports it".to_owned()
+        }
+        Reading::Code(shown) | Reading::Padded(shown) => format!(
             "the number {value} is shown as {shown:?}: --text {flag} takes what is shown, --number {flag} the number"
         ),
         Reading::Link(target) => format!(
@@ -212,11 +282,25 @@ fn reading_doubt(value: &Cell, reading: &Reading, flag: &str) -> String {
     }
 }
 
-fn with_flags(Doubt { why, may_be_number }: &Doubt, name: &str) -> String {
-    let flag = quoted(name);
-    let number =
-        if *may_be_number { format!(", --number {flag} makes numbers") } else { String::new() };
-    format!("{why}; --text {flag} keeps the values as text{number}")
+/// `names_column` says that `--date` needs the column, because it would also affect others.
+fn with_flags(doubt: &Doubt, name: &str, names_column: bool) -> String {
+    let (flag, mut message) = (quoted(name), doubt.why.clone());
+    let date = |order: &DateOrder| match names_column {
+        true => format!("--date {}", quoted(&format!("{name}={}", order.name()))),
+        false => format!("--date {}", order.name()),
+    };
+    if !doubt.orders.is_empty() {
+        let flags: Vec<String> = doubt.orders.iter().map(date).collect();
+        message.push_str(&format!(": {} makes dates", flags.join(" or ")));
+    }
+    if doubt.may_be_empty {
+        message.push_str(&format!(": --empty {flag} leaves such cells out"));
+    }
+    message.push_str(&format!("; --text {flag} keeps the values as text"));
+    if doubt.may_be_number {
+        message.push_str(&format!(", --number {flag} makes numbers"));
+    }
+    message
 }
 
 fn kind_name(kind: Kind, cells: &[(u64, &Cell)]) -> &'static str {

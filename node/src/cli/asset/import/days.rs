@@ -47,13 +47,22 @@ pub(super) fn date(value: &str, order: DateOrder) -> Option<String> {
     let short = |text: &str| i8::try_from(number(text, 1..=2)?).ok();
     let day = Date::new(number(year, 4..=4)?, short(month)?, short(day)?).ok()?;
     let Some(time) = time else { return Some(day.to_string()) };
+    let (time, fraction) = time.split_at(time.len() - fraction(time).len());
     let time = match time.split(':').map(short).collect::<Option<Vec<i8>>>()?[..] {
         [hour, minute] => Time::new(hour, minute, 0, 0),
         [hour, minute, second] => Time::new(hour, minute, second, 0),
         _ => return None,
     };
     let time = time.ok()?;
-    Some(if time == Time::midnight() { day.to_string() } else { format!("{day}T{time}") })
+    let is_day = time == Time::midnight() && fraction.is_empty();
+    Some(if is_day { day.to_string() } else { format!("{day}T{time}{fraction}") })
+}
+
+/// The `.25` of a value that ends with a time such as `18:30:00.25`.
+pub(super) fn fraction(value: &str) -> &str {
+    let front = value.trim_end_matches(|c: char| c.is_ascii_digit());
+    let seconds = front.strip_suffix('.').filter(|it| it.matches(':').count() == 2);
+    seconds.filter(|_| front.len() < value.len()).map_or("", |it| &value[it.len()..])
 }
 
 #[cfg(test)]

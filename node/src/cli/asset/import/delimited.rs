@@ -6,7 +6,7 @@ use std::{iter, str::FromStr};
 use clap::ValueEnum;
 
 use super::{
-    cells::{Cell, Origin, Row},
+    cells::{Cell, Origin, Row, shape},
     options::{Options, quoted},
     sheet::{FIRST_ROWS, Grid},
 };
@@ -107,14 +107,10 @@ pub(super) fn read(text: &str, options: &Options) -> Result<Grid, String> {
                 field.is_quoted && !separator.is_some_and(|it| field.text.contains(it));
             Cell::of(&field.text, if is_needless { Origin::Quoted } else { Origin::Plain })
         };
-        grid.rows.push(Row { number, cells: fields.iter().map(cell).collect(), ..Row::default() });
+        grid.rows.push(Row::new(number, fields.iter().map(cell)));
     }
     if !has_bare_cells {
-        for cell in grid.rows.iter_mut().flat_map(|row| &mut row.cells) {
-            if let Cell::Text(_, origin) = cell {
-                *origin = Origin::Plain;
-            }
-        }
+        grid.rows.iter_mut().for_each(Row::make_plain);
     }
     Ok(grid)
 }
@@ -258,7 +254,8 @@ impl Dialect {
             let is_doubtful = self.quotes.is_none()
                 && field.is_quoted
                 && (self.is_ditto(&field.text, fields.len(), width)
-                    || self.has_rows(&field.text, at, width));
+                    || self.has_rows(&field.text, at, width)
+                    || self.repeats_record(fields, at, width));
             field.fault.or(is_doubtful.then_some(Fault::SwallowedCells))
         })
     }
@@ -270,6 +267,25 @@ impl Dialect {
             && text.ends_with(|c| self.ends_field(c))
             && (has_separator || width == 1)
             && (text.contains('\n') || fields < width)
+    }
+
+    /// Whether the further lines of the cell at this index begin as its record does, or have the separators
+    /// of whole rows in a file that puts blanks after them. In a single column, each line may be a row.
+    fn repeats_record(self, fields: &[Field], at: usize, width: usize) -> bool {
+        let Some((first, rest)) = fields[at].text.split_once('\n') else { return false };
+        let Some(separator) = self.separator.filter(|_| width > 1) else { return true };
+        let count = |text: &str| text.matches(separator).count();
+        let start = |line: &str| shape(line.split(separator).next().unwrap_or_default().trim());
+        let own = start(fields[0].text.lines().next().unwrap_or_default());
+        let is_like_record = |line: &str| count(line) >= at.max(1) && start(line) == own;
+        let is_spaced = fields.iter().any(|it| !it.is_quoted && it.text.starts_with(' '));
+        (own.contains(&'9')
+            && !own.contains(&' ')
+            && rest.lines().all(is_like_record)
+            && count(rest) > 0)
+            || (is_spaced
+                && at + count(first) + 1 == width
+                && rest.lines().last().map(count) == Some(at))
     }
 
     /// Whether the text of the cell at this index may be the end of a row and the beginning of a later

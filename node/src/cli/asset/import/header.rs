@@ -2,7 +2,8 @@
 //! a doubtful case is an error.
 
 use super::{
-    cells::{Cell, Row},
+    cells::{Cell, Row, shape},
+    names::is_usual_name,
     numbers::is_number,
     sheet::FIRST_ROWS,
 };
@@ -43,22 +44,24 @@ fn shorter_header(rows: &[Row], head: usize) -> Option<usize> {
         |at: &usize| rows[*at].number + 1 == rows[at + 1].number && rows[*at].width() == columns;
     let first = (0..head).rev().take_while(continues).last()?;
     let is_like_next = rows.get(head + 1).is_some_and(|next| {
-        let mut cells = rows[head].cells.iter().zip(&next.cells);
-        cells.any(|(cell, below)| cell.has_digit() && shape(cell) == shape(below))
+        let mut cells = rows[head].filled();
+        cells.any(|(at, it)| it.has_digit() && shape(it.shown()) == shape(next.cell(at).shown()))
     });
     (columns > 1 && is_like_next).then_some(first)
 }
 
-/// The row below `head`, if that looks like a comment or a title with a number, and this one like names.
+/// The row below `head`, if that looks like a comment or a title, and this one like names.
 fn header_below_title(rows: &[Row], head: usize) -> Option<usize> {
     let [title, names, values @ ..] = &rows[head..] else { return None };
-    let has_digits = |row: &Row| row.cells.iter().any(Cell::has_digit);
-    let is_complete =
-        !names.cells[..names.width()].contains(&Cell::Empty) && names.width() >= title.width();
+    let has_digits = |row: &Row| row.filled().any(|(_, cell)| cell.has_digit());
+    let is_complete = names.filled().count() == names.width() && names.width() >= title.width();
+    let usual = |row: &Row| row.filled().filter(|(_, cell)| is_usual_name(cell.shown())).count();
+    let has_names = usual(title) == 0 && usual(names) > 1 && 2 * usual(names) >= names.width();
     let is_title = has_digits(title) && is_complete && !has_digits(names);
     let is_comment = ["# ", "//"].iter().any(|mark| title.cell(0).shown().starts_with(mark));
-    let is_doubtful =
-        (is_title && values.iter().all(has_digits)) || (is_comment && !has_digits(names));
+    let is_doubtful = has_names
+        || (is_title && values.iter().all(has_digits))
+        || (is_comment && !has_digits(names));
     (is_doubtful && !values.is_empty()).then_some(head + 1)
 }
 
@@ -85,6 +88,7 @@ fn has_values(head: &Row, below: &[Row]) -> bool {
             text if text.contains('@') => most(&|other| other.shown().contains('@')),
             _ if cell.has_digit() => {
                 most(&|other| other.has_digit() && letters(other) == letters(cell))
+                    || most(&|other| are_alike(cell.shown(), other.shown()))
             }
             // A column `sold` may have the value `sold`.
             text => {
@@ -96,14 +100,16 @@ fn has_values(head: &Row, below: &[Row]) -> bool {
     head.filled().all(|(_, cell)| is_number(cell.shown())) || head.filled().any(is_value)
 }
 
-/// The text with one `9` for each run of digits, and one `a` for each run of letters.
-fn shape(cell: &Cell) -> Vec<char> {
-    let class = |c: char| match c {
-        '0'..='9' => '9',
-        _ if c.is_alphabetic() => 'a',
-        _ => c,
+/// Whether two texts are addresses such as `12 High Street`, or random identifiers of one length.
+fn are_alike(one: &str, other: &str) -> bool {
+    let is_address = |text: &str| shape(text).starts_with(&['9', ' ', 'a', ' ']);
+    let is_random = |text: &str| {
+        !text.contains([' ', '_']) && shape(text).iter().filter(|it| **it == '9').count() > 1
     };
-    let mut classes: Vec<char> = cell.shown().chars().map(class).collect();
-    classes.dedup();
-    classes
+    (is_address(one) && is_address(other))
+        || (one.len() == other.len()
+            && one.len() > 5
+            && is_random(one)
+            && is_random(other)
+            && one.contains(char::is_alphabetic))
 }

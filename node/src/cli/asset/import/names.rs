@@ -16,7 +16,8 @@ const ENDINGS: &str = "id no nr num number nummer numero número numéro code co
 const IDENTIFIERS: &str = "accession account address article artikel barcode build chapter clause \
     classification dewey ean fax firmware gtin hs hts iban icd identifier inventory ip isbn konto lot mobile \
     model part partno phone plz postcode release revision section serial shelfmark signatur sku software \
-    tariff taric tel telefon telefono teléfono téléphone wbs zip fw os rev v ver";
+    tariff taric tel telefon telefono teléfono téléphone wbs zip fw os rev v ver \
+    aktenzeichen diagnose diagnosis docket";
 
 const QUANTITIES: &str = "amount area balance budget cost count credit debit depth discount distance \
     duration eur fee gross height hours income kg km lat latitude length lng lon longitude net percent \
@@ -30,6 +31,11 @@ const DATES: &str = "acquired at birthday born bought created date day delivered
     on purchased received since sold start time until updated checked expiration inspected modified seen \
     am anschaffung bis eingang datum geboren gekauft kauf seit data dato \
     fecha jour päivä pvm tarih дата 日付 日期";
+
+/// Names that say nothing about the values.
+const OTHERS: &str = "author brand category city color colour comment country customer department description \
+    email item location name note owner product room status supplier title type unit beschreibung bezeichnung \
+    ort raum standort désignation lieu nom descripción nombre ubicación";
 
 /// Shorter words are not looked for at the end of compounds such as `Kaufpreis`.
 const COMPOUND_BYTES_MIN: usize = 4;
@@ -52,6 +58,13 @@ pub(super) fn meaning(name: &str) -> Meaning {
     find(|word, known| word == known || word.strip_suffix('s') == Some(known))
         .or_else(|| find(|word, known| known.len() >= COMPOUND_BYTES_MIN && word.ends_with(known)))
         .unwrap_or(Meaning::Unknown)
+}
+
+/// Whether a text is a common name of a column.
+pub(super) fn is_usual_name(text: &str) -> bool {
+    let text = text.to_lowercase();
+    let lists = [ENDINGS, IDENTIFIERS, QUANTITIES, DATES, OTHERS];
+    lists.iter().flat_map(|list| list.split_whitespace()).any(|known| known == text)
 }
 
 /// The words of `Unit price`, `unit_price` or `unitPrice`, in lower case.

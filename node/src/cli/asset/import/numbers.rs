@@ -6,6 +6,11 @@ use clap::ValueEnum;
 /// The most digits before the decimals that other programs keep. Longer numbers are identifiers.
 const WHOLE_DIGITS_MAX: usize = 15;
 
+/// What stands before or after an amount.
+const CURRENCIES: &str = "$ € £ ¥ ₹ ₽ ₩ ₺ ₴ ₪ ₫ ₦ ₱ ฿ ￥ 円 元 원 r$ us$ a$ c$ hk$ s$ r rm rp rs fr sfr kr zł kč ft lei \
+    руб грн euro aed ars aud bdt bgn brl cad chf clp cny cop czk dkk egp eur gbp hkd huf idr ils inr jpy kes krw \
+    mxn myr ngn nok nzd php pkr pln rmb ron rub sar sek sgd thb tl try twd uah usd vnd zar";
+
 /// What separates the decimals of numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Decimal {
@@ -39,9 +44,34 @@ pub(super) fn number(value: &str, decimal: Decimal) -> Option<String> {
     (!is_code && whole.len() <= WHOLE_DIGITS_MAX).then(|| written(sign, &whole, fraction))
 }
 
-/// The same for a value that a flag says is a number: it may have any digits, a plus sign and an exponent.
-pub(super) fn stated_number(value: &str, decimal: Decimal) -> Option<String> {
+/// The same, also for the rarer spellings `.5`, `+2.50` and India's `1,25,000`.
+pub(super) fn rare_number(value: &str, decimal: Decimal) -> Option<String> {
     number(value, decimal).or_else(|| {
+        let mark = decimal.char();
+        let (sign, digits) = value.strip_prefix('-').map_or(("", value), |rest| ("-", rest));
+        // Phones have a plus sign too.
+        let has_decimals =
+            |it: &&str| it.rsplit_once(['.', ',']).is_some_and(|(_, end)| end.len() <= 4);
+        let digits = value.strip_prefix('+').filter(has_decimals).unwrap_or(digits);
+        let (whole, fraction) = digits.split_at(digits.find(mark).unwrap_or(digits.len()));
+        let lengths: Vec<usize> = whole.split(',').map(str::len).collect();
+        let whole = match &lengths[..] {
+            [0] if !fraction.is_empty() => "0".to_owned(),
+            [1 | 2, middle @ .., 3] if middle.iter().all(|it| *it == 2) => whole.replace(',', ""),
+            _ => whole.to_owned(),
+        };
+        number(&format!("{sign}{whole}{fraction}"), decimal)
+    })
+}
+
+pub(super) fn is_currency(text: &str) -> bool {
+    let text = text.trim().trim_end_matches('.').to_lowercase();
+    CURRENCIES.split_whitespace().any(|known| known == text)
+}
+
+/// The number of a value that a flag says is one: it may have any digits, a plus sign and an exponent.
+pub(super) fn stated_number(value: &str, decimal: Decimal) -> Option<String> {
+    rare_number(value, decimal).or_else(|| {
         let value = value.strip_prefix('+').unwrap_or(value);
         let (front, exponent) = match value.split_once(['E', 'e']) {
             Some((front, exponent)) => (front, format!("e{}", exponent.parse::<i16>().ok()?)),

@@ -14,23 +14,26 @@ use crate::cli::number;
 #[derive(Debug, Default, Args)]
 pub(super) struct Options {
     /// Put a column into this field, with dots between levels; without PATH, leave the column out
-    #[arg(long, value_name = "COLUMN=PATH")]
+    #[arg(long, value_name = "COLUMN=PATH", allow_hyphen_values = true)]
     pub(super) field: Vec<String>,
     /// Keep the values of this column as text, also if they look like numbers
-    #[arg(long, value_name = "COLUMN")]
+    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     pub(super) text: Vec<String>,
     /// Take the values of this column as numbers, also if they look like identifiers
-    #[arg(long, value_name = "COLUMN")]
+    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     pub(super) number: Vec<String>,
     /// Take the targets of the links in this column, in place of their texts
-    #[arg(long, value_name = "COLUMN")]
+    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     pub(super) link: Vec<String>,
+    /// Take NULL, \N, n/a and the like in this column for empty cells
+    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
+    pub(super) empty: Vec<String>,
     /// What separates the decimals of numbers, if the file does not show it
     #[arg(long, value_enum)]
     pub(super) decimal: Option<Decimal>,
-    /// The order of day, month and year, if the file does not show it
-    #[arg(long, value_enum, value_name = "ORDER")]
-    pub(super) date: Option<DateOrder>,
+    /// The order of dates, if the file does not show it: year-month-day, day-month-year or month-day-year
+    #[arg(long, value_name = "[COLUMN=]ORDER", allow_hyphen_values = true)]
+    pub(super) date: Vec<StatedOrder>,
     /// The row with the names of the columns, if the file does not show it
     #[arg(long, value_name = "ROW", value_parser = number::within(1, u64::MAX))]
     pub(super) header: Option<u64>,
@@ -70,6 +73,24 @@ pub(super) enum Hidden {
 
 #[derive(Clone, Debug)]
 pub(super) struct RowRange(RangeInclusive<u64>);
+
+/// The order of the dates in one column, or in all.
+#[derive(Clone, Debug)]
+pub(super) struct StatedOrder {
+    pub(super) column: Option<String>,
+    pub(super) order: DateOrder,
+}
+
+impl FromStr for StatedOrder {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (column, order) = text.rsplit_once('=').map_or((None, text), |it| (Some(it.0), it.1));
+        let order = <DateOrder as ValueEnum>::from_str(order, false)
+            .map_err(|_| "year-month-day, day-month-year or month-day-year is expected")?;
+        Ok(Self { column: column.map(str::to_owned), order })
+    }
+}
 
 impl Options {
     /// Whether `--skip` or `--last` leaves the row out.

@@ -54,16 +54,17 @@ impl Plan {
         }
     }
 
-    fn of_objects(objects: Vec<String>, options: &Options) -> Result<Self, String> {
-        let columns = [&options.field, &options.text, &options.number, &options.link];
+    fn of_objects(objects: Vec<(u64, String)>, options: &Options) -> Result<Self, String> {
+        let columns =
+            [&options.field, &options.text, &options.number, &options.link, &options.empty];
         if columns.iter().any(|flag| !flag.is_empty()) || options.last.is_some() {
             return Err(
-                "--field, --text, --number, --link and --last are for tables, not for JSON"
+                "--field, --text, --number, --link, --empty and --last are for tables, not for JSON"
                     .to_owned(),
             );
         }
-        let assets = (1..).zip(objects).map(|(row, data)| Asset { row, data });
-        Ok(Self { assets: assets.filter(|it| !options.skips(it.row)).collect(), ..Self::default() })
+        let assets = objects.into_iter().map(|(row, data)| Asset { row, data });
+        Ok(Self { assets: assets.collect(), ..Self::default() })
     }
 
     fn of_table(

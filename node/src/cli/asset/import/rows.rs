@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    cells::{Cell, Row},
+    cells::{Cell, Row, shape},
     options::{Hidden, Options, named_rows, row_list},
     sheet::Table,
     totals::{Totals, values},
@@ -30,6 +30,8 @@ struct Usual<'a> {
     /// Whether a row with one value is an exception.
     is_dense: bool,
     has_texts: bool,
+    /// The first row, if it is complete and has no numbers, as in a list of members.
+    entry: Option<&'a Row>,
     has_typed_rows: bool,
     /// Whether it is a text file, and two thirds of its rows have a separator for each column.
     is_rectangular: bool,
@@ -89,12 +91,12 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
             () if usual.repeats_names(row) => Some(Reason::Names),
             () if is_rule(row) => Some(Reason::Rule),
             () if totals.is_total(row, is_last) => Some(Reason::Total),
+            () if at == 0 && begins_with_total(table) => Some(Reason::Total),
+            () if follows_total && totals.lacks_key(row) => Some(Reason::Total),
             () if is_filler => Some(Reason::Filler),
-            () if usual.is_note(row, is_apart) => Some(Reason::Note),
+            () if usual.is_note(row, is_apart, follows_gap) => Some(Reason::Note),
             () if follows_gap && usual.begins_table(row) => Some(Reason::Names),
-            () if usual.is_rectangular && row.cells.len() < usual.names.len() => {
-                Some(Reason::Short)
-            }
+            () if usual.is_rectangular && row.length < usual.names.len() => Some(Reason::Short),
             () => merged.get(&row.number).copied(),
         };
         match reason {
@@ -106,6 +108,14 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
         }
     }
     found
+}
+
+/// Whether the first row has the totals of the others.
+fn begins_with_total(table: &Table) -> bool {
+    let [first, others @ ..] = &table.grid.rows[..] else { return false };
+    let mut totals = Totals::new(table.names.len());
+    others.iter().for_each(|row| totals.add(row));
+    others.len() > 1 && totals.is_total(first, true)
 }
 
 /// The rows that share a cell with the names, or have one cell for several named columns.
@@ -146,7 +156,7 @@ impl<'a> Usual<'a> {
             5 * count >= 3 * full.len() && count > 0
         };
         let columns = 0..table.names.len();
-        let complete = rows.iter().filter(|row| row.cells.len() >= columns.len()).count();
+        let complete = rows.iter().filter(|row| row.length >= columns.len()).count();
         let usual_columns = columns.clone().filter(|at| share(*at, |cell| *cell != Cell::Empty));
         let is_text = |(_, cell): (usize, &Cell)| values(cell).is_none();
         Self {
@@ -154,6 +164,9 @@ impl<'a> Usual<'a> {
             has_codes: columns.map(|at| share(at, is_code)).collect(),
             is_dense: usual_columns.count() > 2 && 2 * full.len() >= rows.len(),
             has_texts: rows.first().is_some_and(|row| row.filled().any(is_text)),
+            entry: rows
+                .first()
+                .filter(|row| row.filled().filter(|it| is_text(*it)).count() == table.names.len()),
             has_typed_rows: rows.iter().any(|row| !row.is_computed),
             is_rectangular: table.grid.sheet.is_none() && 3 * complete >= 2 * rows.len(),
             is_full: !full.is_empty() && full.len() + 1 >= rows.len(),
@@ -193,20 +206,29 @@ impl<'a> Usual<'a> {
     }
 
     /// Whether a row is a heading, a comment or a footer. `is_apart` says that the table seems to have ended.
-    fn is_note(&self, row: &Row, is_apart: bool) -> bool {
+    fn is_note(&self, row: &Row, is_apart: bool, follows_gap: bool) -> bool {
         let mut filled = row.filled();
         let Some((at, cell)) = filled.next() else { return false };
         let text = cell.shown();
         if at == 0 && (text.starts_with("# ") || text.starts_with("// ")) {
             return true;
         }
+        // `Printed:` and its value.
+        let is_caption = text.ends_with(':')
+            || (follows_gap && is_apart && self.has_codes[at] && !is_code(cell));
+        if is_caption && row.filled().count() < self.names.len() {
+            return true;
+        }
+        let is_entry = !follows_gap
+            && text.contains(char::is_lowercase)
+            && self.entry.is_some_and(|entry| shape(entry.cell(at).shown()) == shape(text));
         // The footers of psql, MySQL and SQL Server.
         let mut words = text.trim_matches(['(', ')']).split(' ');
         let is_count = words.next().is_some_and(|it| it.parse::<u64>().is_ok())
             && words.next().is_some_and(|it| matches!(it, "row" | "rows" | "row(s)"));
         let is_unusual = match self.has_codes[at] {
             true => !is_code(cell),
-            false => self.is_dense || (is_apart && self.names.len() > 1),
+            false => (self.is_dense && !is_entry) || (is_apart && self.names.len() > 1),
         };
         filled.next().is_none() && (is_count || is_unusual)
     }

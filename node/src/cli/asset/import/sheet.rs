@@ -7,13 +7,12 @@ use std::{
 };
 
 use cairn_base::text::{self, is_blank};
-
-use super::{
-    cells::{Cell, Row},
-    delimited, header,
-    options::Options,
-    workbook,
+use cairn_ledger::{
+    json::{self, JsonError, Strictness},
+    limits::JSON_DEPTH_MAX,
 };
+
+use super::{cells::Row, delimited, header, options::Options, workbook};
 use crate::cli::{json::Json, transactions::items::Items};
 
 /// Larger files are divided by their owners: all rows are held in memory.
@@ -36,8 +35,8 @@ const FOREIGN: [(&[u8], &str); 7] = [
 /// The content of a file.
 pub(super) enum Sheet {
     Table(Table),
-    /// JSON objects.
-    Objects(Vec<String>),
+    /// JSON objects, with the numbers of their rows.
+    Objects(Vec<(u64, String)>),
 }
 
 /// All rows of a text file or a sheet.
@@ -64,6 +63,8 @@ pub(super) struct Table {
     pub(super) head: Option<u64>,
     /// The name of each column, which may be empty.
     pub(super) names: Vec<String>,
+    /// The columns whose names are formulas without results.
+    pub(super) lost_names: Vec<usize>,
     /// The rows below the names that are not empty.
     pub(super) grid: Grid,
 }
@@ -107,7 +108,7 @@ impl Sheet {
             return Err("it is empty".to_owned());
         }
         match options.separator.is_none() && is_json(text)? {
-            true => objects(text).map(Self::Objects),
+            true => objects(text, options).map(Self::Objects),
             false => Table::of(delimited::read(text, options)?, options).map(Self::Table),
         }
     }
@@ -123,8 +124,14 @@ impl Table {
         grid.fill_merged();
         let rows = grid.rows.split_off(head.map_or(0, |head| head + 1));
         let head = std::mem::replace(&mut grid.rows, rows).pop();
-        let names = head.iter().flat_map(|row| &row.cells[..row.width()]);
-        let mut names: Vec<String> = names.map(|cell| cell.shown().to_owned()).collect();
+        let (mut names, mut lost_names) = (Vec::new(), Vec::new());
+        for (at, cell) in head.iter().flat_map(Row::filled) {
+            names.resize(at + 1, String::new());
+            match cell.lacks_value() {
+                true => lost_names.push(at),
+                false => cell.shown().clone_into(&mut names[at]),
+            }
+        }
         let head = head.map(|row| row.number);
         let Some(width) = grid.rows.iter().map(Row::width).max() else {
             let below =
@@ -133,7 +140,7 @@ impl Table {
             return Err(fault.or(head.map(below)).unwrap_or_else(|| "it has no rows".to_owned()));
         };
         names.resize(width.max(names.len()), String::new());
-        Ok(Self { head, names, grid })
+        Ok(Self { head, names, lost_names, grid })
     }
 
     /// How flags name a column without a name of its own.
@@ -151,10 +158,9 @@ impl Grid {
             };
             let value = self.rows[first].cell(columns.start).clone();
             for row in self.rows[first..].iter_mut().take_while(|row| rows.contains(&row.number)) {
-                row.cells.resize(row.cells.len().max(columns.end), Cell::Empty);
                 // A file may keep the values that the merged cell covers.
-                row.cells[columns.clone()].fill(Cell::Empty);
-                row.cells[columns.start] = value.clone();
+                row.clear(columns);
+                row.set(columns.start, value.clone());
             }
         }
     }
@@ -179,15 +185,15 @@ fn without_fence(text: String) -> String {
     text.lines().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// The lines of JSON without those that are comments.
+/// The lines of JSON, of which the comments are emptied.
 fn json_lines(text: &str) -> impl Iterator<Item = &str> {
     let lines = text.lines().map(|line| line.trim_matches(is_blank));
-    lines.filter(|line| !line.is_empty() && !line.starts_with("//") && !line.starts_with('#'))
+    lines.map(|line| if line.starts_with("//") || line.starts_with('#') { "" } else { line })
 }
 
 /// The error is for JSON below other text.
 fn is_json(text: &str) -> Result<bool, String> {
-    let mut lines = json_lines(text);
+    let mut lines = json_lines(text).filter(|line| !line.is_empty());
     let first = lines.next().unwrap_or_default();
     // `[tag],[item]` names columns.
     let is_array = first
@@ -214,17 +220,33 @@ fn is_json(text: &str) -> Result<bool, String> {
     }
 }
 
-fn objects(text: &str) -> Result<Vec<String>, String> {
+/// The objects that flags do not leave out. Their rows are their lines, or their places in an array or in a
+/// file that has several on a line.
+fn objects(text: &str, options: &Options) -> Result<Vec<(u64, String)>, String> {
     let text = json_lines(text).collect::<Vec<_>>().join("\n");
-    let (mut items, mut objects) = (Items::new(text.as_bytes()), Vec::new());
-    loop {
-        let number = objects.len() + 1;
-        let item = items.next().map_err(|error| format!("value {number} of its JSON: {error}"))?;
-        match item.map(|item| Json::parse(&item)) {
-            None => return Ok(objects),
-            Some(Ok(object @ Json::Object(_))) => objects.push(object.to_string()),
-            Some(Ok(other)) => return Err(format!("value {number} is no JSON object: {other}")),
-            Some(Err(why)) => return Err(format!("value {number}: {why}")),
-        }
+    let (mut items, mut found) = (Items::new(text.as_bytes()), Vec::new());
+    let (mut line, mut end) = (1, 0);
+    let lines = |bytes: &[u8]| memchr::memchr_iter(b'\n', bytes).count() as u64;
+    while let Some(item) =
+        items.next().map_err(|error| format!("value {} of its JSON: {error}", found.len() + 1))?
+    {
+        let source = &text.as_bytes()[end..items.bytes as usize];
+        (line, end) = (line + lines(source), end + source.len());
+        found.push((line - lines(source.trim_ascii_start()), item));
     }
+    if text.trim_start().starts_with('[') || !found.is_sorted_by(|one, next| one.0 < next.0) {
+        (1..).zip(&mut found).for_each(|(place, (row, _))| *row = place);
+    }
+    let object = |(row, item): (u64, Vec<u8>)| {
+        let strict = json::parse_nested(&item, Strictness::Strict, JSON_DEPTH_MAX).map(drop);
+        match (Json::parse(&item), strict) {
+            (_, Err(twice @ JsonError::DuplicateKey { .. })) => {
+                Err(format!("row {row}: {twice}; --skip {row} leaves out the row"))
+            }
+            (Ok(object @ Json::Object(_)), _) => Ok((row, object.to_string())),
+            (Ok(other), _) => Err(format!("row {row} is no JSON object: {other}")),
+            (Err(why), _) => Err(format!("row {row}: {why}")),
+        }
+    };
+    found.into_iter().filter(|(row, _)| !options.skips(*row)).map(object).collect()
 }

@@ -6,7 +6,7 @@ mod workbooks;
 
 use clap::Parser;
 
-use super::{options::Options, plan::Plan};
+use super::{columns, options::Options, plan::Plan, sheet::Sheet};
 
 #[derive(Parser)]
 struct Line {
@@ -18,10 +18,24 @@ struct Line {
 type Case<'a> = (&'a str, &'a str, Result<&'a str, &'a str>);
 
 /// `flags` are separated by blanks, and `_` is a blank within one.
-fn plan(content: &[u8], flags: &str) -> Result<Plan, String> {
+fn options(flags: &str) -> Options {
     let flags = flags.split_whitespace().map(|flag| flag.replace('_', " "));
-    let line = Line::try_parse_from(["import".to_owned()].into_iter().chain(flags)).unwrap();
-    Plan::of(content.to_vec(), &line.options)
+    Line::try_parse_from(["import".to_owned()].into_iter().chain(flags)).unwrap().options
+}
+
+fn plan(content: &[u8], flags: &str) -> Result<Plan, String> {
+    Plan::of(content.to_vec(), &options(flags))
+}
+
+/// The data of all rows, if no column is doubtful. It signs nothing, and so is quick.
+fn data(content: &[u8], options: &Options) -> Option<Vec<String>> {
+    let Ok(Sheet::Table(mut table)) = Sheet::read(content.to_vec(), options) else {
+        panic!("no table")
+    };
+    let mut doubts = Vec::new();
+    let columns = columns::decide(&mut table, options, &mut doubts).unwrap();
+    let data = table.grid.rows.iter().map(|row| columns::data(&columns, row).unwrap().to_string());
+    doubts.is_empty().then(|| data.collect())
 }
 
 fn check(cases: &[Case<'_>], content: impl Fn(&str) -> Vec<u8>) {

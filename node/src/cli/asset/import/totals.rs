@@ -3,7 +3,7 @@
 use super::{
     cells::{Cell, Row},
     names::words,
-    numbers::{Decimal, number},
+    numbers::{Decimal, is_currency, rare_number},
 };
 
 /// What such a row is called.
@@ -18,6 +18,9 @@ const QUALIFIERS: [&str; 7] = ["grand", "sub", "sous", "general", "général", "
 
 /// How much a sum may differ from its total, as a share of it.
 const TOLERANCE: f64 = 1e-9;
+
+/// The same for a sum of rounded decimals.
+const ROUNDED_TOLERANCE: f64 = 0.005;
 
 /// Numbers up to this one are often sums by chance.
 const SMALL_MAX: f64 = 20.0;
@@ -42,6 +45,8 @@ struct Sum {
     /// With each of the decimal marks.
     sums: [f64; 2],
     largest: f64,
+    /// How much the rounding of its decimals may have changed the sum.
+    rounding: f64,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -68,6 +73,9 @@ impl Totals {
                 column.filled += 1;
                 column.with_digits += usize::from(*has_digit);
                 column.sums = [column.sums[0] + point, column.sums[1] + comma];
+                let is_whole = |scale: &f64| (point * scale - (point * scale).round()).abs() < 1e-6;
+                let scale = [1.0, 10.0, 100.0].into_iter().find(is_whole).filter(|it| *it > 1.0);
+                column.rounding += scale.map_or(0.0, |scale| 0.5 / scale);
                 column.largest = column.largest.max(point.min(comma));
             }
         }
@@ -78,7 +86,22 @@ impl Totals {
         self.section.columns.fill(Sum::default());
     }
 
-    /// Whether the row seems to have the totals of those before it.
+    /// Whether the row lacks a first cell that all assets have, as the lines for taxes below a total do.
+    pub(super) fn lacks_key(&self, row: &Row) -> bool {
+        self.all.columns[0].filled == self.all.rows && *row.cell(0) == Cell::Empty
+    }
+
+    /// How many numbers of the row are sums of several rows, and hardly by chance.
+    fn large_sums(&self, numbers: &[(usize, [f64; 2])]) -> usize {
+        let is_sum = |(at, values): &&(usize, [f64; 2])| {
+            [&self.all, &self.section].iter().any(|it| {
+                values[0] > it.columns[*at].largest.max(SMALL_MAX) && it.has_sum(*at, *values, 3)
+            })
+        };
+        numbers.iter().filter(is_sum).count()
+    }
+
+    /// Whether the row seems to have the totals of those that were added.
     pub(super) fn is_total(&self, row: &Row, is_last: bool) -> bool {
         let is_usual = |sum: &Sum| 2 * sum.filled > self.all.rows;
         let mut columns = self.all.columns.iter().enumerate();
@@ -88,9 +111,6 @@ impl Totals {
         let is_foreign = row.filled().next().is_some_and(|(at, cell)| {
             !cell.has_digit() && self.all.columns[at].with_digits == self.all.rows
         });
-        if label.is_none() && !has_gap && !is_foreign && !is_last {
-            return false;
-        }
         let numbers: Vec<_> = row.filled().filter_map(|(at, it)| Some((at, values(it)?))).collect();
         let texts: Vec<_> = row.filled().filter(|(_, cell)| values(cell).is_none()).collect();
         let sums_of = |rows: usize| {
@@ -107,9 +127,13 @@ impl Totals {
                 .is_some_and(|(at, _)| self.all.columns[..at].iter().any(is_usual));
             let are_sums = |rows| !numbers.is_empty() && sums_of(rows) == numbers.len();
 
+            let (large, are_words) =
+                (self.large_sums(&numbers), texts.iter().all(|it| !it.1.has_digit()));
             return match texts[..] {
-                _ if is_foreign => are_sums(2),
-                [(_, text)] if !has_gap => !text.has_digit() && is_rare && are_sums(3),
+                _ if are_words && !texts.is_empty() && large > 1 => true,
+                _ if is_foreign => are_sums(2) || large > 0,
+                // Other columns may have averages.
+                [_] if are_words && large > 0 && (is_last || are_sums(3)) => true,
                 _ if !has_gap => false,
                 [] => are_sums(2) || (lacks_first && sums_of(2) > 0),
                 // A label in another language. Identifiers have digits.
@@ -136,9 +160,11 @@ impl Totals {
 impl Sums {
     /// Whether a value is the sum of a column that has at least so many.
     fn has_sum(&self, at: usize, values: [f64; 2], rows: usize) -> bool {
-        let Sum { filled, sums, .. } = self.columns[at];
-        let is_sum =
-            |(value, sum): (f64, f64)| value != 0.0 && (value - sum).abs() <= sum.abs() * TOLERANCE;
+        let Sum { filled, sums, rounding, .. } = self.columns[at];
+        let is_sum = |(value, sum): (f64, f64)| {
+            let rounding = rounding.min(sum.abs() * ROUNDED_TOLERANCE);
+            value != 0.0 && (value - sum).abs() <= rounding + sum.abs() * TOLERANCE
+        };
         filled >= rows && values.into_iter().zip(sums).any(is_sum)
     }
 }
@@ -159,7 +185,19 @@ fn label(cell: &Cell) -> Option<Label> {
 
 /// The number of a cell with each of the decimal marks, also that of an amount with its currency.
 pub(super) fn values(cell: &Cell) -> Option<[f64; 2]> {
-    let text = cell.shown().trim_matches(['$', '€', '£', '¥', '%', ' ', '\u{a0}']);
-    let [point, comma] = Decimal::ALL.map(|decimal| number(text, decimal)?.parse::<f64>().ok());
+    let shown = cell.shown().trim_end_matches(",-").trim_end_matches("/-");
+    let is_digit = |c: char| c.is_ascii_digit();
+    let (front, rest) = shown.split_at(shown.find(is_digit)?);
+    let (digits, back) = rest.split_at(rest.rfind(is_digit)? + 1);
+    let is_unit = |text: &str| matches!(text.trim(), "" | "%" | "kg") || is_currency(text);
+    let unit = front.trim_matches(['-', '−', '+']);
+    let text = match front {
+        "." => shown.to_owned(),
+        // `R-1` is a code.
+        _ if front.ends_with('-') && unit.ends_with(char::is_alphabetic) => return None,
+        _ if !is_unit(unit) || !is_unit(back) || unit.eq_ignore_ascii_case("r") => return None,
+        _ => format!("{}{digits}", if front.contains(['-', '−']) { "-" } else { "" }),
+    };
+    let [point, comma] = Decimal::ALL.map(|mark| rare_number(&text, mark)?.parse::<f64>().ok());
     Some([point.or(comma)?, comma.or(point)?])
 }

@@ -8,9 +8,9 @@ use std::{
 
 use super::{
     cells::{Cell, Origin},
-    days::{DateOrder, date},
+    days::{DateOrder, date, fraction},
     names::Meaning,
-    numbers::{Decimal, is_number, is_shortened, number, stated_number},
+    numbers::{Decimal, is_number, is_shortened, rare_number, stated_number},
 };
 use crate::cli::json::Json;
 
@@ -20,7 +20,8 @@ const ERRORS: &str = "#N/A #DIV/0! #REF! #VALUE! #NAME? #NUM! #NULL! #SPILL! #CA
     #N/B #WAARDE! #Н/Д #ЗНАЧ! #ДЕЛ/0! #ССЫЛКА!";
 
 /// What people write for a number that is missing.
-const MISSING: [&str; 9] = ["n/a", "na", "nan", "null", "none", "nil", "unknown", "tbd", "k.a."];
+const MISSING: [&str; 12] =
+    ["\\N", "-", "–", "n/a", "na", "nan", "null", "none", "nil", "unknown", "tbd", "k.a."];
 
 /// The numbers of spreadsheets for the days from 1990 to 2040.
 const RECENT_DAYS: Range<u32> = 32_874..51_136;
@@ -41,9 +42,14 @@ pub(super) enum Kind {
 pub(super) struct Hints {
     pub(super) decimal: Option<Decimal>,
     pub(super) date: Option<DateOrder>,
+    /// Whether timestamps such as `2026-12-31 18:30:00` stay texts under another order. They do where the
+    /// released `--date` has made assets with such texts.
+    pub(super) keeps_timestamps: bool,
     pub(super) meaning: Meaning,
     /// Whether `--number` names the column.
     pub(super) is_number: bool,
+    /// Whether `--date` names the column.
+    pub(super) is_date: bool,
 }
 
 /// Why a column has no kind. `--text` decides every doubt.
@@ -52,6 +58,10 @@ pub(super) struct Doubt {
     pub(super) why: String,
     /// Whether `--number` decides it too.
     pub(super) may_be_number: bool,
+    /// Whether `--empty` removes the doubtful value.
+    pub(super) may_be_empty: bool,
+    /// The values of `--date` that decide it.
+    pub(super) orders: Vec<DateOrder>,
 }
 
 /// A text, and the number of its row.
@@ -76,7 +86,12 @@ impl Kind {
 
 impl Doubt {
     fn of((row, value): Text<'_>, what: &str) -> Self {
-        Self { why: format!("row {row}: {value:?} {what}"), may_be_number: false }
+        let why = format!("row {row}: {value:?} {what}");
+        Self { why, may_be_number: false, may_be_empty: is_missing(value), orders: Vec::new() }
+    }
+
+    fn or_date(text: Text<'_>, what: &str, orders: &[DateOrder]) -> Self {
+        Self { orders: orders.to_vec(), ..Self::of(text, what) }
     }
 
     fn or_number(text: Text<'_>, what: &str) -> Self {
@@ -86,6 +101,60 @@ impl Doubt {
 
 /// The kind of the filled cells of a column together, each with the number of its row.
 pub(super) fn kind_of(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
+    let kind = kind_of_all(cells, hints)?;
+    if kind != Kind::Text {
+        return Ok(kind);
+    }
+    // A row that turns earlier values into texts would change the assets of a shorter version of the file.
+    let first = |is_it: fn(&Cell) -> bool| cells.iter().position(|(_, cell)| is_it(cell));
+    let text = first(|cell| matches!(cell, Cell::Text(..))).unwrap_or(0);
+    let formatted = first(|cell| matches!(cell, Cell::Text(_, Origin::Formatted)));
+    let other = first(|cell| !is_boolean(cell.shown()));
+    let ends = [formatted, other, Some(text), Some(text + 1), Some(1)];
+    for end in ends.into_iter().flatten().filter(|end| (1..cells.len()).contains(end)) {
+        let Ok(earlier) = kind_of_all(&cells[..end], hints) else { continue };
+        if cells[..end].iter().any(|(_, cell)| earlier.json(cell) != kind.json(cell)) {
+            let mut doubt = Doubt::of(
+                (cells[end].0, cells[end].1.shown()),
+                "is a text, and the values above it are not",
+            );
+            doubt.may_be_number = cells.iter().all(|(_, cell)| is_stated_number(cell.shown()));
+            if let Kind::Date(order) = earlier
+                && cells.iter().all(|(_, cell)| date(cell.shown(), order).is_some())
+            {
+                doubt.orders.push(order);
+            }
+            return Err(doubt);
+        }
+    }
+    Ok(kind)
+}
+
+/// Whether only `--date` shows that these texts are dates and no codes.
+pub(super) fn may_be_codes(texts: &[Text<'_>], meaning: Meaning) -> bool {
+    matches!(orders_of(texts)[..], [order] if versions(texts, order, meaning).is_some())
+}
+
+/// The orders in which all texts are dates.
+pub(super) fn orders_of(texts: &[Text<'_>]) -> Vec<DateOrder> {
+    let of_all = |order: &DateOrder| texts.iter().all(|(_, text)| date(text, *order).is_some());
+    DateOrder::ALL.into_iter().filter(|order| !texts.is_empty() && of_all(order)).collect()
+}
+
+pub(super) fn is_missing(text: &str) -> bool {
+    MISSING.iter().any(|it| it.eq_ignore_ascii_case(text))
+}
+
+fn is_boolean(text: &str) -> bool {
+    ["true", "false"].iter().any(|it| it.eq_ignore_ascii_case(text))
+}
+
+/// Whether a text is like `01067`.
+fn is_padded(text: &str) -> bool {
+    text.len() > 1 && text.starts_with('0') && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn kind_of_all(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
     let select = |is_wanted: fn(&Cell) -> bool| -> Vec<Text<'_>> {
         let wanted = cells.iter().filter(|(_, cell)| is_wanted(cell));
         wanted.map(|(row, cell)| (*row, cell.shown())).collect()
@@ -115,13 +184,13 @@ pub(super) fn kind_of(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doub
     }
     match (&texts[..], &formatted[..], &numbers[..]) {
         ([], ..) => return Ok(Kind::Own),
-        (_, [_, ..], []) => return Ok(Kind::Text),
+        (_, [_, ..], []) if !hints.is_date => return Ok(Kind::Text),
         _ => {}
     }
     if let Some(error) = texts.iter().find(|(_, text)| is_error(text)) {
         return Err(Doubt::of(*error, "is an error of a spreadsheet: correct it"));
     }
-    let kind = kind_of_texts(&texts, hints, has_words(cells))?;
+    let kind = kind_of_texts(&texts, hints, begins_as_text(cells, hints))?;
     let is_marked = |cell: &Cell| matches!(cell, Cell::Text(_, Origin::Quoted | Origin::Stored));
     match (kind, formatted.first()) {
         (Kind::Number(_), Some(text)) => {
@@ -133,13 +202,12 @@ pub(super) fn kind_of(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doub
             Err(Doubt::or_number(texts[0], "looks like a number, and the file has it as a text"))
         }
         (Kind::Number(_), None) => Ok(kind),
-        _ if numbers.is_empty() || has_words(cells) => Ok(kind),
-        _ => Err(no_number(&texts)),
+        _ if numbers.is_empty() || begins_as_text(cells, hints) => Ok(kind),
+        _ => Err(no_number(&texts, hints)),
     }
 }
 
-fn kind_of_texts(texts: &[Text<'_>], hints: Hints, has_words: bool) -> Result<Kind, Doubt> {
-    let is_boolean = |text: &str| ["true", "false"].iter().any(|it| it.eq_ignore_ascii_case(text));
+fn kind_of_texts(texts: &[Text<'_>], hints: Hints, is_text: bool) -> Result<Kind, Doubt> {
     if texts.iter().all(|(_, text)| is_boolean(text)) {
         return Ok(Kind::Boolean);
     }
@@ -150,31 +218,30 @@ fn kind_of_texts(texts: &[Text<'_>], hints: Hints, has_words: bool) -> Result<Ki
         let what = "is how a spreadsheet shortens long numbers: format the column as text or without an \
                     exponent, and save again";
         return Err(Doubt {
-            may_be_number: no_number(texts).may_be_number,
+            may_be_number: no_number(texts, hints).may_be_number,
             ..Doubt::of(*text, what)
         });
     }
-    match texts.iter().filter(|(_, text)| is_number(text)).count() {
-        numbers if numbers == texts.len() => {
-            let decimal = decimal_of(texts, hints, number)?;
+    let is_rare = |text: &str| Decimal::ALL.iter().any(|it| rare_number(text, *it).is_some());
+    match (texts.iter().any(|it| is_number(it.1)), texts.iter().all(|it| is_rare(it.1))) {
+        (true, true) => {
+            let decimal = decimal_of(texts, hints, rare_number)?;
             identifiers(texts, decimal, hints).map_or(Ok(Kind::Number(decimal)), Err)
         }
-        0 => Ok(Kind::Text),
-        _ if has_words => Ok(Kind::Text),
+        (false, true) => Err(Doubt::or_number(texts[0], "may be a number or a code")),
         // A column of numbers that gets one text would change all assets that were made from it before.
-        _ => Err(no_number(texts)),
+        (true, false) if !is_text => Err(no_number(texts, hints)),
+        (_, false) => Ok(Kind::Text),
     }
 }
 
-/// Whether the first value and most others are words, as in a list of titles that has `1984`. No shorter
-/// version of such a file had a column of numbers.
-fn has_words(cells: &[(u64, &Cell)]) -> bool {
-    let is_word = |(_, cell): &(u64, &Cell)| {
-        let is_missing = MISSING.iter().any(|it| it.eq_ignore_ascii_case(cell.shown()));
-        matches!(cell, Cell::Text(text, _) if text.starts_with(char::is_alphabetic) && !is_missing)
-    };
-    cells.first().is_some_and(is_word)
-        && 2 * cells.iter().filter(|cell| is_word(cell)).count() > cells.len()
+/// Whether the first value is a code such as `01067`, or it and most others are words, as in a list of titles
+/// that has `1984`. No shorter version of such a file had a column of numbers.
+fn begins_as_text(cells: &[(u64, &Cell)], hints: Hints) -> bool {
+    let is_word = |(_, cell): &(u64, &Cell)| matches!(cell, Cell::Text(text, _) if text.starts_with(char::is_alphabetic) && !is_missing(text));
+    let Some(first) = cells.first() else { return false };
+    (is_padded(first.1.shown()) && hints.meaning != Meaning::Quantity)
+        || (is_word(first) && 2 * cells.iter().filter(|cell| is_word(cell)).count() > cells.len())
 }
 
 fn is_error(text: &str) -> bool {
@@ -186,8 +253,11 @@ fn is_stated_number(text: &str) -> bool {
     Decimal::ALL.iter().any(|decimal| stated_number(text, *decimal).is_some())
 }
 
-fn no_number(texts: &[Text<'_>]) -> Doubt {
+fn no_number(texts: &[Text<'_>], hints: Hints) -> Doubt {
     let other = texts.iter().find(|(_, text)| !is_number(text)).unwrap_or(&texts[0]);
+    if is_padded(other.1) && hints.meaning != Meaning::Quantity {
+        return Doubt::of(*other, "is a code, and the values above it would be numbers without it");
+    }
     let may_be_number = texts.iter().all(|(_, text)| is_stated_number(text));
     Doubt { may_be_number, ..Doubt::of(*other, "is no number, and others are") }
 }
@@ -208,19 +278,25 @@ fn decimal_of(
     let misfit = |decimal| texts.iter().find(|(_, text)| parse(text, decimal).is_none());
     let differs =
         |(_, text): &&Text<'_>| parse(text, Decimal::Point) != parse(text, Decimal::Comma);
-    match (hints.decimal, misfit(Decimal::Point), misfit(Decimal::Comma)) {
-        (Some(stated), ..) => misfit(stated).map_or(Ok(stated), |text| {
-            Err(Doubt::of(*text, "does not have the decimal mark of --decimal"))
-        }),
-        (None, Some(text), Some(_)) => {
+    let twofold = texts
+        .iter()
+        .filter(differs)
+        .find(|it| Decimal::ALL.iter().all(|mark| parse(it.1, *mark).is_some()));
+    // The flag decides only a column with a value that can mean two numbers.
+    if let (Some(stated), Some(_)) = (hints.decimal, twofold) {
+        let what = "does not have the decimal mark of --decimal";
+        return misfit(stated).map_or(Ok(stated), |text| Err(Doubt::of(*text, what)));
+    }
+    match (misfit(Decimal::Point), misfit(Decimal::Comma), twofold) {
+        (Some(text), Some(_), _) => {
             Err(Doubt::of(*text, "does not have the same decimal mark as others"))
         }
-        (None, Some(_), None) => Ok(Decimal::Comma),
-        (None, None, Some(_)) => Ok(Decimal::Point),
-        (None, None, None) => texts.iter().find(differs).map_or(Ok(Decimal::Point), |text| {
+        (Some(_), None, _) => Ok(Decimal::Comma),
+        (None, None, Some(text)) => {
             let what = "can mean two numbers: --decimal point or --decimal comma says which";
             Err(Doubt::of(*text, what))
-        }),
+        }
+        (None, ..) => Ok(Decimal::Point),
     }
 }
 
@@ -237,7 +313,7 @@ fn identifiers(texts: &[Text<'_>], decimal: Decimal, hints: Hints) -> Option<Dou
         Meaning::Date | Meaning::Unknown => {}
     }
     if has_fractions {
-        return equal_numbers(texts).filter(|_| decimal == Decimal::Point);
+        return equal_numbers(texts, decimal);
     }
     // Identifiers have about one length, and quantities do not.
     let lengths: HashSet<usize> = texts.iter().map(|(_, text)| text.len()).collect();
@@ -258,10 +334,14 @@ fn identifiers(texts: &[Text<'_>], decimal: Decimal, hints: Hints) -> Option<Dou
 }
 
 /// The doubt about two texts that are one number, as `1998.1` and `1998.10` are.
-fn equal_numbers(texts: &[Text<'_>]) -> Option<Doubt> {
+fn equal_numbers(texts: &[Text<'_>], decimal: Decimal) -> Option<Doubt> {
     let mut spellings = HashMap::new();
-    texts.iter().filter(|(_, text)| text.contains('.')).find_map(|(row, text)| {
-        let other = *spellings.entry(text.trim_end_matches('0')).or_insert(*text);
+    texts.iter().find_map(|(row, text)| {
+        let shortest = match text.contains(decimal.char()) {
+            true => text.trim_end_matches('0').trim_end_matches(decimal.char()),
+            false => *text,
+        };
+        let other = *spellings.entry(shortest).or_insert(*text);
         let what = || format!("and {other:?} would be the same number");
         (other != *text).then(|| Doubt::or_number((*row, text), &what()))
     })
@@ -269,19 +349,41 @@ fn equal_numbers(texts: &[Text<'_>]) -> Option<Doubt> {
 
 /// The kind of a column of dates; `None` for others.
 fn dates(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Doubt> {
+    let is_rewritten =
+        |text: &str| DateOrder::ALL.iter().any(|it| date(text, *it).is_some_and(|it| it != text));
+    // Times with fractions of a second stay texts, unless dates above them are rewritten.
+    let first = texts.iter().find(|(_, text)| !fraction(text).is_empty() || is_rewritten(text));
+    if first.is_some_and(|(_, text)| !fraction(text).is_empty()) && !hints.is_date {
+        return Ok(None);
+    }
+    let possible = orders_of(texts);
+    match (hints.date, &possible[..], first) {
+        (Some(stated), ..) if possible.contains(&stated) => return Ok(Some(Kind::Date(stated))),
+        (Some(_), [DateOrder::YearMonthDay], _)
+            if hints.keeps_timestamps && texts.iter().all(|it| it.1.get(4..5) == Some("-")) =>
+        {
+            return Ok(None);
+        }
+        (Some(_), [_, ..], Some(text)) => {
+            return Err(Doubt::or_date(
+                *text,
+                "is a date in another order than that of --date",
+                &possible,
+            ));
+        }
+        (_, [order, others @ ..], _) => {
+            let differs =
+                |text: &str| others.iter().any(|it| date(text, *it) != date(text, *order));
+            if let Some(text) = texts.iter().find(|(_, text)| differs(text)) {
+                return Err(Doubt::or_date(*text, "can mean two days", &possible));
+            }
+            return versions(texts, *order, hints.meaning)
+                .map_or(Ok(Some(Kind::Date(*order))), Err);
+        }
+        (_, [], _) => {}
+    }
     let orders =
         DateOrder::ALL.into_iter().filter(|it| hints.date.is_none_or(|stated| stated == *it));
-    let of_all = |order: &DateOrder| texts.iter().all(|(_, text)| date(text, *order).is_some());
-    let possible: Vec<DateOrder> = orders.clone().filter(of_all).collect();
-    if let [order, ref others @ ..] = possible[..] {
-        let differs = |text: &str| others.iter().any(|it| date(text, *it) != date(text, order));
-        if let Some(text) = texts.iter().find(|(_, text)| differs(text)) {
-            let what =
-                "can mean two days: --date day-month-year or --date month-day-year says which";
-            return Err(Doubt::of(*text, what));
-        }
-        return versions(texts, order, hints).map_or(Ok(Some(Kind::Date(order))), Err);
-    }
     // One text among dates would change all assets that were made from the column before.
     let changes = |text: &str| orders.clone().any(|it| date(text, it).is_some_and(|it| it != text));
     let is_date = |text: &str| orders.clone().any(|it| date(text, it).is_some());
@@ -295,7 +397,7 @@ fn dates(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Doubt> {
 }
 
 /// The doubt about dates that may be identifiers, as `10.2.2019` is under the name `firmware`.
-fn versions(texts: &[Text<'_>], order: DateOrder, hints: Hints) -> Option<Doubt> {
+fn versions(texts: &[Text<'_>], order: DateOrder, meaning: Meaning) -> Option<Doubt> {
     let has_part = |text: &str, is_it: fn(&str) -> bool| text.split('.').any(is_it);
     let is_only_date =
         |text: &str| text.contains(':') || has_part(text, |part| part.starts_with('0'));
@@ -303,13 +405,16 @@ fn versions(texts: &[Text<'_>], order: DateOrder, hints: Hints) -> Option<Doubt>
     let days: HashSet<u8> =
         texts.iter().filter_map(|it| it.1.split('.').next()?.parse().ok()).collect();
     let is_spread = days.len() > 2 && days.iter().any(|day| *day > 12);
-    let doubtful = match hints.meaning {
-        _ if hints.date.is_some() => None,
+    let mut rewritten = texts.iter().filter(|it| date(it.1, order).as_deref() != Some(it.1));
+    // Shelves and files are numbered like `12-3-2019`.
+    let is_code =
+        |(_, text): &&Text<'_>| !text.contains(':') && text.split('-').any(|part| part.len() == 1);
+    let doubtful = match meaning {
         Meaning::Date => None,
-        Meaning::Identifier => texts.iter().find(|it| date(it.1, order).as_deref() != Some(it.1)),
+        Meaning::Identifier => rewritten.next(),
+        _ if texts.iter().any(|it| is_code(&it)) => texts.iter().find(is_code),
         _ if is_spread || texts.iter().any(|(_, text)| is_only_date(text)) => None,
         _ => texts.iter().find(|(_, text)| has_part(text, |part| part.len() == 1)),
     };
-    let what = format!("may be a version or a code: --date {} takes it for a date", order.name());
-    Some(Doubt::of(*doubtful?, &what))
+    Some(Doubt::or_date(*doubtful?, "may be a version or a code", &[order]))
 }

@@ -148,7 +148,9 @@ impl StoredSheet {
             let number = u64::from(row) + 1;
             if rows.last().is_none_or(|last| last.number != number) {
                 let is_hidden = self.hidden_rows.contains(&row);
-                rows.push(Row { number, cells: Vec::new(), is_hidden, is_computed: true });
+                let mut next = Row::new(number, []);
+                (next.is_hidden, next.is_computed) = (is_hidden, true);
+                rows.push(next);
             }
             if rows.len() * used.len() > CELLS_MAX {
                 return Err(format!("the sheet has more than {CELLS_MAX} cells: divide it"));
@@ -156,8 +158,7 @@ impl StoredSheet {
             let Some(last) = rows.last_mut() else { continue };
             let lacks_result = self.may_lack_results && !computed.contains(&column);
             last.is_computed &= stored.is_formula;
-            last.cells.resize(index(column), Cell::Empty);
-            last.cells.push(stored.shown(self.epoch, lacks_result));
+            last.set(index(column), stored.shown(self.epoch, lacks_result));
         }
         let merge = |area: &Dimensions| Merge {
             rows: u64::from(area.start.0) + 1..=u64::from(area.end.0) + 1,
@@ -182,6 +183,10 @@ impl StoredCell {
     /// `lacks_result` says that no formula of the column has a result other than a placeholder.
     fn shown(&self, epoch: Epoch, lacks_result: bool) -> Cell {
         let value = self.value(epoch);
+        let is_text = matches!(self.data, Data::String(_));
+        let is_hidden = self.format.as_deref().is_some_and(|it| formats::hides(it, is_text));
+        let value =
+            if is_hidden && value != Cell::Empty { value.or(Reading::Hidden) } else { value };
         match &self.link {
             _ if self.is_formula && self.data == Data::Empty => Cell::Lost(
                 "a formula without its result: open the file in a spreadsheet program, and save it again"
@@ -223,6 +228,15 @@ impl StoredCell {
 }
 
 fn number_cell(number: f64, format: &str) -> Cell {
+    // A measurement such as 5.97E+24 has few digits, and a long identifier fills all that are kept.
+    let is_scientific = format.contains("E+") || number.abs() >= 1e21;
+    if number.abs() >= 1e15
+        && is_scientific
+        && format!("{number:.9e}").parse() == Ok(number)
+        && number.is_finite()
+    {
+        return Cell::Typed(Json::Number(format!("{number:e}")));
+    }
     // Workbooks keep 15 digits of a number: the others were lost when it was typed.
     if number.abs() >= 1e15 || number.is_nan() {
         return Cell::Lost(
@@ -235,8 +249,9 @@ fn number_cell(number: f64, format: &str) -> Cell {
     if formats::is_text(format) {
         return Cell::of(&digits, Origin::Formatted);
     }
-    match formats::code(&digits, format) {
-        Some(shown) => Cell::Typed(Json::Number(digits)).or(Reading::Code(shown)),
+    let code = formats::code(&digits, format).map(Reading::Code);
+    match code.or_else(|| formats::padded(&digits, format).map(Reading::Padded)) {
+        Some(reading) => Cell::Typed(Json::Number(digits)).or(reading),
         None => Cell::Typed(Json::Number(digits)),
     }
 }

@@ -93,7 +93,14 @@ fn identifiers_do_not_become_numbers() {
         ("n,x\n\"1\",\"2004.0\"",           "",                Ok("{n:1,x:2004}")),
         ("n,x\n1,\"1,234.5\"",              "",                Ok("{n:1,x:1234.5}")),
         ("x\n007\n012",                     "",                Ok("{x:'007'} {x:'012'}")),
-        ("x\n007\n12",                      "",                Err("\"007\" is no number…--number")),
+        ("x\n007\n12",                      "",                Ok("{x:'007'} {x:'12'}")),
+        ("zip\n10115\n01067",               "",                Err("\"01067\" is a code…--text 'zip'")),
+        ("h;x\na;250.00\nb;250",            "",                Err("row 3…same number")),
+        ("h;x\na;3,10\nb;3,1",              "",                Err("row 3…same number")),
+        ("shelf\n1001-2-3\n2040-1-1",       "",                Err("a code")),
+        ("x\n12-3-2019\n14-7-2019\n2-11-2020", "",             Err("a code")),
+        ("x\n+4930123\n+4940123",           "",                Ok("{x:'+4930123'} {x:'+4940123'}")),
+        ("x\n.22\n.45",                     "",                Err("a number or a code")),
         ("x\n007\n12",                      "--number x",      Ok("{x:7} {x:12}")),
         ("x\n12345678901234567",            "",                Ok("{x:'12345678901234567'}")),
         ("x\n12E45\n0E9\nAB123",            "",                Ok("{x:'12E45'} {x:'0E9'} {x:'AB123'}")),
@@ -250,5 +257,95 @@ fn one_message_has_all_doubts_and_its_flags_decide_them() {
     check_texts(&[
         (text, "",    Err("5 things…--skip 3…--skip 5…--field 'no.=no'…--text 'ip'…--decimal comma")),
         (text, flags, Ok("{ip:'192.168.100.101',kg:1.234,no:'T-1'} {ip:'192.168.100.102',kg:2,no:'T-2'}")),
+    ]);
+}
+
+#[test]
+fn flags_decide_only_what_is_doubtful() {
+    let checked = "x,seen\n1.2.2019,2026-01-02 10:00:00";
+    let born = "born,seen\n01/02/1990,25.12.2026";
+    #[rustfmt::skip]
+    check_texts(&[
+        (checked, "",                           Err("--date 'x=day-month-year'")),
+        (checked, "--date x=day-month-year",    Ok("{seen:'2026-01-02T10:00:00',x:'2019-02-01'}")),
+        (checked, "--date day-month-year",      Err("--date 'seen=year-month-day'…--text 'seen'")),
+        (born,    "",                           Err("--date 'born=month-day-year'")),
+        (born,    "--date born=month-day-year", Ok("{born:'1990-01-02',seen:'2026-12-25'}")),
+        (born,    "--date month-day-year",      Err("--date 'seen=day-month-year'…--text 'seen'")),
+        ("a,b\n01/02/1990,2026-01-02 10:00", "--date day-month-year", Ok("{a:'1990-02-01',b:'2026-01-02 10:00'}")),
+        ("lat;x\n52.5201;1,250",             "--decimal comma",       Ok("{lat:52.5201,x:1.250}")),
+        ("h;x\na;1.250\nb;1.5",              "--decimal comma",       Err("row 3…--decimal")),
+        ("h,x\na,2.5\nb,\\N",                "",                      Err("--empty 'x'")),
+        ("h,x\na,2.5\nb,\\N\nc,NULL",        "--empty x",             Ok("{h:'a',x:2.5} {h:'b'} {h:'c'}")),
+        ("h,\"x\n(kg)\"\na,5\nb,y",          "",                      Err("--text 'column 2'")),
+        ("h,-x\na,5\nb,y",                   "--text -x",             Ok("{-x:'5',h:'a'} {-x:'y',h:'b'}")),
+    ]);
+}
+
+#[test]
+fn rare_spellings_need_no_flag() {
+    #[rustfmt::skip]
+    check_texts(&[
+        ("h;x\na;1,25,000.00\nb;74,500.50", "", Ok("{h:'a',x:125000} {h:'b',x:74500.50}")),
+        ("x\n.5\n1.5\n-.25",                "", Ok("{x:0.5} {x:1.5} {x:-0.25}")),
+        ("h;x\na;-850,00\nb;+2.400,00",     "", Ok("{h:'a',x:-850} {h:'b',x:2400}")),
+        ("h;x\na;5\nb;+1,234",              "", Err("two numbers")),
+        ("x\n2026-01-01 10:00:00.5\n2026-01-01 10:00:01", "", Ok("{x:'2026-01-01 10:00:00.5'} {x:'2026-01-01 10:00:01'}")),
+        ("x\n2026-01-01 10:00:01\n2026-01-01 10:00:00.5", "", Ok("{x:'2026-01-01T10:00:01'} {x:'2026-01-01T10:00:00.5'}")),
+    ]);
+}
+
+#[test]
+fn an_added_row_changes_no_earlier_asset() {
+    let values = "true|NULL|12|007|1.5|1,5|1.234|.5|+2.50|1,25,000|Desk|12E45|2026-01-02|2026-01-02 10:00|\
+        2026-01-02 10:00:00.5|25.12.2026|01/02/2026|12/25/2026";
+    let values: Vec<&str> = values.split('|').collect();
+    let lines = ["", "--date day-month-year --decimal comma"]
+        .map(|flags| (flags, super::options(&format!("--header 1 --separator none {flags}"))));
+    let values = &values;
+    let pairs = values.iter().flat_map(|one| values.iter().map(move |other| [*one, *other]));
+    for cells in pairs.flat_map(|[one, other]| values.iter().map(move |last| [one, other, *last])) {
+        for (flags, line) in &lines {
+            let first = |rows: usize| {
+                let text = format!("x\n{}", cells[..rows].join("\n"));
+                super::data(text.as_bytes(), line)
+            };
+            let Some(all) = first(3) else { continue };
+            for earlier in [first(1), first(2)].into_iter().flatten() {
+                assert_eq!(earlier, all[..earlier.len()], "{cells:?} {flags}");
+            }
+        }
+    }
+}
+
+#[test]
+fn totals_are_found_in_each_place_and_spelling() {
+    #[rustfmt::skip]
+    check_texts(&[
+        ("a;b;n\nA-1;x;120,00 EUR\nA-2;y;80,00 EUR\n;Total HT;200,00 EUR\n;TVA;40,00 EUR", "", Err("rows 4-5…totals")),
+        ("a,b,n\nA-1,x,₹1200\nA-2,y,₹1300\n,Total amount,₹2500",   "", Err("row 4…totals")),
+        ("a,b,n\nTotal,DE,3600\nNorth,N,2300\nEast,E,1300",        "", Err("row 2…totals")),
+        ("a,n\nWorld,360\nx,110\ny,120\nz,130",                    "", Err("row 2…totals")),
+        ("a,n\nx,33.3\ny,33.3\nz,33.3\nAll,100",                   "", Err("row 5…totals")),
+        ("a,n,mean\nx,100,5\ny,50,6\nz,7,7\nAll,157,6",            "", Err("row 5…totals")),
+        ("a,n\nx,25\ny,30\nz,40\nHardware,95\nOak,300",            "", Err("row 5…totals")),
+    ]);
+}
+
+#[test]
+fn lines_are_not_taken_for_what_they_only_resemble() {
+    #[rustfmt::skip]
+    check_texts(&[
+        ("id, a, n\n1,\"Big, 5\n2, Small, 3\n3, Tube 2\", 4\n4, Rod, 9", "", Err("line 2…--quotes none")),
+        ("id,a,b\n1,x,\"best\n2,y,long,extra\n3,z,12\"\n4,x,x",          "", Err("line 2…--quotes none")),
+        ("name\n\"Big pipe\nHose\nTube 12\"\nRod",                       "", Err("line 2…--quotes none")),
+        ("3f2a9c1e,Desk\n77b0de41,Lamp",                                 "", Err("--no-header")),
+        ("Shop,12 High Street\nDepot,3 Low Road",                        "", Err("--no-header")),
+        ("Inventory list,North\nItem,Location\nSaw,Box",                 "", Err("row 1 or row 2 may name")),
+        ("a,b,c\nA1,x,y\nA2,x,z\n\nPrinted:,2026-01-01,",                "", Err("row 5…note")),
+        ("a,b,c\nOak,x,y\nAsh,,\nElm,x,z",                               "", Ok("{a:'Oak',b:'x',c:'y'} {a:'Ash'} {a:'Elm',b:'x',c:'z'}")),
+        ("// c\n\n{\"a\":1}\n{\n\"a\":2}\n{\"a\":3}",            "--skip 4", Ok("{a:1} {a:3}")),
+        ("[{\"a\":1},{\"a\":2}]",                                "--skip 2", Ok("{a:1}")),
+        ("{\"a\":0}\n{\"a\":1,\"a\":2}",                                 "", Err("row 2…twice")),
     ]);
 }

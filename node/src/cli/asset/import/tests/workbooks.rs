@@ -80,3 +80,33 @@ fn a_workbook_that_cannot_be_read_says_why() {
         assert!(why.contains(expected), "{why}");
     }
 }
+
+#[test]
+fn formats_and_added_cells_change_no_value_silently() {
+    #[rustfmt::skip]
+    check(&[
+        ("formats.xlsx", "--sheet grown",                   Err("row 3…--number 'price'…--date 'bought=day-month-year'")),
+        ("formats.xlsx", "--sheet grown --number price --date bought=day-month-year",
+            Ok("{bought:'2026-12-25',price:12.50} {bought:'2026-12-27',price:3.10}")),
+        ("formats.xlsx", "--sheet booleans",                Err("row 3…--empty 'sold'")),
+        ("formats.xlsx", "--sheet codes",                   Err("\"INV-1017\"…\"1.10\"")),
+        ("formats.xlsx", "--sheet codes --text a --text version", Ok("{a:'INV-1017',price:1.1,version:'1.10'}")),
+        ("formats.xlsx", "--sheet name",                    Err("a formula without a result…--field 'column 2=NAME'")),
+        ("formats.xlsx", "--sheet hidden",                  Err("hides the value")),
+        ("formats.xlsx", "--sheet hidden --hidden skip",    Ok("{tag:'T-1'}")),
+        ("formats.xlsx", "--sheet hidden --hidden keep",    Ok("{cost:10,tag:'T-1'}")),
+        ("formats.xlsx", "--sheet measures",                Ok("{mass:5.97e24,took:'36:00:00'}")),
+    ], file);
+}
+
+#[test]
+fn a_few_bytes_do_not_fill_the_memory() {
+    let content = r#"<table:table table:name="S"><table:table-row table:number-rows-repeated="1000000">
+        <table:table-cell table:number-columns-repeated="19"><text:p>x</text:p></table:table-cell>
+        </table:table-row></table:table>"#;
+    let media_type = "application/vnd.oasis.opendocument.spreadsheet";
+    let files =
+        [("mimetype", media_type), ("META-INF/manifest.xml", "<m/>"), ("content.xml", content)];
+    let why = plan(&super::random::archive(&files), "").err().unwrap();
+    assert!(why.contains("repeat their neighbours"), "{why}");
+}

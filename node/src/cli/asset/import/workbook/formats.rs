@@ -2,11 +2,15 @@
 
 use std::{collections::BTreeMap, rc::Rc};
 
+use crate::cli::asset::import::numbers::is_currency;
+
 /// What the format of a date or a time shows.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TimeParts {
     pub(super) day: bool,
     pub(super) clock: bool,
+    /// Days without a month, as in `d "days" h:mm`.
+    pub(super) counts_days: bool,
     /// Fractions of a second.
     pub(super) fraction: bool,
 }
@@ -29,11 +33,36 @@ pub(super) fn time_parts(format: &str) -> TimeParts {
     };
     let symbols: String = tokens(format).into_iter().filter_map(symbol).collect();
     let clock = symbols.contains(['h', 's']);
+    let date = symbols.split('h').next().unwrap_or_default();
     TimeParts {
+        counts_days: date.contains('d') && !date.contains(['m', 'y']) && !date.contains("ddd"),
         day: symbols.contains(['d', 'y']) || !clock,
         clock,
         fraction: symbols.contains(".0"),
     }
+}
+
+/// Whether the format shows nothing of a number, or of a text.
+pub(super) fn hides(format: &str, is_text: bool) -> bool {
+    let sections: Vec<&str> = format.split(';').collect();
+    let section = if is_text { sections.get(3) } else { sections.first() };
+    !format.is_empty() && section.is_some_and(|it| matches!(it.trim(), "" | "\"\""))
+}
+
+/// The number with the zeros that a format such as `0.00` adds to its decimals.
+pub(super) fn padded(digits: &str, format: &str) -> Option<String> {
+    let places = format.strip_prefix("0.").filter(|it| it.bytes().all(|byte| byte == b'0'))?.len();
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    (fraction.len() < places).then(|| format!("{whole}.{fraction:0<places$}"))
+}
+
+/// Whether these texts around a number make a code of it, as `INV-` does. Currencies and units do not.
+fn is_affix(front: &str, back: &str) -> bool {
+    let is_prefix =
+        front.contains(|c: char| c.is_alphanumeric() || c == '#') && !is_currency(front);
+    is_prefix
+        || (back.starts_with(['-', '/'])
+            && back[1..].starts_with(|c: char| c.is_ascii_digit() || c.is_uppercase()))
 }
 
 /// What the format shows of a whole number, if that is a code such as `01067` or `555-0100`.
@@ -46,14 +75,20 @@ pub(super) fn code(digits: &str, format: &str) -> Option<String> {
         (Some(limit), Some((_, second))) if number > limit => second,
         _ => format,
     };
-    let tokens = tokens(format);
+    let tokens = tokens(&format.replace("General", "0"));
     let is_place = |token: &Token| matches!(token, Token::Symbol('0' | '#'));
     let (first, last) = (tokens.iter().position(is_place)?, tokens.iter().rposition(is_place)?);
     let is_quantity =
         |token: &Token| matches!(token, Token::Symbol('.' | ',' | '%' | '?' | 'E' | 'e'));
     let zeros = tokens.iter().filter(|token| **token == Token::Symbol('0')).count();
     let is_hyphen = |token: &Token| matches!(token, Token::Symbol('-') | Token::Literal('-'));
-    if tokens.iter().any(is_quantity) || (zeros < 2 && !tokens[first..last].iter().any(is_hyphen)) {
+    let text = |tokens: &[Token]| -> String {
+        tokens.iter().map(|(Token::Symbol(it) | Token::Literal(it))| *it).collect()
+    };
+    let is_code = zeros > 1
+        || tokens[first..last].iter().any(is_hyphen)
+        || is_affix(&text(&tokens[..first]), &text(&tokens[last + 1..]));
+    if tokens.iter().any(is_quantity) || !is_code {
         return None;
     }
     let (mut rest, mut reversed) = (digits.chars().rev(), String::new());
@@ -73,6 +108,8 @@ pub(super) fn code(digits: &str, format: &str) -> Option<String> {
 /// The format of each style of a binary workbook, from the ids of the styles' formats and the file's codes.
 pub(super) fn of_styles(ids: &[u32], codes: &BTreeMap<u32, Rc<str>>) -> Vec<Option<Rc<str>>> {
     let built_in = |id: u32| match id {
+        2 => Some("0.00"),
+        11 => Some("0.00E+00"),
         18..=21 | 45 => Some("h:mm:ss"),
         22 => Some("m/d/yy h:mm"),
         47 => Some("mm:ss.0"),
@@ -82,11 +119,18 @@ pub(super) fn of_styles(ids: &[u32], codes: &BTreeMap<u32, Rc<str>>) -> Vec<Opti
     ids.iter().map(|id| codes.get(id).cloned().or_else(|| built_in(*id).map(Rc::from))).collect()
 }
 
-/// The format of a number that is shown as this text, if the text is a code.
+/// The format of a number that is shown as this text, if the text is a code or a plain decimal.
 pub(super) fn of_number(shown: &str) -> Option<Rc<str>> {
     let is_digit = |c: char| c.is_ascii_digit();
     let digits = shown.trim_matches(|c| !is_digit(c));
-    let is_code = digits.len() > 1 && (digits.starts_with('0') || digits.contains('-'));
+    if let Some((whole, fraction)) = shown.split_once('.')
+        && whole.chars().chain(fraction.chars()).all(is_digit)
+    {
+        return Some(format!("0.{}", "0".repeat(fraction.len())).into());
+    }
+    let (front, back) = shown.split_once(digits).filter(|_| !digits.is_empty())?;
+    let is_code = is_affix(front, back)
+        || (digits.len() > 1 && (digits.starts_with('0') || digits.contains('-')));
     let place = |c| if is_digit(c) { "0".to_owned() } else { format!("\\{c}") };
     (is_code && !shown.contains(['.', ',', '%']))
         .then(|| shown.chars().map(place).collect::<String>().into())
@@ -129,6 +173,10 @@ mod tests {
             ("1234567",    r"00\-000",          Some("1234-567")),
             ("5550100",    phone,               Some("555-0100")),
             ("2025550100", phone,               Some("(202) 555-0100")),
+            ("1017",       r#""INV-"0"#,        Some("INV-1017")),
+            ("1017",       r#""CRN-"General"#,  Some("CRN-1017")),
+            ("17",         r#"0"/2026""#,       Some("17/2026")),
+            ("5",          r#""CHF "0"#,        None),
             ("5",          "0.00",              None),
             ("5",          r#"#,##0\ "kg""#,    None),
             ("5",          r#"[$€-407]\ 0"#,    None),

@@ -16,8 +16,9 @@ use super::{
 
 const MEDIA_TYPE: &[u8] = b"application/vnd.oasis.opendocument.spreadsheet";
 
-/// The most filled cells of a sheet. A few bytes can repeat a cell a million times in both directions.
-const FILLED_MAX: usize = 20_000_000;
+/// The most filled cells of a workbook that only repeat others. A few bytes can repeat a cell a million times in
+/// both directions.
+const COPIES_MAX: usize = 2_000_000;
 
 /// The most columns of a sheet, and the most blanks in one run.
 const REPEATS_MAX: u32 = 16_384;
@@ -41,6 +42,11 @@ impl Ods {
             if file == "content.xml" || archive.has(file) {
                 archive.walk(file, |node| parser.take(node))?;
             }
+        }
+        if parser.copies > COPIES_MAX {
+            return Err(format!(
+                "more than {COPIES_MAX} of its cells repeat their neighbours: divide it, or save it as CSV"
+            ));
         }
         parser.error.map_or(Ok(Self(parser.sheets)), |why| Err(unreadable(why)))
     }
@@ -90,6 +96,7 @@ struct Parser {
     is_row_hidden: bool,
     column: u32,
     cell: Option<OpenCell>,
+    copies: usize,
     error: Option<&'static str>,
 }
 
@@ -195,8 +202,8 @@ impl Parser {
         if !stored.is_formula && is_blank(&stored.data) {
             return;
         }
-        if self.sheet.cells.len() + columns.len() * self.row_repeats as usize > FILLED_MAX {
-            self.error = Some("a sheet has too many cells");
+        self.copies += (columns.len() * self.row_repeats as usize).saturating_sub(1);
+        if self.copies > COPIES_MAX {
             return;
         }
         for row in self.row..self.row.saturating_add(self.row_repeats) {

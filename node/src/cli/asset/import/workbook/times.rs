@@ -27,6 +27,10 @@ pub(super) fn of_serial(days: f64, epoch: Epoch, parts: TimeParts) -> Result<Str
     let milliseconds = milliseconds(days, parts);
     let day = milliseconds.div_euclid(DAY_MILLISECONDS);
     let first = match (epoch, day) {
+        (_, 0..32) if parts.counts_days => return Ok(duration(days, parts)),
+        (_, ..=366) if parts.counts_days => {
+            return Err("a number of days that its format cuts: format it as [h]:mm");
+        }
         _ if !parts.day && days < 0.0 => return Ok(duration(days, parts)),
         _ if !parts.day && (days < 1.0 || milliseconds == DAY_MILLISECONDS) => {
             return Ok(clock(milliseconds % DAY_MILLISECONDS));
@@ -110,6 +114,9 @@ mod tests {
             (0.5 + 0.25 / 86400.0, Of1900,     "h:mm:ss.000",    Some("12:00:00.250")),
             (0.999_999_95,       Of1900,       "h:mm",           Some("00:00:00")),
             (-0.0625,            Of1904,       "h:mm",           Some("-01:30:00")),
+            (1.5,                Of1900,       "d \"days\" h:mm", Some("36:00:00")),
+            (40.0,               Of1900,       "d:hh:mm",        None),
+            (46023.0,            Of1900,       "d",              Some("2026-01-01")),
             (1.5,                Of1900,       "h:mm",           None),
             (0.0,                Of1900,       "yyyy-mm-dd",     None),
             (60.0,               Of1900,       "yyyy-mm-dd",     None),
