@@ -1,5 +1,5 @@
-//! The seeded simulation: four or seven validators in one process, with the real machine, executor
-//! and journal. It loses, reorders, duplicates and forges messages, tears writes and crashes
+//! The seeded simulation: four or seven validators in one process, with the shipped shell, machine,
+//! executor and journal. It loses, reorders, duplicates and forges messages, tears writes and crashes
 //! validators. In seeds from 1,000,000 on, the validators and the protocol change meanwhile.
 //!
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
@@ -19,6 +19,10 @@ mod clocks;
 mod copies;
 #[path = "sim/federation.rs"]
 mod federation;
+#[path = "sim/hardware.rs"]
+mod hardware;
+#[path = "sim/host.rs"]
+mod host;
 #[path = "sim/invariants.rs"]
 mod invariants;
 #[path = "sim/log.rs"]

@@ -1,4 +1,4 @@
-//! The bugs that tests can plant in [`super::machine`] and [`super::core`].
+//! The bugs that tests can plant in [`super::shell`], [`super::machine`] and [`super::core`].
 
 /// The broken rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub enum Plant {
     SkipLastSignature,
     /// Sends votes before they are in the journal.
     SendBeforeFsync,
+    /// The shell sends without syncing the journal.
+    NoSyncBeforeSend,
     /// Accepts a block before its body was examined.
     VoteBeforeBody,
 }

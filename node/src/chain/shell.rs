@@ -1,6 +1,9 @@
-//! Runs the effects of the machine: one thread owns machine, executor and journal, and handles one
-//! event after the other. Other tasks wait for the log, for peers and for signature checks, and send
-//! events.
+//! Runs the effects of the machine. A [`Chain`] owns machine, executor and journal, and handles one
+//! [`Event`] after the other. It has no thread and reaches the outside only through a [`Host`] and a
+//! [`Clock`], so the simulation runs it as it is.
+//!
+//! [`Shell`] gives it a thread in a validator. Other tasks wait for the log, for peers and for
+//! signature checks, and send events.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -8,7 +11,7 @@ use std::{
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
-        mpsc::{Receiver, RecvTimeoutError, Sender, channel},
+        mpsc::{Sender, channel},
     },
     time::Duration,
 };
@@ -19,7 +22,6 @@ use cairn_ledger::{
     signature::SigningKey,
     upgrade::Consent,
     validator_set::ValidatorSet,
-    vote::Certificate,
 };
 use tokio::{
     runtime::Handle,
@@ -40,39 +42,47 @@ use super::{
 };
 use crate::{history::History, mempool::Mempool, metrics::Metrics, traces::DecisionTimes};
 use cairn_base::clock::Stopwatch;
-use cairn_mesh::{Channel, Contact, Mesh, Peer, PeerEvent};
+use cairn_mesh::{Channel, Mesh, Peer, PeerEvent};
 use cairn_order::Order;
 use cairn_store::{Store, StoreError, retrying::RetryingStore};
 
 mod abstention;
+mod block_sync;
 mod certified;
 mod effects;
+mod host;
 mod mend;
 mod pace;
 mod peer_reports;
 mod peers;
+mod process_host;
 mod proposed;
 mod quorum_height;
 mod reader;
 mod signing;
 mod snapshots;
+mod thread;
 mod timers;
 
-pub use abstention::{AbstainError, Precommitted};
+pub use abstention::{AbstainError, AbstentionRequest, Precommitted};
+pub use host::{Clock, Host};
 pub use peer_reports::PeerReports;
+pub use peers::ProposedBodies;
 pub use quorum_height::QuorumHeightReader;
 
 use self::{
-    abstention::{AbstentionRequest, OwnPrecommits},
+    block_sync::{BlockSync, PendingCommit},
     pace::ProposalPace,
+    process_host::{ProcessHost, SystemClock},
     proposed::Proposals,
-    signing::SignHold,
+    signing::SigningState,
+    thread::ChainThread,
     timers::Timers,
 };
 pub(crate) use self::{
     certified::CertifiedHeader,
-    effects::guests,
     peers::{Request, ask_blocks, ask_consent, decode_blocks},
+    process_host::guests,
     snapshots::{Offer, SnapshotRequest},
 };
 
@@ -80,21 +90,35 @@ pub(crate) use self::{
 /// The body and the proposal are sent at the same time.
 const LOG_GRACE: Duration = Duration::from_millis(150);
 
-/// The interval between attempts to get the body of a decided block.
-const RETRY_AFTER: Duration = Duration::from_millis(300);
-
-/// Something that happened outside of the chain's thread.
-enum Event {
+/// Something that happened outside of a [`Chain`].
+pub enum Event {
     /// A verified message from a peer.
-    Message { from: Peer, message: Message },
+    Message {
+        /// The sender.
+        from: Peer,
+        /// The message.
+        message: Message,
+    },
     /// A peer was connected or disconnected.
     Peer(PeerEvent),
     /// New entries of the log, checked.
     Prepared(Vec<Prepared>),
     /// The response to a request for a body.
-    Body { header: Box<Header>, body: Option<Body> },
+    Body {
+        /// The header of the proposed block.
+        header: Box<Header>,
+        /// `None` if the peer did not provide it.
+        body: Option<Body>,
+    },
     /// The response to a request for blocks.
-    Blocks { from: Peer, height: Height, blocks: Vec<Block> },
+    Blocks {
+        /// The sender.
+        from: Peer,
+        /// The requested height.
+        height: Height,
+        /// The blocks from that height on, whose certificates are not verified yet.
+        blocks: Vec<Block>,
+    },
     /// Peers have reported the signatures of this validator that they have seen.
     SignaturesChecked(Vec<OwnSignature>),
     /// Peers report another process of this validator. Contains the reason why this one must not
@@ -197,22 +221,6 @@ pub struct ChainStatus {
     pub takes_part: bool,
 }
 
-impl ChainStatus {
-    fn at_start(parts: &Parts, hold: &SignHold) -> Self {
-        let (tip, has_key) = (parts.store.tip().0, parts.signer.is_some());
-        let signs_from = Some(parts.sign_from).filter(|from| has_key && *from > tip.height.next());
-        Self {
-            tip,
-            round: None,
-            best_peer: Height(0),
-            signing: has_key && signs_from.is_none() && hold.because.is_none(),
-            not_signing_because: hold.because.clone(),
-            signs_from,
-            takes_part: true,
-        }
-    }
-}
-
 /// Why a chain has ended without an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
@@ -228,6 +236,43 @@ impl Parts {
     /// The validators that vote.
     pub fn set(&self) -> &Arc<ValidatorSet> {
         &self.history.era().set
+    }
+
+    /// Makes the chain, which takes the key and the journal.
+    fn take_chain(
+        &mut self,
+        store: Arc<RetryingStore>,
+        inbox: &Inbox,
+        runtime: &Handle,
+    ) -> Chain<ProcessHost> {
+        let tip = self.store.tip().0;
+        let host = ProcessHost {
+            set: self.set().clone(),
+            mesh: self.mesh.clone(),
+            order: self.order.clone(),
+            mempool: self.mempool.clone(),
+            evidence: self.evidence.clone(),
+            may_fetch: self.may_fetch.clone(),
+            inbox: inbox.clone(),
+            runtime: runtime.clone(),
+            tip: watch::Sender::new(tip.clone()),
+            ahead: reader::Ahead::default(),
+            bodies: ProposedBodies::default(),
+        };
+        let start = ChainStart {
+            history: self.history.clone(),
+            set: self.set().clone(),
+            me: self.me,
+            tip,
+            executor: Executor::new(store, self.history.tip(), self.me),
+            signer: self.signer.take(),
+            sign_from: self.sign_from,
+            journal: self.journal.take(),
+            replay: std::mem::take(&mut self.replay),
+            clock: Arc::new(SystemClock(Stopwatch::start())),
+            metrics: self.metrics.clone(),
+        };
+        Chain::new(start, host)
     }
 }
 
@@ -315,17 +360,17 @@ impl From<CommitError> for Fatal {
 impl Shell {
     /// Starts the chain's thread and its tasks, and registers its services at the mesh, which must
     /// not have been started yet.
-    pub fn start(parts: Parts, runtime: &Handle) -> Self {
+    pub fn start(mut parts: Parts, runtime: &Handle) -> Self {
         let (sender, receiver) = channel();
         let inbox = Inbox { sender, closed: Arc::default() };
-        let (tip_sender, tip_receiver) = watch::channel(parts.store.tip().0);
-        let hold = SignHold::new(&parts);
-        let status = ChainStatus::at_start(&parts, &hold);
-        let reports = Arc::new(PeerReports::new(parts.set(), parts.me, status.signing));
-        let (status_sender, status) = watch::channel(status);
+        let store = Arc::new(RetryingStore::new(parts.store.clone()));
+        let has_key = parts.signer.is_some();
+        let chain = parts.take_chain(store.clone(), &inbox, runtime);
+        let reports = chain.reports().clone();
+        let (status_sender, status) = watch::channel(chain.status());
         let newest_signatures = NewestSignatures::default();
+        newest_signatures.remember_journal(chain.replay());
         let waiting = Arc::new(peers::QueuedMessages::default());
-        let ahead = reader::Ahead::default();
 
         let messages = peers::Messages {
             set: parts.set().clone(),
@@ -335,15 +380,12 @@ impl Shell {
             newest_signatures: newest_signatures.clone(),
         };
         parts.mesh.serve(Channel::Chain, Arc::new(messages));
-        let store = Arc::new(RetryingStore::new(parts.store.clone()));
-        let executor = Executor::new(store.clone(), parts.history.tip(), parts.me);
-        let bodies = peers::ProposedBodies::default();
         let blocks = peers::Blocks {
             history: parts.history.clone(),
             store: parts.store.clone(),
-            bodies: bodies.clone(),
+            bodies: chain.host.bodies.clone(),
             status: status.clone(),
-            newest_signatures: newest_signatures.clone(),
+            newest_signatures,
             reports: reports.clone(),
             sign_consent: parts.sign_consent.clone(),
             snapshots: snapshots::SnapshotServer::new(parts.store.clone(), parts.history.clone()),
@@ -353,9 +395,9 @@ impl Shell {
         let reader = reader::Reader {
             order: parts.order.clone(),
             mempool: parts.mempool.clone(),
-            tip: tip_receiver,
+            tip: chain.host.tip.subscribe(),
             inbox: inbox.clone(),
-            ahead: ahead.clone(),
+            ahead: chain.host.ahead.clone(),
             metrics: parts.metrics.clone(),
         };
         let (mesh, events) = (parts.mesh.clone(), parts.mesh.events());
@@ -369,25 +411,12 @@ impl Shell {
                 parts.history.clone(),
             )),
         ];
-        if parts.signer.is_some() {
-            tasks.extend(signing::watch_peers(&parts, &hold, &inbox, runtime));
+        if has_key {
+            tasks.extend(signing::watch_peers(&parts, chain.awaits_signatures(), &inbox, runtime));
         }
-        let outside = Outside {
-            hold,
-            inbox: inbox.clone(),
-            runtime: runtime.clone(),
-            tip: tip_sender,
-            status: status_sender,
-            waiting,
-            ahead,
-            reports: reports.clone(),
-            bodies,
-        };
-        let me = parts.me;
-        let chain = Chain::new(parts, executor, outside);
-        newest_signatures.remember_journal(&chain.replay);
-        let thread = chain.start_thread(receiver, inbox.closed.clone());
-        Self { inbox, me, status, thread, tasks, store, reports }
+        let thread = ChainThread { chain, waiting, status: status_sender };
+        let thread = thread.spawn(receiver, inbox.closed.clone());
+        Self { inbox, me: parts.me, status, thread, tasks, store, reports }
     }
 
     /// The status of the chain. Receivers are notified of every change.
@@ -444,168 +473,137 @@ async fn watch_peers(mesh: Arc<Mesh>, mut events: broadcast::Receiver<PeerEvent>
     }
 }
 
-/// The connections of the chain's thread to other components.
-struct Outside {
-    hold: SignHold,
-    inbox: Inbox,
-    runtime: Handle,
-    tip: watch::Sender<Tip>,
-    status: watch::Sender<ChainStatus>,
-    waiting: Arc<peers::QueuedMessages>,
-    ahead: reader::Ahead,
-    reports: Arc<PeerReports>,
-    bodies: peers::ProposedBodies,
+/// What a [`Chain`] begins with. [`Parts`] explains the fields that both have.
+pub struct ChainStart {
+    /// Who votes on the next block, and who voted before.
+    pub history: Arc<History>,
+    /// The validators that vote.
+    pub set: Arc<ValidatorSet>,
+    /// The index of this validator.
+    pub me: Peer,
+    /// The last block in the executor's store.
+    pub tip: Tip,
+    /// Executes and stores blocks.
+    pub executor: Executor,
+    /// The signing key.
+    pub signer: Option<SigningKey>,
+    /// The first height at which it may sign.
+    pub sign_from: Height,
+    /// The journal.
+    pub journal: Option<Journal>,
+    /// The records of the journal for the height after the tip.
+    pub replay: Vec<journal::Record>,
+    /// The clocks.
+    pub clock: Arc<dyn Clock>,
+    /// The metrics.
+    pub metrics: Arc<Metrics>,
 }
 
-/// The chain's thread.
-struct Chain {
+/// The machine of one validator with everything that runs its effects, while one set of validators
+/// votes. Call [`Chain::start`] once, then [`Chain::turn`] for each event and each deadline.
+pub struct Chain<H> {
+    host: H,
     history: Arc<History>,
     set: Arc<ValidatorSet>,
     me: Peer,
-    /// Unused until the first height at which this validator may sign.
-    signer: Option<(SigningKey, Height)>,
-    signing: bool,
-    /// The seed of the key, for the next height after an abstention.
-    seed: Option<[u8; 32]>,
-    hold: SignHold,
     machine: Machine,
-    executor: Executor,
-    journal: Option<Journal>,
-    order: Arc<dyn Order>,
-    mesh: Arc<Mesh>,
-    mempool: Arc<Mempool>,
-    metrics: Arc<Metrics>,
-    evidence: PathBuf,
-    may_fetch: watch::Receiver<bool>,
-    inbox: Inbox,
-    runtime: Handle,
-    tip: watch::Sender<Tip>,
-    status: watch::Sender<ChainStatus>,
-    waiting: Arc<peers::QueuedMessages>,
-    ahead: reader::Ahead,
-    reports: Arc<PeerReports>,
     /// Inputs that the machine has not handled yet.
     inputs: VecDeque<Input>,
-    replay: Vec<Record>,
-    connected: BTreeSet<Peer>,
-    /// The highest block whose certificate a peer has shown.
-    certified: Height,
-    precommits: OwnPrecommits,
+    executor: Executor,
+    signing: SigningState,
     timers: Timers,
     proposals: Proposals,
-    /// Certified blocks from a peer, in the order of heights, which the machine has not received
-    /// yet.
-    synced: VecDeque<(Peer, Block)>,
-    /// The block that the machine has received.
-    offered: Option<(BlockId, Block)>,
-    /// The block that was decided by votes and is not stored yet, because its body is missing.
-    decided: Option<(Header, Certificate)>,
-    retry_at: Option<Duration>,
     pace: ProposalPace,
-    retries: usize,
-    last_block: Option<Stopwatch>,
-    /// When this validator voted on the height in progress, and when it was decided.
-    seen: DecisionTimes,
+    decided: PendingCommit,
+    block_sync: BlockSync,
+    connected: BTreeSet<Peer>,
+    reports: Arc<PeerReports>,
     missed: MissedBlocks,
+    metrics: Arc<Metrics>,
+    times: BlockTimes,
     /// Whether other validators vote on the next block. Then nothing more is done here.
     is_over: bool,
+    #[cfg(feature = "planted-bugs")]
+    plant: Option<super::machine::Plant>,
 }
 
-impl Chain {
-    /// Runs the chain on a new thread. `closed` is set when it has ended.
-    fn start_thread(
-        self,
-        events: Receiver<Event>,
-        closed: Arc<AtomicBool>,
-    ) -> std::thread::JoinHandle<Result<End, Fatal>> {
-        let run = move || {
-            let ended = self.run(&events);
-            closed.store(true, Ordering::Relaxed);
-            ended
-        };
-        let thread = std::thread::Builder::new().name("chain".to_owned());
-        thread.spawn(run).expect("the operating system starts a thread")
-    }
+/// Times for metrics and traces. Nothing is decided by them.
+#[derive(Default)]
+struct BlockTimes {
+    last_stored: Option<Stopwatch>,
+    /// When this validator voted on the height in progress, and when it was decided.
+    decision: DecisionTimes,
+}
 
-    #[expect(clippy::too_many_lines, reason = "the fields of one struct")]
-    fn new(parts: Parts, mut executor: Executor, outside: Outside) -> Self {
-        let start = parts.store.tip().0;
-        let Outside { hold, inbox, runtime, tip, status, waiting, ahead, reports, bodies } =
-            outside;
-        let set = parts.set().clone();
-        let Parts {
-            sign_consent: _,
-            history,
-            me,
-            signer,
-            sign_from,
-            journal,
-            replay,
-            store: _,
-            order,
-            mesh,
-            mempool,
-            metrics,
-            evidence,
-            may_fetch,
-        } = parts;
-        let validators = set.validators().len();
-        let replay: Vec<_> = replay
-            .into_iter()
-            .filter_map(|record| match record {
-                journal::Record::Input(bytes) => Record::decode(&bytes, validators).ok(),
-                journal::Record::Body { block, transactions } => {
-                    executor.offer_body(block, transactions);
-                    None
-                }
-            })
-            .collect();
-        let precommits = OwnPrecommits::of(&replay, me);
-        let may_sign = hold.because.is_none() && sign_from <= start.height.next();
-        let seed = signer.as_ref().map(SigningKey::seed);
-        let (signer, later) = if may_sign { (signer, None) } else { (None, signer) };
-        let signing = signer.is_some();
+impl<H: Host> Chain<H> {
+    /// A chain that has not started.
+    pub fn new(mut start: ChainStart, host: H) -> Self {
+        let (signing, signer) = SigningState::take_from(&mut start);
+        let ChainStart { history, set, me, tip, executor, clock, metrics, .. } = start;
+        metrics.duplicate_identity.set(0);
         Self {
-            machine: effects::new_machine(&set, me, signer, start),
-            signer: later.map(|signer| (signer, sign_from)),
-            signing,
-            seed,
-            hold,
+            machine: effects::new_machine(&set, me, signer, tip),
+            reports: Arc::new(PeerReports::new(&set, me, signing.is_active(), clock.clone())),
+            host,
             history,
             set,
             me,
-            executor,
-            journal,
-            order,
-            mesh,
-            mempool,
-            metrics,
-            evidence,
-            may_fetch,
-            inbox,
-            runtime,
-            tip,
-            status,
-            waiting,
-            ahead,
-            reports,
             inputs: VecDeque::new(),
-            replay,
-            connected: BTreeSet::new(),
-            certified: Height(0),
-            precommits,
-            timers: Timers::start(),
-            proposals: Proposals::new(bodies),
-            synced: VecDeque::new(),
-            offered: None,
-            decided: None,
-            retry_at: None,
+            executor,
+            signing,
+            timers: Timers::new(clock),
+            proposals: Proposals::default(),
             pace: ProposalPace::default(),
-            retries: 0,
-            last_block: None,
-            seen: DecisionTimes::default(),
+            decided: PendingCommit::default(),
+            block_sync: BlockSync::default(),
+            connected: BTreeSet::new(),
             missed: MissedBlocks::default(),
+            metrics,
+            times: BlockTimes::default(),
             is_over: false,
+            #[cfg(feature = "planted-bugs")]
+            plant: None,
         }
+    }
+
+    /// Its surroundings.
+    pub fn host(&mut self) -> &mut H {
+        &mut self.host
+    }
+
+    /// The executor, with the part of the log that is in no block yet.
+    pub fn executor(&self) -> &Executor {
+        &self.executor
+    }
+
+    /// What is known about the clocks and votes of the peers.
+    pub fn reports(&self) -> &Arc<PeerReports> {
+        &self.reports
+    }
+
+    /// Whether other validators vote on the next block. Then another chain must take over.
+    pub fn is_over(&self) -> bool {
+        self.is_over
+    }
+
+    /// The status after the last turn.
+    pub fn status(&self) -> ChainStatus {
+        let tip = self.machine.tip().clone();
+        ChainStatus {
+            round: self.machine.round(),
+            best_peer: self.best_height(),
+            signing: self.signing.is_active(),
+            not_signing_because: self.signing.held_because(),
+            signs_from: self.signing.waits_for(tip.height.next()),
+            takes_part: self.missed.takes_part(),
+            tip,
+        }
+    }
+
+    /// Breaks a rule here or in the machine, to show that the simulation detects it.
+    #[cfg(feature = "planted-bugs")]
+    pub fn plant(&mut self, plant: super::machine::Plant) {
+        self.plant = Some(plant);
+        self.machine.plant(plant);
     }
 }

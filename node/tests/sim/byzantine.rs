@@ -1,8 +1,6 @@
-//! A malicious validator: it runs the real machine and changes its messages. It votes and proposes
+//! A malicious validator: it runs the real chain and changes its messages. It votes and proposes
 //! twice, differently to each peer, claims blocks and votes that it lacks, and serves blocks with invalid
 //! certificates. Its member lies too: see `proposals` and `recovery`.
-
-use std::sync::Arc;
 
 use cairn_ledger::{
     block::Block,
@@ -12,6 +10,7 @@ use cairn_ledger::{
 };
 use cairn_mesh::Peer;
 use cairn_node::chain::{
+    journal::SimulatedDisk,
     message::{Message, SignedProposal, SignedVote, Status},
     reports::{Report, ReportResponse},
 };
@@ -68,6 +67,22 @@ pub(crate) fn twist(
     }
 }
 
+/// Whether a message has a signature of the malicious validator that is not in its journal. Its chain
+/// would stop at such a message, so it gets none.
+pub(crate) fn has_own_lie(message: &Message, me: Peer, journal: &SimulatedDisk) -> bool {
+    let is_lie =
+        |signer: Peer, signature: &[u8; 64]| signer == me && !journal.holds_durably(signature);
+    match message {
+        Message::Vote(vote) => is_lie(vote.validator, &vote.signature),
+        Message::Proposal(proposal) => is_lie(proposal.validator, &proposal.signature),
+        Message::PolkaCertificate(polka) => polka.signatures.iter().any(|it| is_lie(it.0, &it.1)),
+        Message::RoundCertificate(round) => {
+            round.signatures.iter().any(|it| is_lie(it.validator, &it.signature))
+        }
+        Message::Status(_) => false,
+    }
+}
+
 /// The report that a peer receives instead of a correct one.
 pub(crate) fn report(answer: ReportResponse, network: &mut Network) -> ReportResponse {
     let ReportResponse::Report(report) = answer else { return answer };
@@ -80,9 +95,8 @@ fn false_height(own: Height, network: &mut Network) -> Height {
     Height(network.random.pick(&[0, own.0 + 1, own.0 + 1000, u64::MAX]))
 }
 
-/// A block as the malicious validator serves it.
-pub(crate) fn serve(block: &Arc<Block>, network: &mut Network) -> Arc<Block> {
-    let mut block = Block::clone(block);
+/// Changes a block before the malicious validator serves it.
+pub(crate) fn serve(block: &mut Block, network: &mut Network) {
     match network.random.below(3) {
         0 => {
             if let Some((_, signature)) = block.certificate.signatures.last_mut() {
@@ -94,5 +108,4 @@ pub(crate) fn serve(block: &Arc<Block>, network: &mut Network) -> Arc<Block> {
         }
         _ => {}
     }
-    Arc::new(block)
 }

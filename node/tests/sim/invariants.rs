@@ -88,8 +88,11 @@ impl Invariants {
     }
 
     /// Checks a sent signature: it must be on the disk, and the only one of its slot.
-    pub(crate) fn sends(&mut self, who: Peer, signed: &OwnSignature, synced: &HashSet<OwnKey>) {
-        assert!(synced.contains(&own_key(signed)), "validator {who} sent before fsync: {signed:?}");
+    pub(crate) fn sends(&mut self, who: Peer, signed: &OwnSignature, durable: &HashSet<[u8; 64]>) {
+        assert!(
+            durable.contains(&signed.signature),
+            "validator {who} sent before fsync: {signed:?}"
+        );
         let slot = (who, signed.kind, signed.height, signed.round);
         let first = self.sent.entry(slot).or_insert(signed.signature);
         assert_eq!(*first, signed.signature, "validator {who} signed twice: {signed:?}");
@@ -231,11 +234,4 @@ impl Invariants {
         corpus().certain.iter().all(has)
             && corpus().either.iter().all(|(one, other)| has(one) || has(other))
     }
-}
-
-/// A signed message of a validator.
-pub(crate) type OwnKey = (SignKind, Height, u32, [u8; 64]);
-
-pub(crate) fn own_key(signed: &OwnSignature) -> OwnKey {
-    (signed.kind, signed.height, signed.round, signed.signature)
 }

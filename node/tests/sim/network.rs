@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
-    sync::Arc,
     time::Duration,
 };
 
@@ -12,7 +11,7 @@ use cairn_ledger::{
     ids::{BlockId, Height},
 };
 use cairn_mesh::Peer;
-use cairn_node::chain::{machine::Timer, message::Message, reports::ReportResponse};
+use cairn_node::chain::{message::Message, reports::ReportResponse};
 
 use crate::{clocks::ClockFaults, random::Random};
 
@@ -35,7 +34,7 @@ pub(crate) struct Faults {
     /// The mean interval between partitions and between crashes; 0 for none.
     pub(crate) partition_ms: u64,
     pub(crate) crash_ms: u64,
-    /// The number of effects out of a thousand at which a validator crashes.
+    /// The number of messages, writes and syncs out of a thousand at which a validator crashes.
     pub(crate) crash_inside: u64,
     /// The number of batches out of a thousand that each validator reads with another content.
     pub(crate) lies: u64,
@@ -117,11 +116,10 @@ pub(crate) enum Event {
         /// The height at which the validators of the sender were elected.
         era: Height,
     },
-    Timer {
+    /// A deadline of a chain has come.
+    Wake {
         node: Peer,
         life: u64,
-        timer: Timer,
-        set: u64,
     },
     /// The log becomes readable at a validator up to a position.
     Log {
@@ -142,17 +140,18 @@ pub(crate) enum Event {
         header: Header,
         body: Option<Body>,
     },
-    BlockWanted {
+    BlocksWanted {
         of: Peer,
         by: Peer,
         life: u64,
         height: Height,
     },
-    Block {
+    Blocks {
         node: Peer,
         life: u64,
         from: Peer,
-        block: Option<Arc<Block>>,
+        height: Height,
+        blocks: Vec<Block>,
     },
     /// A validator asks a peer for the newest signature of its own that it has seen.
     SignatureWanted {
@@ -168,11 +167,6 @@ pub(crate) enum Event {
     },
     /// It asks the peers again that have not answered.
     Ask {
-        node: Peer,
-        life: u64,
-    },
-    /// A validator looks again for the body of a decided block.
-    Look {
         node: Peer,
         life: u64,
     },

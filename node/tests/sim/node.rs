@@ -1,12 +1,13 @@
-//! One simulated validator: the shell around the real machine, executor and journal.
+//! One simulated validator: the shipped [`Chain`] on simulated hardware. This module stands in for
+//! the tasks around it, which read the log and talk to peers.
 
-#[path = "node/effects.rs"]
-mod effects;
+#[path = "node/turn.rs"]
+mod turn;
 
 use std::{
-    collections::{BTreeMap, HashSet, VecDeque},
+    collections::HashSet,
     path::Path,
-    sync::Arc,
+    sync::{Arc, LazyLock, mpsc::sync_channel},
     time::Duration,
 };
 
@@ -16,33 +17,38 @@ use cairn_ledger::{
     ids::{BlockId, Height, PublicKey},
     limits::CLOCK_DRIFT_MS_MAX,
     signature::SigningKey,
-    vote::Certificate,
 };
-use cairn_mesh::Peer;
-use cairn_node::chain::{
-    executor::{CommitError, Executor, Stored, prepare},
-    identity::{NewestSignatures, SignatureCheck},
-    journal::{self, Journal, OwnSignature, SignKind, SimulatedDisk},
-    machine::{Effect, Input, Machine, Record, Timeouts, Timer, Verdict},
-    message::{self, Message, SignedProposal, SignedVote},
-    reports::{MissedBlocks, Report, ReportResponse, ReportedPeers},
+use cairn_mesh::{Peer, PeerEvent};
+use cairn_node::{
+    chain::{
+        executor::{Executor, prepare},
+        identity::{NewestSignatures, SignatureCheck},
+        journal::{Journal, OwnSignature, SignKind, SimulatedDisk},
+        message::{self, Message},
+        reports::ReportResponse,
+        shell::{AbstentionRequest, Chain, ChainStart, Event as ChainEvent, Fatal, ProposedBodies},
+    },
+    history::History,
+    metrics::Metrics,
 };
-use cairn_node::history::History;
 use cairn_store::{Store, retrying::RetryingStore};
+use parking_lot::Mutex;
 
 use crate::{
     byzantine,
     federation::{Federation, first_key, validator},
-    invariants::{Invariants, OwnKey, own_key},
+    hardware::{Power, PoweredDisk, PoweredStore, VirtualClock},
+    host::SimulatedHost,
+    invariants::Invariants,
     network::{Event, Network, Silence},
     plants::Planted,
     roster::Roster,
-    volume::{Death, Volume, Volumes},
+    volume::{Volume, Volumes, luck},
     world::Log,
 };
 
-/// The interval between attempts to get the body of a decided block.
-const LOOK_AGAIN_MS: u64 = 200;
+/// No run reads its metrics, so all share them.
+static METRICS: LazyLock<Arc<Metrics>> = LazyLock::new(Arc::default);
 
 /// The interval between requests for its own signatures, until enough peers have answered.
 const ASK_AGAIN_MS: u64 = 100;
@@ -70,7 +76,7 @@ pub(crate) struct Node {
     pub(crate) keys: Vec<SigningKey>,
     /// The key whose journal is on the disk.
     journal_key: PublicKey,
-    volume: Box<dyn Volume>,
+    volume: Arc<Mutex<Box<dyn Volume>>>,
     /// The exact content that the volume must have after a crash.
     stored: Height,
     /// The blocks that this validator stored.
@@ -84,42 +90,27 @@ pub(crate) struct Node {
     /// The number of starts. Events for an earlier process are dropped.
     pub(crate) life: u64,
     process: Option<Process>,
-    /// Own signatures on the disk.
-    synced: HashSet<OwnKey>,
-    unsynced: Vec<OwnKey>,
+    /// Own signatures that have been on the disk.
+    durable: HashSet<[u8; 64]>,
     /// Blocks whose body was examined and is available here.
     examined: HashSet<BlockId>,
-    /// The inputs and effects of the machine, when a single seed is run.
+    /// The messages to the chain and its outputs, when a single seed is run.
     diary: Option<Vec<String>>,
 }
 
 struct Process {
-    history: History,
+    chain: Chain<SimulatedHost>,
+    clock: Arc<VirtualClock>,
+    /// The time of the next turn without an event.
+    wake_ms: Option<u64>,
+    /// The last block at the start.
+    started_at: Height,
+    history: Arc<History>,
     store: Arc<dyn Store>,
-    machine: Machine,
-    signing: bool,
-    /// The first height at which it may sign.
-    signs_from: Height,
+    bodies: ProposedBodies,
     /// The answers of peers, until there are enough.
     check: Option<SignatureCheck>,
-    /// The records of the journal for the next height, until it signs.
-    replay: Vec<Record>,
     newest_signatures: NewestSignatures,
-    executor: Executor,
-    journal: Journal,
-    timers: BTreeMap<Timer, u64>,
-    timers_set: u64,
-    fetched: Option<Arc<Block>>,
-    /// A decided block that is not stored yet. After a restart its body may be missing.
-    decided: Option<(Header, Certificate)>,
-    /// The number of requests for such a block.
-    asked: usize,
-    /// Blocks of the height in progress whose time was accepted.
-    timely: HashSet<BlockId>,
-    peers: ReportedPeers,
-    /// The report of this process: the height of its last vote, and whether it takes part.
-    voted: Height,
-    missed: MissedBlocks,
 }
 
 impl Node {
@@ -136,7 +127,7 @@ impl Node {
             roster: Roster::new(Arc::clone(federation.genesis.set()), count),
             journal_key: key.public(),
             keys: vec![key],
-            volume: volumes(&federation.genesis, me),
+            volume: Arc::new(Mutex::new(volumes(&federation.genesis, me))),
             stored: Height(0),
             seen: Height(0),
             was_put_back: false,
@@ -145,8 +136,7 @@ impl Node {
             log_end: 0,
             life: 0,
             process: None,
-            synced: HashSet::new(),
-            unsynced: Vec::new(),
+            durable: HashSet::new(),
             examined: HashSet::new(),
             diary: std::env::var("CAIRN_SIM_SEED").is_ok().then(Vec::new),
         }
@@ -168,7 +158,7 @@ impl Node {
     }
 
     pub(crate) fn executor(&self) -> &Executor {
-        &self.process.as_ref().expect("it is up").executor
+        self.process.as_ref().expect("it is up").chain.executor()
     }
 
     /// Ends the process, which comes back without its consensus keys.
@@ -195,11 +185,20 @@ impl Node {
         history
     }
 
-    /// The last inputs and effects, when a single seed is run.
+    /// The end of the diary, when a single seed is run.
     pub(crate) fn last_words(&self) -> String {
         let diary = self.diary.as_deref().unwrap_or_default();
         let last = &diary[diary.len().saturating_sub(LAST_WORDS)..];
         last.iter().map(|line| format!("\nvalidator {} {line}", self.me)).collect()
+    }
+
+    fn write_diary(&mut self, direction: &str, what: &impl std::fmt::Debug, scene: &Scene<'_>) {
+        if let Some(diary) = &mut self.diary {
+            diary.push(format!(
+                "life {} at {} {direction} {what:?}",
+                self.life, scene.network.now_ms
+            ));
+        }
     }
 
     pub(crate) fn is_up(&self) -> bool {
@@ -210,15 +209,17 @@ impl Node {
         self.stored
     }
 
-    /// Returns a block for a peer.
-    pub(crate) fn block_at(&self, height: Height) -> Option<Arc<Block>> {
-        self.process.as_ref()?.store.block(height).unwrap()
+    /// Returns up to `count` blocks for a peer.
+    pub(crate) fn blocks_from(&self, height: Height, count: u64) -> Vec<Block> {
+        let store = &self.process.as_ref().expect("it is up").store;
+        let blocks = (height.0..height.0 + count).map_while(|at| store.block(Height(at)).unwrap());
+        blocks.map(Arc::unwrap_or_clone).collect()
     }
 
     /// Restores the store to its beginning. The journal is on another disk.
     pub(crate) fn put_back(&mut self) {
         assert!(!self.is_up());
-        self.volume.put_back();
+        self.volume.lock().put_back();
         (self.stored, self.seen, self.was_put_back) = (Height(0), Height(0), true);
     }
 
@@ -231,13 +232,15 @@ impl Node {
 
     /// Reads all decided blocks again and checks the volume, at the end of the run.
     pub(crate) fn examine(&mut self, invariants: &Invariants) {
-        self.volume.inject_faults(0);
+        self.volume.lock().inject_faults(0);
         let process = self.process.take().expect("it is up");
         invariants.compares(self.me, &*process.store);
         process.store.stop();
         drop(process);
-        invariants.compares(self.me, &*self.volume.open());
-        self.volume.examine();
+        let store = self.volume.lock().open();
+        invariants.compares(self.me, &*store);
+        drop(store);
+        self.volume.lock().examine();
     }
 
     /// Crashes the process.
@@ -245,7 +248,6 @@ impl Node {
         self.process = None;
         scene.log.keeper.crashes(self.me);
         self.life += 1;
-        self.unsynced.clear();
         let random = &mut scene.network.random;
         let kept = random.pick(&[0, 500, 1000]);
         self.disk.crash(|| random.permille(kept));
@@ -253,69 +255,75 @@ impl Node {
 
     /// Starts the process with the content of its disks.
     pub(crate) fn start(&mut self, scene: &mut Scene<'_>) {
-        let genesis = &scene.federation.genesis;
-        self.draw_store_faults(scene);
-        let store = Arc::new(RetryingStore::new(self.volume.open())) as Arc<dyn Store>;
+        let network = &mut *scene.network;
+        self.volume.lock().inject_faults(luck(&mut network.random, network.faults.store_faults));
+        let store = Arc::new(RetryingStore::new(self.volume.lock().open())) as Arc<dyn Store>;
         let tip = self.found(&*store, scene);
-        let history = self.read_history(&*store, scene);
-        let (set, me) = (Arc::clone(&self.roster.set), self.index());
+        let history = Arc::new(self.read_history(&*store, scene));
         scene.log.keeper.starts(self.me, tip.order.0);
-        let disk = Box::new(self.disk.clone());
-        let (mut journal, recovered) =
-            Journal::open_on(disk, genesis.chain(), self.journal_key, tip.height).unwrap();
-        journal.reset(tip.height.next()).unwrap();
-        let signs_from = recovered.may_sign_from;
-        let is_whole = signs_from <= tip.height.next();
-        assert!(is_whole || self.was_put_back, "{:?}", recovered.warnings);
-        let mut executor = Executor::new(Arc::clone(&store), history.tip(), me);
-        executor.take(self.entries(scene, tip.order.0));
-        let mut records = Vec::new();
-        for record in recovered.records {
-            match record {
-                journal::Record::Input(bytes) => {
-                    let record = Record::decode(&bytes, set.validators().len()).unwrap();
-                    if let Some(signed) = record.signed_by(me) {
-                        self.synced.insert(own_key(&signed.into()));
-                    }
-                    records.push(record);
-                }
-                journal::Record::Body { block, transactions } => {
-                    executor.offer_body(block, transactions);
-                }
-            }
-        }
+        let (clock, me) = (Arc::default(), self.index());
+        let mut chain = self.open_chain(&store, &history, &clock, scene);
+        scene.planted.plant_in_chain(&mut chain);
+        let replayed = chain.replay().iter().filter_map(|record| record.signed_by(me));
+        self.durable.extend(replayed.map(|signed| signed.signature));
         let newest_signatures = NewestSignatures::default();
-        newest_signatures.remember_journal(&records);
-        let mut machine = self.machine(tip, false);
-        scene.planted.plant(&mut machine, &mut executor);
+        newest_signatures.remember_journal(chain.replay());
+        let set = Arc::clone(&self.roster.set);
         self.process = Some(Process {
+            check: chain.awaits_signatures().then(|| SignatureCheck::new(set, me)),
+            bodies: chain.host().bodies.clone(),
+            chain,
+            clock,
+            wake_ms: None,
+            started_at: tip.height,
             history,
             store,
-            machine,
-            signing: false,
-            signs_from,
-            check: self.key().map(|_| SignatureCheck::new(Arc::clone(&set), me)),
-            replay: records,
             newest_signatures,
-            executor,
-            journal,
-            timers: BTreeMap::new(),
-            timers_set: 0,
-            fetched: None,
-            decided: None,
-            asked: 0,
-            timely: HashSet::new(),
-            peers: ReportedPeers::new(&set, me),
-            voted: Height(0),
-            missed: MissedBlocks::default(),
         });
         scene.network.at(0, Event::AskReports { node: self.me, life: self.life });
-        self.step(Input::Start { journal: Vec::new() }, scene);
+        self.run(Chain::start, scene);
         for peer in self.peers(scene) {
-            self.step(Input::PeerConnected(self.roster.index(peer)), scene);
+            self.handle(ChainEvent::Peer(PeerEvent::Connected(self.roster.index(peer))), scene);
         }
-        self.tell_order(scene);
+        self.log(self.log_end, scene);
         self.ask(scene);
+    }
+
+    /// Opens the journal, and makes a chain on the hardware of a new process.
+    fn open_chain(
+        &self,
+        store: &Arc<dyn Store>,
+        history: &Arc<History>,
+        clock: &Arc<VirtualClock>,
+        scene: &mut Scene<'_>,
+    ) -> Chain<SimulatedHost> {
+        let (tip, me) = (store.tip().0, self.index());
+        let power = Arc::new(Mutex::new(Power::new(scene.network.random.next(), tip.height)));
+        let disk = Box::new(PoweredDisk { disk: self.disk.clone(), power: Arc::clone(&power) });
+        let (journal, recovered) =
+            Journal::open_on(disk, tip.chain, self.journal_key, tip.height).unwrap();
+        let is_whole = recovered.may_sign_from <= tip.height.next();
+        assert!(is_whole || self.was_put_back, "{:?}", recovered.warnings);
+        let (store, volume) = (Arc::clone(store), Arc::clone(&self.volume));
+        let store = Arc::new(PoweredStore { store, volume, power: Arc::clone(&power) });
+        let mut executor = Executor::new(store, history.tip(), me);
+        scene.planted.plant_in_executor(&mut executor);
+        let key = self.key().filter(|_| !self.is(Silence::NoKey, scene));
+        let start = ChainStart {
+            history: Arc::clone(history),
+            set: Arc::clone(&self.roster.set),
+            me,
+            tip,
+            executor,
+            signer: key.map(|key| SigningKey::from_seed(key.seed())),
+            sign_from: recovered.may_sign_from,
+            journal: key.map(|_| journal),
+            replay: key.map(|_| recovered.records).unwrap_or_default(),
+            clock: clock.clone(),
+            metrics: Arc::clone(&METRICS),
+        };
+        let (disk, bodies) = (self.disk.clone(), ProposedBodies::default());
+        Chain::new(start, SimulatedHost { me, power, disk, bodies, outputs: Vec::new() })
     }
 
     /// Asks the peers that have not answered for this validator's newest signature.
@@ -348,102 +356,54 @@ impl Node {
         if !check.is_complete() {
             return;
         }
-        let seen = process.check.take().expect("it is there").into_signatures();
+        let mut seen = process.check.take().expect("it is there").into_signatures();
         if std::mem::take(&mut self.lost_signatures) {
             scene.invariants.forgets(self.me, &seen);
         }
         // The journal of a malicious validator does not contain all its signatures.
-        if scene.invariants.byzantine != Some(self.me) && !scene.planted.signs_with_an_old_journal()
+        if scene.invariants.byzantine == Some(self.me) || scene.planted.signs_with_an_old_journal()
         {
-            for signature in seen {
-                let lacks_it = process.journal.learn(signature).unwrap();
-                assert!(
-                    !lacks_it || self.was_put_back,
-                    "validator {} forgot {signature:?}",
-                    self.me
-                );
-            }
-            process.signs_from = process.signs_from.max(process.journal.may_sign_from());
+            seen.clear();
         }
-        if process.decided.is_none() {
-            let mut inputs = VecDeque::new();
-            self.sign_if_due(&mut inputs, scene);
-            self.steps(inputs, scene);
-            self.tell_order(scene);
+        if !self.was_put_back {
+            self.check_journal_has(&seen, scene);
+        }
+        self.handle(ChainEvent::SignaturesChecked(seen), scene);
+    }
+
+    /// Checks on a copy of the journal that it lacks none of these signatures. Those of stored blocks may
+    /// be lost, when a crash tears the first write of the next height.
+    fn check_journal_has(&self, seen: &[OwnSignature], scene: &Scene<'_>) {
+        let tip = self.process.as_ref().expect("it is up").started_at;
+        let copy = Box::new(SimulatedDisk::holding(self.disk.bytes()));
+        let chain = scene.federation.genesis.chain();
+        let (mut journal, _) = Journal::open_on(copy, chain, self.journal_key, tip).unwrap();
+        for signature in seen.iter().filter(|it| it.height > tip) {
+            assert!(
+                !journal.learn(*signature).unwrap(),
+                "validator {} forgot {signature:?}{}",
+                self.me,
+                self.last_words()
+            );
         }
     }
 
-    /// Continues with a signing machine, if there is no reason against it.
-    fn sign_if_due(&mut self, inputs: &mut VecDeque<Input>, scene: &mut Scene<'_>) {
-        if self.is(Silence::NoKey, scene) || self.key().is_none() {
-            return;
-        }
-        let process = self.process.as_mut().unwrap();
-        let tip = process.store.tip().0;
-        if process.signing || process.check.is_some() || process.signs_from > tip.height.next() {
-            return;
-        }
-        process.signing = true;
-        let journal = std::mem::take(&mut process.replay);
-        let mut machine = self.machine(tip, true);
-        let process = self.process.as_mut().unwrap();
-        scene.planted.plant(&mut machine, &mut process.executor);
-        process.machine = machine;
-        inputs.clear();
-        inputs.push_back(Input::Start { journal });
-        inputs.extend(self.peers(scene).map(|it| Input::PeerConnected(self.roster.index(it))));
-    }
-
-    /// Casts no further vote at the height after the tip, like the shell for a recovery.
+    /// Approves a recovery, and so casts no further vote at the height after the tip.
     pub(crate) fn abstain(&mut self, scene: &mut Scene<'_>) {
-        let tip = self.process.as_ref().unwrap().store.tip().0;
-        let machine = self.machine(tip.clone(), false);
-        let process = self.process.as_mut().unwrap();
-        process.journal.abstain(tip.height.next()).unwrap();
-        process.signs_from = process.journal.may_sign_from();
-        (process.machine, process.signing) = (machine, false);
-        let mut inputs = VecDeque::from([Input::Start { journal: Vec::new() }]);
-        inputs.extend(self.peers(scene).map(|it| Input::PeerConnected(self.roster.index(it))));
-        self.steps(inputs, scene);
-    }
-
-    fn machine(&self, tip: Tip, signs: bool) -> Machine {
-        let signer = self.key().filter(|_| signs).map(|key| SigningKey::from_seed(key.seed()));
-        let me = self.is_validator().then(|| self.index());
-        Machine::new(Arc::clone(&self.roster.set), me, signer, tip, Timeouts::default())
+        let ((reply, answer), height) = (sync_channel(1), self.stored.next());
+        let request = AbstentionRequest::Abstain { height, discards: Vec::new(), reply };
+        self.handle(ChainEvent::Abstention(request), scene);
+        assert_eq!(answer.try_recv(), Ok(Ok(Vec::new())), "validator {} is idle", self.me);
     }
 
     fn is(&self, silence: Silence, scene: &Scene<'_>) -> bool {
         scene.network.faults.silent == Some((self.me, silence))
     }
 
-    /// Whether this validator uses only its own clock to judge blocks, like version 0.1.0.
-    fn has_earlier_rule(&self, scene: &Scene<'_>) -> bool {
+    /// Whether this validator uses only its own clock to judge blocks, like version 0.1.0. It
+    /// learns no other clock, and proposals that are ahead of its own do not reach it.
+    pub(crate) fn has_earlier_rule(&self, scene: &Scene<'_>) -> bool {
         scene.planted.is_own_clock_alone() || scene.network.faults.clocks.is_released(self.me)
-    }
-
-    /// Examines a proposed block like the shell.
-    fn judge(&mut self, header: &Header, scene: &Scene<'_>) -> Verdict {
-        let (own_ms, now) = (scene.network.unix_ms(self.me), scene.network.now());
-        if self.has_earlier_rule(scene) && header.time_ms > own_ms + CLOCK_DRIFT_MS_MAX {
-            return Verdict::Invalid("its time is ahead of this clock".to_owned());
-        }
-        let process = self.process.as_mut().unwrap();
-        let now_ms = match process.timely.contains(&header.id()) {
-            true => header.time_ms,
-            false => process.peers.clocks().voting_time(own_ms, now),
-        };
-        process.executor.examine(header, now_ms).unwrap()
-    }
-
-    fn block_time(&self, scene: &Scene<'_>) -> u64 {
-        let own_ms = scene.network.unix_ms(self.me);
-        match &self.process {
-            Some(process) if !self.has_earlier_rule(scene) => {
-                process.peers.clocks().block_time(own_ms, scene.network.now())
-            }
-            _ => own_ms,
-        }
     }
 
     /// Asks all peers for a report, now and periodically.
@@ -461,13 +421,10 @@ impl Node {
         if scene.network.faults.clocks.is_released(self.me) {
             return Some(ReportResponse::Declined);
         }
-        Some(ReportResponse::Report(Report {
-            key: None,
-            unix_ms: scene.network.unix_ms(self.me),
-            votes: process.signing && process.missed.takes_part(),
-            height: self.stored,
-            voted: process.voted,
-        }))
+        let (reports, status) = (process.chain.reports(), process.chain.status());
+        process.clock.set(scene.network.now_ms, scene.network.unix_ms(self.me));
+        reports.set_votes(status.signing && status.takes_part);
+        Some(ReportResponse::Report(reports.own(&status)))
     }
 
     pub(crate) fn reported(
@@ -477,8 +434,9 @@ impl Node {
         asked: Duration,
         scene: &Scene<'_>,
     ) {
-        let Some(process) = &mut self.process else { return };
-        process.peers.answered(
+        let Some(process) = &self.process else { return };
+        let answer = if self.has_earlier_rule(scene) { ReportResponse::Declined } else { answer };
+        process.chain.reports().answered(
             self.roster.index(from),
             answer,
             (asked, scene.network.now()),
@@ -492,7 +450,7 @@ impl Node {
         let votes = |peer: &Peer| match self.report(scene) {
             _ if scene.planted.counts_reachable() => true,
             Some(ReportResponse::Report(own)) if *peer == self.me => own.votes,
-            _ => *peer == self.me || process.peers.votes(*peer),
+            _ => *peer == self.me || process.chain.reports().peer_votes(*peer),
         };
         (0..scene.network.faults.validators.into()).filter(votes).collect()
     }
@@ -514,32 +472,6 @@ impl Node {
         tip
     }
 
-    fn draw_store_faults(&mut self, scene: &mut Scene<'_>) {
-        let network = &mut *scene.network;
-        let luck = network.random.next();
-        let happens = network.random.permille(network.faults.store_faults);
-        self.volume.inject_faults(if happens { luck } else { 0 });
-    }
-
-    /// Commits a block, during which the process may crash.
-    fn dies_in(&mut self, commit: impl FnOnce(&mut Process), scene: &mut Scene<'_>) -> bool {
-        let network = &mut *scene.network;
-        let death = network.random.pick(&Death::ALL);
-        if !network.random.permille(network.faults.dies_in_commit) {
-            self.draw_store_faults(scene);
-            return false;
-        }
-        network.note(&(self.me, death));
-        let process = self.process.as_mut().unwrap();
-        let mut commit = Some(commit);
-        self.volume.die(death, &mut || commit.take().expect("it dies once")(process));
-        if death.is_stored() {
-            self.stored = self.stored.next();
-        }
-        self.crash_and_come_back(scene);
-        true
-    }
-
     /// Crashes the process for some time.
     pub(crate) fn crash_and_come_back(&mut self, scene: &mut Scene<'_>) {
         self.crash(scene);
@@ -547,83 +479,35 @@ impl Node {
         scene.network.at(again, Event::Restart(self.me));
     }
 
-    fn entries(&self, scene: &Scene<'_>, after: u64) -> Vec<cairn_node::chain::executor::Prepared> {
-        let entries = scene.log.read(self.me, after, self.log_end);
-        prepare(&entries, |bytes| scene.invariants.known(bytes))
-    }
-
     /// Handles new entries of the log.
     pub(crate) fn log(&mut self, end: u64, scene: &mut Scene<'_>) {
-        let before = self.log_end;
-        self.log_end = before.max(end);
-        if let Some(process) = &self.process {
-            let after = process.executor.end().0;
-            let entries = self.entries(scene, after);
-            self.process.as_mut().unwrap().executor.take(entries);
-            self.tell_order(scene);
+        self.log_end = self.log_end.max(end);
+        if self.is_up() {
+            let entries = scene.log.read(self.me, self.executor().end().0, self.log_end);
+            let prepared = prepare(&entries, |bytes| scene.invariants.known(bytes));
+            self.handle(ChainEvent::Prepared(prepared), scene);
         }
     }
 
-    fn tell_order(&mut self, scene: &mut Scene<'_>) {
-        if let Some(process) = &self.process {
-            let (end, has_work) = (process.executor.end(), process.executor.has_work());
-            self.step(Input::Ordered { end, has_work }, scene);
-        }
-    }
-
-    pub(crate) fn timer(&mut self, timer: Timer, set: u64, scene: &mut Scene<'_>) {
-        let Some(process) = &mut self.process else { return };
-        if process.timers.get(&timer) == Some(&set) {
-            process.timers.remove(&timer);
-            self.step(Input::TimerFired(timer), scene);
-        }
-    }
-
-    /// Handles a body from a peer.
+    /// Handles the response to a request for a body.
     pub(crate) fn body(&mut self, header: Header, body: Option<Body>, scene: &mut Scene<'_>) {
-        let Some(process) = &mut self.process else { return };
-        let Some(body) = body else { return };
-        let block = header.id();
-        process.executor.offer_body(block, body.clone());
-        let verdict = self.judge(&header, scene);
-        if verdict == Verdict::Valid {
-            self.process.as_mut().unwrap().journal.append_body(block, &body);
-            self.sync();
-            self.examined.insert(block);
-        }
-        self.step(Input::Examined { block, verdict }, scene);
+        self.handle(ChainEvent::Body { header: Box::new(header), body }, scene);
     }
 
-    /// Handles a certified block from a peer, or the response that it has none.
-    pub(crate) fn block(&mut self, from: Peer, block: Option<Arc<Block>>, scene: &mut Scene<'_>) {
-        let Some(process) = &mut self.process else { return };
-        if let Some((decided, _)) = &process.decided {
-            // The machine has decided the block and lacks only its body.
-            let is_it = |block: &Arc<Block>| {
-                block.header == *decided && process.history.verify(block).is_ok()
-            };
-            if let Some(block) = block.filter(is_it) {
-                let mut inputs = VecDeque::new();
-                self.store(|executor| executor.commit_synced(&block), &mut inputs, scene);
-                self.steps(inputs, scene);
-            }
-            return;
-        }
-        let from = self.roster.index(from);
-        let input = match block {
-            None => Input::Unanswered { from },
-            Some(block) => {
-                let (header, certificate) = (block.header.clone(), block.certificate.clone());
-                process.fetched = Some(block);
-                Input::Certified { from, header, certificate }
-            }
-        };
-        self.step(input, scene);
+    /// Handles the response to a request for the blocks from a height on.
+    pub(crate) fn blocks(
+        &mut self,
+        from: Peer,
+        height: Height,
+        blocks: Vec<Block>,
+        scene: &mut Scene<'_>,
+    ) {
+        self.handle(ChainEvent::Blocks { from: self.roster.index(from), height, blocks }, scene);
     }
 
     /// Answers the request of a peer.
     pub(crate) fn body_of(&self, block: &BlockId) -> Option<Body> {
-        self.process.as_ref()?.executor.body_of(block).unwrap()
+        self.process.as_ref()?.bodies.get(block)
     }
 
     /// Handles a message from a peer.
@@ -633,7 +517,7 @@ impl Node {
         message: Message,
         scene: &mut Scene<'_>,
     ) {
-        let Some(process) = &mut self.process else { return };
+        let Some(process) = &self.process else { return };
         // Signatures of correct validators of the same set are valid, and verifying them again
         // would be slow.
         let is_valid = scene.invariants.byzantine != Some(from)
@@ -645,17 +529,27 @@ impl Node {
         }
         if let Message::Proposal(proposal) = &message {
             scene.network.last_proposed = Some((proposal.header.height, proposal.header.id()));
+            let latest_ms = scene.network.unix_ms(self.me) + CLOCK_DRIFT_MS_MAX;
+            if self.has_earlier_rule(scene) && proposal.header.time_ms > latest_ms {
+                return;
+            }
         }
-        process.peers.received(&message);
+        if scene.invariants.byzantine == Some(self.me)
+            && byzantine::has_own_lie(&message, self.index(), &self.disk)
+        {
+            return;
+        }
         process.newest_signatures.remember(&message);
-        if let Message::Status(status) = &message {
-            process.peers.claimed(from, status.height);
-            let believed = scene.planted.believed_height(&process.peers, status.height);
+        let claimed =
+            if let Message::Status(status) = &message { Some(status.height) } else { None };
+        self.write_diary("in", &(from, &message), scene);
+        self.handle(ChainEvent::Message { from, message }, scene);
+        if let (Some(claimed), Some(process)) = (claimed, &self.process) {
+            let believed = scene.planted.believed_height(process.chain.status().best_peer, claimed);
             // A validator may have crashed between storing a block and showing it to the invariants.
             let decided = scene.invariants.height().next();
             assert!(believed <= decided, "validator {} believes in block {believed}", self.me);
         }
-        self.step(Input::Received { from, message }, scene);
     }
 }
 

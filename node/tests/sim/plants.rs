@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use cairn_ledger::{genesis::Validator, ids::Height, validator_set::ValidatorSet};
 use cairn_node::{
-    chain::{executor::Executor, machine::Machine, reports::ReportedPeers},
+    chain::{executor::Executor, shell::Chain},
     history::History,
 };
+
+use crate::host::SimulatedHost;
 
 #[cfg(feature = "planted-bugs")]
 use cairn_ledger::federation::plants;
@@ -17,7 +19,7 @@ use cairn_node::chain::{executor::ExecutorPlant, machine::Plant};
 pub(crate) enum Planted {
     Nothing,
     #[cfg(feature = "planted-bugs")]
-    Machine(Plant),
+    Chain(Plant),
     #[cfg(feature = "planted-bugs")]
     Executor(ExecutorPlant),
     #[cfg(feature = "planted-bugs")]
@@ -63,13 +65,14 @@ pub(crate) enum Planted {
 
 #[cfg(feature = "planted-bugs")]
 impl Planted {
-    pub(crate) const ALL: [Self; 13] = [
-        Self::Machine(Plant::NoLock),
-        Self::Machine(Plant::QuorumMinusOne),
-        Self::Machine(Plant::CountNil),
-        Self::Machine(Plant::SkipLastSignature),
-        Self::Machine(Plant::SendBeforeFsync),
-        Self::Machine(Plant::VoteBeforeBody),
+    pub(crate) const ALL: [Self; 14] = [
+        Self::Chain(Plant::NoLock),
+        Self::Chain(Plant::QuorumMinusOne),
+        Self::Chain(Plant::CountNil),
+        Self::Chain(Plant::SkipLastSignature),
+        Self::Chain(Plant::SendBeforeFsync),
+        Self::Chain(Plant::NoSyncBeforeSend),
+        Self::Chain(Plant::VoteBeforeBody),
         Self::Executor(ExecutorPlant::TrustOutcomes),
         Self::StateFileReset,
         Self::RolledBackJournalSigns,
@@ -116,11 +119,15 @@ impl Planted {
         plants::plant(if let Self::Federation(plant) = self { Some(plant) } else { None });
     }
 
-    pub(crate) fn plant(self, machine: &mut Machine, executor: &mut Executor) {
-        match self {
-            Self::Machine(plant) => machine.plant(plant),
-            Self::Executor(plant) => executor.plant(plant),
-            _ => {}
+    pub(crate) fn plant_in_chain(self, chain: &mut Chain<SimulatedHost>) {
+        if let Self::Chain(plant) = self {
+            chain.plant(plant);
+        }
+    }
+
+    pub(crate) fn plant_in_executor(self, executor: &mut Executor) {
+        if let Self::Executor(plant) = self {
+            executor.plant(plant);
         }
     }
 
@@ -130,10 +137,6 @@ impl Planted {
 
     pub(crate) fn signs_with_an_old_journal(self) -> bool {
         self == Self::RolledBackJournalSigns
-    }
-
-    pub(crate) fn sends_before_fsync(self) -> bool {
-        self == Self::Machine(Plant::SendBeforeFsync)
     }
 
     pub(crate) fn votes_without_lost_entries(self) -> bool {
@@ -153,8 +156,8 @@ impl Planted {
     }
 
     /// The height of the chain as a validator believes it, after a status that claims one.
-    pub(crate) fn believed_height(self, peers: &ReportedPeers, claimed: Height) -> Height {
-        if self == Self::OnePeerSetsHeight { claimed } else { peers.height() }
+    pub(crate) fn believed_height(self, best_peer: Height, claimed: Height) -> Height {
+        if self == Self::OnePeerSetsHeight { claimed } else { best_peer }
     }
 
     pub(crate) fn votes_after_approval(self) -> bool {
@@ -174,17 +177,15 @@ impl Planted {
 
     pub(crate) fn plant_in_ledger(self) {}
 
-    pub(crate) fn plant(self, _: &mut Machine, _: &mut Executor) {}
+    pub(crate) fn plant_in_chain(self, _: &mut Chain<SimulatedHost>) {}
+
+    pub(crate) fn plant_in_executor(self, _: &mut Executor) {}
 
     pub(crate) fn is_state_file_reset(self) -> bool {
         false
     }
 
     pub(crate) fn signs_with_an_old_journal(self) -> bool {
-        false
-    }
-
-    pub(crate) fn sends_before_fsync(self) -> bool {
         false
     }
 
@@ -204,8 +205,8 @@ impl Planted {
         false
     }
 
-    pub(crate) fn believed_height(self, peers: &ReportedPeers, _: Height) -> Height {
-        peers.height()
+    pub(crate) fn believed_height(self, best_peer: Height, _: Height) -> Height {
+        best_peer
     }
 
     pub(crate) fn votes_after_approval(self) -> bool {

@@ -6,6 +6,8 @@ use cairn_ledger::genesis::Genesis;
 use cairn_mesh::Peer;
 use cairn_store::{Store, memory::MemoryStore};
 
+use crate::random::Random;
+
 /// The point of a commit at which a process crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Death {
@@ -32,7 +34,7 @@ impl Death {
 }
 
 /// The storage of one validator.
-pub(crate) trait Volume {
+pub(crate) trait Volume: Send {
     /// Opens the store with the existing data.
     fn open(&mut self) -> Arc<dyn Store>;
 
@@ -47,6 +49,11 @@ pub(crate) trait Volume {
 
     /// Checks the storage at the end of a run, while no process runs.
     fn examine(&mut self);
+}
+
+/// The argument of [`Volume::inject_faults`], which plans faults with a probability in thousandths.
+pub(crate) fn luck(random: &mut Random, chance: u64) -> u64 {
+    if random.permille(chance) { random.next() } else { 0 }
 }
 
 /// Creates the storage of each validator of a run.

@@ -195,7 +195,7 @@ impl World {
         let block = changes.recover(nodes, &mut scene);
         let height = block.header.height;
         let survivor = nodes.iter_mut().find(|it| it.is_up() && it.is_validator()).unwrap();
-        survivor.block(survivor.me, Some(block.into()), &mut scene);
+        survivor.blocks(survivor.me, height, vec![block], &mut scene);
         self.submit(&[0]);
         self.settle(height);
     }
@@ -213,7 +213,7 @@ impl World {
         let (nodes, mut scene) = self.scene();
         let liar = scene.invariants.byzantine;
         let first = nodes.iter_mut().find(|it| it.is_validator() && Some(it.me) != liar).unwrap();
-        first.block(first.me, Some(block.into()), &mut scene);
+        first.blocks(first.me, height, vec![block], &mut scene);
         self.settle(height);
     }
 
@@ -265,15 +265,20 @@ impl World {
                 let body = self.nodes[usize::from(of)].body_of(&header.id());
                 self.network.send(of, by, Event::Body { node: by, life, header, body });
             }
-            Event::BlockWanted { of, by, life, height } => {
+            Event::BlocksWanted { of, by, life, height } => {
                 if !self.nodes[usize::from(of)].is_up() {
                     return true;
                 }
-                let mut block = self.nodes[usize::from(of)].block_at(height);
+                let count = self.network.random.pick(&[1, 2, 5]);
+                let mut blocks = self.nodes[usize::from(of)].blocks_from(height, count);
                 if self.invariants.byzantine == Some(of) {
-                    block = block.map(|block| byzantine::serve(&block, &mut self.network));
+                    blocks.iter_mut().for_each(|block| byzantine::serve(block, &mut self.network));
                 }
-                self.network.send(of, by, Event::Block { node: by, life, from: of, block });
+                self.network.send(
+                    of,
+                    by,
+                    Event::Blocks { node: by, life, from: of, height, blocks },
+                );
             }
             Event::SignatureWanted { of, by, life } => {
                 let Some(answer) = self.nodes[usize::from(of)].signature_of(by) else {
@@ -336,7 +341,9 @@ impl World {
         let all = 0..u16::from(scene.network.faults.validators);
         let voting: Vec<Peer> = all.filter(|peer| honest(peer) && Some(*peer) != silent).collect();
         let of_itself = |node: &&Node| honest(&node.me) && Some(node.me) != silent;
-        nodes.iter().filter(of_itself).find_map(|node| {
+        // Version 0.1.0 reads no reports.
+        let viewers = nodes.iter().filter(|node| !node.has_earlier_rule(&scene));
+        viewers.filter(of_itself).find_map(|node| {
             let seen: Vec<_> = node.sees_voting(&scene).into_iter().filter(honest).collect();
             (seen != voting).then_some((node.me, seen))
         })
@@ -353,9 +360,9 @@ impl World {
                 }
             }
             Event::Log { node, end } => nodes[usize::from(node)].log(end, scene),
-            Event::Timer { node, life, timer, set } => {
+            Event::Wake { node, life } => {
                 if let Some(node) = in_life(nodes, node, life) {
-                    node.timer(timer, set, scene);
+                    node.wake(scene);
                 }
             }
             Event::Message { to, from, message, era } => {
@@ -396,14 +403,9 @@ impl World {
                     node.body(header, body, scene);
                 }
             }
-            Event::Block { node, life, from, block } => {
+            Event::Blocks { node, life, from, height, blocks } => {
                 if let Some(node) = in_life(nodes, node, life) {
-                    node.block(from, block, scene);
-                }
-            }
-            Event::Look { node, life } => {
-                if let Some(node) = in_life(nodes, node, life) {
-                    node.look(scene);
+                    node.blocks(from, height, blocks, scene);
                 }
             }
             other => unreachable!("{other:?} is not for a validator"),

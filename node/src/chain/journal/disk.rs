@@ -131,6 +131,10 @@ impl SimulatedDisk {
     pub fn bytes(&self) -> Vec<u8> {
         self.0.lock().cached.clone()
     }
+    /// Whether these bytes are somewhere in what a crash leaves for certain.
+    pub fn holds_durably(&self, bytes: &[u8]) -> bool {
+        memchr::memmem::find(&self.0.lock().durable, bytes).is_some()
+    }
     /// Simulates a crash: of each sector that was written since the last sync, `keep` says
     /// whether it made it. Returns how many sectors were at stake.
     pub fn crash(&self, mut keep: impl FnMut() -> bool) -> usize {

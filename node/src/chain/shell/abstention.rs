@@ -28,12 +28,17 @@ pub enum AbstainError {
     Silent,
 }
 
-/// A question to the chain's thread.
-pub(super) enum AbstentionRequest {
+/// A question to a [`Chain`].
+pub enum AbstentionRequest {
+    /// See [`BlockInbox::precommitted`].
     Precommitted(SyncSender<Vec<BlockId>>),
+    /// See [`BlockInbox::abstain`].
     Abstain {
+        /// The height in progress.
         height: Height,
+        /// The blocks that the recovery names.
         discards: Vec<BlockId>,
+        /// Takes the answer, and must have room for it.
         reply: SyncSender<Result<Vec<Precommitted>, AbstainError>>,
     },
 }
@@ -95,7 +100,7 @@ impl OwnPrecommits {
     }
 }
 
-impl Chain {
+impl<H: Host> Chain<H> {
     pub(super) fn answer_abstention(&mut self, request: AbstentionRequest) -> Result<(), Fatal> {
         // Whoever asked may have given up.
         match request {
@@ -109,9 +114,10 @@ impl Chain {
 
     fn precommitted(&self) -> Vec<BlockId> {
         // A journal that lost its records still has its last signatures.
-        let last = self.journal.as_ref().and_then(|journal| journal.last(SignKind::Precommit));
+        let last =
+            self.signing.journal.as_ref().and_then(|journal| journal.last(SignKind::Precommit));
         let last = last.and_then(|signature| Some((signature.height, signature.value?)));
-        let all = self.precommits.0.iter().copied().chain(last);
+        let all = self.signing.precommits.0.iter().copied().chain(last);
         let next = self.machine.tip().height.next();
         let open = all.filter_map(|(height, block)| (height == next).then_some(block));
         open.collect::<BTreeSet<_>>().into_iter().collect()
@@ -123,7 +129,7 @@ impl Chain {
         discards: &[BlockId],
     ) -> Result<Result<Vec<Precommitted>, AbstainError>, Fatal> {
         let tip = self.machine.tip().clone();
-        if tip.height.next() != height || self.decided.is_some() {
+        if tip.height.next() != height || self.decided.block.is_some() {
             return Ok(Err(AbstainError::Decided));
         }
         let mut precommitted = Vec::new();
@@ -133,7 +139,7 @@ impl Chain {
             }
             precommitted.push((block, self.executor.body_of(&block)?));
         }
-        if let Some(journal) = &mut self.journal {
+        if let Some(journal) = &mut self.signing.journal {
             journal.abstain(height)?;
         }
         self.sign_only_after(tip);

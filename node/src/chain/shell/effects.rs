@@ -1,9 +1,7 @@
-//! The loop of the chain's thread: takes an event, passes the resulting inputs to the machine, and
-//! runs their effects in order. Syncs the journal before it sends a message.
+//! A turn of the chain: takes an event, passes the resulting inputs to the machine, and runs their
+//! effects in order. Syncs the journal before it sends a message.
 
-use std::io::Write;
-
-use cairn_ledger::{federation::FederationTip, recovery::is_recovery, vote::VoteKind};
+use cairn_ledger::{recovery::is_recovery, vote::VoteKind};
 
 use super::*;
 use crate::{
@@ -14,45 +12,42 @@ use crate::{
     metrics::value_of,
 };
 
-impl Chain {
-    /// Runs until [`Event::Stop`], until the validators change, or until continuing could violate a
-    /// guarantee.
-    pub(super) fn run(mut self, events: &Receiver<Event>) -> Result<End, Fatal> {
-        // Without signing, no signatures are needed: the journal is replayed when signing begins.
-        let journal = if self.signing { std::mem::take(&mut self.replay) } else { Vec::new() };
+impl<H: Host> Chain<H> {
+    /// Starts the machine.
+    ///
+    /// # Errors
+    /// As [`Chain::turn`].
+    pub fn start(&mut self) -> Result<(), Fatal> {
+        let journal = self.signing.take_replay();
         self.queue_input(Input::Start { journal });
-        loop {
+        self.drain()
+    }
+
+    /// Handles an event, and then everything that is due.
+    ///
+    /// # Errors
+    /// When continuing could violate a guarantee. The chain must not be used again.
+    pub fn turn(&mut self, event: Option<Event>) -> Result<(), Fatal> {
+        if let Some(event) = event {
+            self.take(event)?;
             self.drain()?;
-            if self.is_over {
-                return Ok(End::ValidatorsChanged);
-            }
-            let event = match self.next_deadline() {
-                Some(wait) => events.recv_timeout(wait),
-                None => events.recv().map_err(|_| RecvTimeoutError::Disconnected),
-            };
-            match event {
-                Ok(Event::Stop) | Err(RecvTimeoutError::Disconnected) => {
-                    self.sync()?;
-                    return Ok(End::Stopped);
-                }
-                Ok(Event::DuplicateGone) => return self.sync().map(|()| End::DuplicateGone),
-                Ok(event) => {
-                    self.take(event)?;
-                    self.drain()?;
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-            }
-            self.fire_timers()?;
-            self.catch_up()?;
-            self.drain()?;
-            self.report();
         }
+        self.fire_timers()?;
+        self.catch_up()?;
+        self.drain()
+    }
+
+    /// The time until the next turn is due without an event.
+    pub fn next_deadline(&self) -> Option<Duration> {
+        let (timer, log) = (self.timers.next(), self.proposals.next());
+        let turn = self.pace.turn.map(|(at, ..)| at);
+        let at = [timer, log, self.decided.retry_at, turn].into_iter().flatten().min()?;
+        Some(at.saturating_sub(self.timers.now()))
     }
 
     fn take(&mut self, event: Event) -> Result<(), Fatal> {
         match event {
             Event::Message { from, message } => {
-                self.waiting.remove(from);
                 if let Message::Status(status) = &message {
                     self.reports.claimed(from, status.height);
                 }
@@ -102,13 +97,13 @@ impl Chain {
             match effect {
                 Effect::Journal(record) => self.append_to_journal(&record)?,
                 Effect::Broadcast(message) => {
-                    self.sync()?;
-                    self.mesh.broadcast(Channel::Chain, message.encode().into());
+                    self.sync_before_sending()?;
+                    self.host.broadcast(&message);
                     self.record_own_vote(&message);
                 }
                 Effect::Send { to, message } => {
-                    self.sync()?;
-                    self.mesh.send(to, Channel::Chain, message.encode().into());
+                    self.sync_before_sending()?;
+                    self.host.send(to, &message);
                 }
                 Effect::Schedule { timer, after } => self.timers.schedule(timer, after),
                 Effect::Cancel(timer) => self.timers.cancel(&timer),
@@ -120,20 +115,17 @@ impl Chain {
                     }
                     self.examine(header, false)?;
                 }
-                Effect::FetchBody { header, from } => {
-                    let (mesh, inbox) = (self.mesh.clone(), self.inbox.clone());
-                    self.runtime.spawn(peers::fetch_body(mesh, inbox, header, from));
-                }
+                Effect::FetchBody { header, from } => self.host.fetch_body(from, header),
                 Effect::FetchBlocks { from, height } => self.fetch_blocks(from, height),
                 Effect::Commit { header, certificate } => {
                     self.history.check_trusted(&header)?;
-                    self.decided = Some((header, certificate));
-                    self.seen.decided = Some(Stopwatch::start());
+                    self.decided.block = Some((header, certificate));
+                    self.times.decision.decided = Some(Stopwatch::start());
                     self.commit()?;
                 }
                 Effect::CommitSynced { from: _, header, certificate: _ } => {
                     self.history.check_trusted(&header)?;
-                    self.seen.decided = Some(Stopwatch::start());
+                    self.times.decision.decided = Some(Stopwatch::start());
                     self.commit_synced(header.id())?;
                 }
                 Effect::Evidence(evidence) => self.store_evidence(&evidence),
@@ -147,13 +139,13 @@ impl Chain {
     /// Records own votes, and the time of the vote for a block.
     fn record_own_vote(&mut self, message: &Message) {
         let Message::Vote(vote @ SignedVote { kind, block, height, .. }) = message else { return };
-        self.precommits.add(vote);
+        self.signing.precommits.add(vote);
         self.reports.voted(*height);
         if block.is_some() {
             self.missed.voted(*height);
             let left = match kind {
-                VoteKind::Prevote => &mut self.seen.prevoted,
-                VoteKind::Precommit => &mut self.seen.precommitted,
+                VoteKind::Prevote => &mut self.times.decision.prevoted,
+                VoteKind::Precommit => &mut self.times.decision.precommitted,
             };
             *left = Some(Stopwatch::start());
         }
@@ -162,7 +154,7 @@ impl Chain {
     /// Checks an own signature against all earlier ones, then writes the record. Only records of a
     /// signing machine are replayed after a crash, so nothing is written without signing.
     fn append_to_journal(&mut self, record: &Record) -> Result<(), Fatal> {
-        let Some(journal) = self.journal.as_mut().filter(|_| self.signing) else { return Ok(()) };
+        let Some(journal) = self.signing.active_journal() else { return Ok(()) };
         let signature = record.signed_by(self.me).map(OwnSignature::from);
         // If the journal refuses a signature, it must not be sent, and the machine must not
         // continue.
@@ -173,8 +165,17 @@ impl Chain {
         Ok(written?)
     }
 
-    fn sync(&mut self) -> Result<(), Fatal> {
-        let Some(journal) = &mut self.journal else { return Ok(()) };
+    /// A signature leaves only when its record is durable.
+    fn sync_before_sending(&mut self) -> Result<(), Fatal> {
+        #[cfg(feature = "planted-bugs")]
+        if self.plant == Some(crate::chain::machine::Plant::NoSyncBeforeSend) {
+            return Ok(());
+        }
+        self.sync()
+    }
+
+    pub(super) fn sync(&mut self) -> Result<(), Fatal> {
+        let Some(journal) = &mut self.signing.journal else { return Ok(()) };
         let watch = Stopwatch::start();
         if journal.has_unsynced() {
             journal.sync()?;
@@ -187,14 +188,14 @@ impl Chain {
     fn build_block(&mut self, height: Height, round: u32) -> Result<(), Fatal> {
         // Later rounds are already late.
         if round == 0
-            && let Some(wait) = self.pace.wait(self.executor.waiting())
+            && let Some(wait) = self.pace.wait(self.executor.waiting(), self.timers.now())
         {
             self.pace.turn = Some((self.timers.now() + wait, height, round));
             return Ok(());
         }
         let header = self.executor.build_block(self.reports.block_time())?;
         if let Some(header) = &header {
-            self.proposals.saw(header.id());
+            self.proposals.saw(header.id(), self.timers.now());
             self.examined(header)?;
         }
         self.queue_input(Input::BlockBuilt { height, round, header });
@@ -206,45 +207,37 @@ impl Chain {
     fn examined(&mut self, header: &Header) -> Result<(), Fatal> {
         let id = header.id();
         let Some(body) = self.executor.body_of(&id)? else { return Ok(()) };
-        if (self.proposals.take_fetched(&id) || !self.order.is_durable_here())
-            && let Some(journal) = &mut self.journal
+        if (self.proposals.take_fetched(&id) || !self.host.is_log_durable())
+            && let Some(journal) = &mut self.signing.journal
         {
             journal.append_body(id, &body);
         }
-        self.proposals.keep_body(id, body);
+        self.host.serve_body(id, body);
         Ok(())
     }
 
     /// Stores the decided block when its body is available. After a restart, the log may need a
     /// moment to provide it, and peers may be faster.
     fn commit(&mut self) -> Result<(), Fatal> {
-        let Some((header, certificate)) = self.decided.take() else { return Ok(()) };
+        let Some((header, certificate)) = self.decided.block.take() else { return Ok(()) };
         let watch = Stopwatch::start();
         match self.executor.commit(&header, certificate.clone()) {
             Ok(stored) => {
                 self.metrics.fsync.with_label_values(&["blocks"]).observe(watch.seconds());
                 self.metrics.certificates.inc();
                 if let Some(seen) = self.proposals.seen(&header.id()) {
-                    self.metrics.decision.observe(seen.seconds());
+                    self.metrics.decision.observe(seen.watch.seconds());
                 }
                 self.stored(&stored, true)
             }
             Err(CommitError::BodyMissing(_)) => {
-                self.fetch_decided(&header);
-                self.decided = Some((header, certificate));
+                if let Some(from) = self.decided.retry(self.timers.now(), &self.connected) {
+                    self.host.fetch_blocks(from, header.height);
+                }
+                self.decided.block = Some((header, certificate));
                 Ok(())
             }
             Err(error) => Err(error.into()),
-        }
-    }
-
-    /// Requests the body of a decided block from the next peer.
-    fn fetch_decided(&mut self, header: &Header) {
-        self.retry_at = Some(self.timers.now() + RETRY_AFTER);
-        self.retries += 1;
-        let from = self.connected.iter().nth(self.retries % self.connected.len().max(1));
-        if let Some(from) = from.copied() {
-            self.ask_for_blocks(from, header.height);
         }
     }
 
@@ -252,7 +245,7 @@ impl Chain {
     /// yet.
     fn examine(&mut self, header: Header, asked_a_peer: bool) -> Result<(), Fatal> {
         let id = header.id();
-        self.proposals.saw(id);
+        self.proposals.saw(id, self.timers.now());
         let is_timely = self.proposals.is_timely(&id);
         let now_ms = if is_timely { header.time_ms } else { self.reports.voting_time() };
         let verdict = self.executor.examine(&header, now_ms)?;
@@ -315,7 +308,7 @@ impl Chain {
         if let Some((_, height, round)) = self.pace.turn.take() {
             self.build_block(height, round)?;
         }
-        if self.retry_at.take_if(|at| *at <= now).is_some() {
+        if self.decided.retry_at.take_if(|at| *at <= now).is_some() {
             self.commit()?;
         }
         for header in self.proposals.take_expected(|_, until| until <= now) {
@@ -328,25 +321,24 @@ impl Chain {
     /// this validator saw it decided by votes.
     fn stored(&mut self, stored: &Stored, decided_here: bool) -> Result<(), Fatal> {
         let tip = stored.tip.clone();
-        self.decided = None;
+        self.decided.block = None;
         let height = tip.height;
         let signers = stored.block.certificate.signatures.iter().map(|(signer, _)| *signer);
         self.reports.signed(height, signers);
         let is_level = self.best_height() <= height;
         self.missed.stored(height, decided_here, is_level, self.timers.now());
-        if let Some(journal) = &mut self.journal {
+        if let Some(journal) = &mut self.signing.journal {
             journal.reset(height.next())?;
         }
         let proposed = self.proposals.seen(&tip.block);
         self.proposals.clear();
-        self.pace.stored(proposed, stored.block.body.len(), self.executor.waiting());
-        self.ahead.store(self.executor.bytes(), Ordering::Relaxed);
-        self.tip.send_replace(tip.clone());
-        let seen = DecisionTimes { proposed, ..std::mem::take(&mut self.seen) };
-        self.mempool.decided(&stored.block, &stored.ids, &seen);
+        let (count, waiting) = (stored.block.body.len(), self.executor.waiting());
+        self.pace.stored(proposed.map(|seen| seen.at), self.timers.now(), count, waiting);
+        let proposed = proposed.map(|seen| seen.watch);
+        let times = DecisionTimes { proposed, ..std::mem::take(&mut self.times.decision) };
+        self.host.stored(stored, &times, self.executor.bytes());
         self.count(&stored.block);
-        let (order, position) = (self.order.clone(), tip.order);
-        self.runtime.spawn(async move { order.release(position).await });
+        self.host.release_log(tip.order);
         let federation = &stored.federation;
         if federation.changed() == height {
             self.history.keep(&stored.block, federation);
@@ -359,7 +351,7 @@ impl Chain {
         }
         if federation.changed() == height {
             self.history.set_tip(federation.clone());
-            self.mesh.admit(guests(federation));
+            self.host.admit_guests(federation);
         }
         self.queue_input(Input::Committed(tip.clone()));
         self.update_signer(tip);
@@ -370,7 +362,7 @@ impl Chain {
     fn count(&mut self, block: &Block) {
         let metrics = &self.metrics;
         let header = &block.header;
-        if let Some(last) = self.last_block.replace(Stopwatch::start()) {
+        if let Some(last) = self.times.last_stored.replace(Stopwatch::start()) {
             metrics.block_interval.observe(last.seconds());
         }
         metrics.height.set(value_of(header.height.0));
@@ -416,22 +408,12 @@ impl Chain {
         if self.offer_synced(height) {
             return;
         }
-        self.ask_for_blocks(from, height);
-    }
-
-    fn ask_for_blocks(&self, from: Peer, height: Height) {
-        let (mesh, inbox, set) = (self.mesh.clone(), self.inbox.clone(), self.set.clone());
-        let mut may_fetch = self.may_fetch.clone();
-        self.runtime.spawn(async move {
-            let _ = may_fetch.wait_for(|may| *may).await;
-            let blocks = peers::ask_blocks(&mesh, set, height, from).await;
-            inbox.put(Event::Blocks { from, height, blocks });
-        });
+        self.host.fetch_blocks(from, height);
     }
 
     fn blocks_came(&mut self, from: Peer, height: Height, blocks: Vec<Block>) -> Result<(), Fatal> {
         // The machine has decided the block and lacks only its body.
-        if let Some((header, _)) = &self.decided {
+        if let Some((header, _)) = &self.decided.block {
             let id = header.id();
             let Some(block) = blocks.iter().find(|block| block.header.id() == id) else {
                 return Ok(());
@@ -442,13 +424,7 @@ impl Chain {
             let stored = self.executor.commit_synced(block)?;
             return self.stored(&stored, true);
         }
-        // The machine verifies one block after the other. The last one shows how far the chain is.
-        if let [_, _, .., Block { header, certificate, .. }] = blocks.as_slice()
-            && certificate.verify_by(&self.set).is_ok()
-        {
-            self.certified = self.certified.max(header.height);
-        }
-        self.synced = blocks.into_iter().map(|block| (from, block)).collect();
+        self.block_sync.receive(from, blocks, &self.set);
         if !self.offer_synced(height) {
             self.queue_input(Input::Unanswered { from });
         }
@@ -457,42 +433,38 @@ impl Chain {
 
     /// Passes the block of a height to the machine, if the response of a peer contains it.
     fn offer_synced(&mut self, height: Height) -> bool {
-        while let Some((from, block)) = self.synced.pop_front() {
-            if block.header.height == height {
-                // Its signatures alone do not make it valid, and a certified block that is not ends
-                // the process.
-                let is_next = height == self.machine.tip().height.next();
-                if is_next
-                    && is_recovery(&block.header)
-                    && let Err(why) = self.executor.check_recovery(&block)
-                {
-                    tracing::warn!(
-                        height = height.0,
-                        from = self.name(from),
-                        why,
-                        "a recovery was refused"
-                    );
-                    break;
-                }
-                // A recovery counts against an ordinary block of its height.
-                if !is_next && self.history.recoveries().contains(&height) {
-                    break;
-                }
-                let (header, certificate) = (block.header.clone(), block.certificate.clone());
-                self.offered = Some((header.id(), block));
-                self.queue_input(Input::Certified { from, header, certificate });
-                return true;
-            }
-            if block.header.height > height {
-                break;
-            }
+        let next = self.block_sync.take(height);
+        let Some((from, block)) = next.filter(|(from, block)| self.may_offer(*from, block)) else {
+            self.block_sync.discard();
+            return false;
+        };
+        let (header, certificate) = (block.header.clone(), block.certificate.clone());
+        self.block_sync.offer(block);
+        self.queue_input(Input::Certified { from, header, certificate });
+        true
+    }
+
+    /// Applies the rules for recoveries, which the machine does not know.
+    fn may_offer(&self, from: Peer, block: &Block) -> bool {
+        let height = block.header.height;
+        if height != self.machine.tip().height.next() {
+            // A recovery counts against an ordinary block of its height.
+            return !self.history.recoveries().contains(&height);
         }
-        self.synced.clear();
-        false
+        // Its signatures alone do not make it valid, and a certified block that is not ends the
+        // process.
+        if is_recovery(&block.header)
+            && let Err(why) = self.executor.check_recovery(block)
+        {
+            let from = self.name(from);
+            tracing::warn!(height = height.0, from, why, "a recovery was refused");
+            return false;
+        }
+        true
     }
 
     fn commit_synced(&mut self, id: BlockId) -> Result<(), Fatal> {
-        let Some((_, block)) = self.offered.take().filter(|(offered, _)| *offered == id) else {
+        let Some(block) = self.block_sync.take_offered(id) else {
             return Err(Fatal::Bug(
                 "a decided block was never received, which is a bug".to_owned(),
             ));
@@ -507,7 +479,7 @@ impl Chain {
         known.map_or("nobody", |validator| &validator.name)
     }
 
-    fn store_evidence(&self, evidence: &Evidence) {
+    fn store_evidence(&mut self, evidence: &Evidence) {
         let (kind, validator, height) = match evidence {
             Evidence::Votes(two) => ("votes", two.0.validator, two.0.height),
             Evidence::Proposals(two) => ("proposals", two.0.validator, two.0.header.height),
@@ -520,9 +492,7 @@ impl Chain {
             "a validator signed two things"
         );
         self.metrics.evidence.with_label_values(&[kind]).inc();
-        let line = line_of(evidence);
-        let file = std::fs::OpenOptions::new().create(true).append(true).open(&self.evidence);
-        if let Err(error) = file.and_then(|mut file| writeln!(file, "{line}")) {
+        if let Err(error) = self.host.keep_evidence(evidence) {
             tracing::error!(%error, "the evidence could not be kept");
         }
     }
@@ -535,35 +505,8 @@ impl Chain {
         Ok(())
     }
 
-    fn next_deadline(&self) -> Option<Duration> {
-        let (timer, log) = (self.timers.next(), self.proposals.next());
-        let turn = self.pace.turn.map(|(at, ..)| at);
-        let at = [timer, log, self.retry_at, turn].into_iter().flatten().min()?;
-        Some(at.saturating_sub(self.timers.now()))
-    }
-
-    fn best_height(&self) -> Height {
-        self.reports.height().max(self.certified)
-    }
-
-    fn report(&self) {
-        let (round, best_peer) = (self.machine.round(), self.best_height());
-        self.metrics.round.set(round.map_or(0, i64::from));
-        self.metrics.best_peer_height.set(value_of(best_peer.0));
-        let status = ChainStatus {
-            tip: self.machine.tip().clone(),
-            round,
-            best_peer,
-            signing: self.signing,
-            not_signing_because: self.hold.because.clone(),
-            signs_from: self.signs_from(),
-            takes_part: self.missed.takes_part(),
-        };
-        self.status.send_if_modified(|now| {
-            let changed = *now != status;
-            *now = status;
-            changed
-        });
+    pub(super) fn best_height(&self) -> Height {
+        self.reports.height().max(self.block_sync.certified())
     }
 }
 
@@ -575,26 +518,4 @@ pub(super) fn new_machine(
 ) -> Machine {
     let me = (usize::from(me) < set.validators().len()).then_some(me);
     Machine::new(set.clone(), me, signer, tip, Timeouts::default())
-}
-
-/// Those that may connect without being validators.
-pub(crate) fn guests(federation: &FederationTip) -> Vec<Contact> {
-    let guests = federation.record().guests().into_iter();
-    guests.map(|guest| Contact::new(guest.validator, guest.address)).collect()
-}
-
-/// A line of the evidence file, with both messages in encoded form.
-fn line_of(evidence: &Evidence) -> String {
-    let (kind, first, second) = match evidence {
-        Evidence::Votes(two) => {
-            ("votes", Message::Vote(two.0.clone()), Message::Vote(two.1.clone()))
-        }
-        Evidence::Proposals(two) => (
-            "proposals",
-            Message::Proposal(Box::new(two.0.clone())),
-            Message::Proposal(Box::new(two.1.clone())),
-        ),
-    };
-    let (first, second) = (hex::encode(first.encode()), hex::encode(second.encode()));
-    format!(r#"{{"kind":"{kind}","first":"{first}","second":"{second}"}}"#)
 }

@@ -8,8 +8,6 @@ use std::time::Duration;
 
 use cairn_ledger::ids::Height;
 
-use cairn_base::clock::Stopwatch;
-
 /// The maximum interval between proposals.
 const APART_MAX: Duration = Duration::from_millis(60);
 
@@ -25,7 +23,7 @@ pub(super) struct ProposalPace {
 
 /// The consequences of the last block for the next one.
 struct Last {
-    proposed: Stopwatch,
+    proposed: Duration,
     /// The interval between its proposal and the next one.
     apart: Duration,
     /// With this number of transactions, there is no reason to wait.
@@ -34,16 +32,22 @@ struct Last {
 
 impl ProposalPace {
     /// How long to wait with this number of transactions; `None` to propose immediately.
-    pub(super) fn wait(&self, at_hand: usize) -> Option<Duration> {
+    pub(super) fn wait(&self, at_hand: usize, now: Duration) -> Option<Duration> {
         let last = self.last.as_ref().filter(|last| at_hand < last.enough)?;
-        last.apart.checked_sub(last.proposed.elapsed())
+        last.apart.checked_sub(now.saturating_sub(last.proposed))
     }
 
     /// Records a stored block with `count` transactions, while `at_hand` others are pending.
     /// `proposed` is when its proposal was seen, if it was.
-    pub(super) fn stored(&mut self, proposed: Option<Stopwatch>, count: usize, at_hand: usize) {
+    pub(super) fn stored(
+        &mut self,
+        proposed: Option<Duration>,
+        now: Duration,
+        count: usize,
+        at_hand: usize,
+    ) {
         let last = proposed.map(|proposed| Last {
-            apart: apart(proposed.elapsed()),
+            apart: apart(now.saturating_sub(proposed)),
             enough: enough(count, at_hand),
             proposed,
         });
@@ -86,12 +90,11 @@ mod tests {
             ( 69, 35,  78, true,  "most of them are here again"),
         ];
         for (count, left, at_hand, time, why) in table {
+            let now = Duration::from_millis(10);
             let mut pace = ProposalPace::default();
-            assert_eq!(pace.wait(at_hand), None, "nothing is known yet: {why}");
-            pace.stored(Some(Stopwatch::start()), count, left);
-            // As if the block had taken long.
-            pace.last.as_mut().unwrap().apart = Duration::from_secs(600);
-            assert_eq!(pace.wait(at_hand).is_none(), time, "{why}");
+            assert_eq!(pace.wait(at_hand, now), None, "nothing is known yet: {why}");
+            pace.stored(Some(Duration::ZERO), now, count, left);
+            assert_eq!(pace.wait(at_hand, now).is_none(), time, "{why}");
         }
     }
 }

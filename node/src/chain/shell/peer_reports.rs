@@ -10,7 +10,6 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use cairn_ledger::{
     ids::{Height, PublicKey},
     validator_set::ValidatorSet,
@@ -24,12 +23,11 @@ use tokio::{
     time::MissedTickBehavior,
 };
 
-use super::{ChainStatus, peers::Request};
+use super::{ChainStatus, Clock, peers::Request};
 use crate::chain::{
     message::Message,
     reports::{ClockOffset, Report, ReportResponse, ReportedPeers},
 };
-use cairn_base::clock::{self, Stopwatch};
 use cairn_mesh::{AskError, Channel, Mesh, Peer, PeerEvent};
 
 /// The interval between requests to a peer that does not vote.
@@ -44,7 +42,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// The report of this validator, and what it knows about its peers from their reports and votes.
 #[derive(Debug)]
 pub struct PeerReports {
-    since: Stopwatch,
+    clock: Arc<dyn Clock>,
     peers: Mutex<ReportedPeers>,
     /// Whether this validator votes.
     votes: AtomicBool,
@@ -55,9 +53,9 @@ pub struct PeerReports {
 }
 
 impl PeerReports {
-    pub(super) fn new(set: &ValidatorSet, me: Peer, votes: bool) -> Self {
+    pub(super) fn new(set: &ValidatorSet, me: Peer, votes: bool, clock: Arc<dyn Clock>) -> Self {
         Self {
-            since: Stopwatch::start(),
+            clock,
             peers: Mutex::new(ReportedPeers::new(set, me)),
             votes: AtomicBool::new(votes),
             voted: AtomicU64::new(0),
@@ -67,17 +65,17 @@ impl PeerReports {
 
     /// The time for a new block, in Unix milliseconds.
     pub(super) fn block_time(&self) -> u64 {
-        self.peers.lock().clocks().block_time(clock::unix_ms(), self.since.elapsed())
+        self.peers.lock().clocks().block_time(self.clock.unix_ms(), self.clock.now())
     }
 
     /// The time to compare that of a proposed block with.
     pub(super) fn voting_time(&self) -> u64 {
-        self.peers.lock().clocks().voting_time(clock::unix_ms(), self.since.elapsed())
+        self.peers.lock().clocks().voting_time(self.clock.unix_ms(), self.clock.now())
     }
 
     /// The offset of this machine's clock; `None` while no other clock is known.
     pub fn clock_offset(&self) -> Option<ClockOffset> {
-        self.peers.lock().clocks().offset(clock::unix_ms(), self.since.elapsed())
+        self.peers.lock().clocks().offset(self.clock.unix_ms(), self.clock.now())
     }
 
     /// See [`ReportedPeers::votes`].
@@ -135,16 +133,26 @@ impl PeerReports {
         self.peers.lock().signed(height, validators);
     }
 
-    /// The response to the request of a peer.
-    pub(super) fn answer(&self, status: &ChainStatus) -> Bytes {
-        let report = Report {
-            unix_ms: clock::unix_ms(),
+    /// The report of this validator.
+    pub fn own(&self, status: &ChainStatus) -> Report {
+        Report {
+            unix_ms: self.clock.unix_ms(),
             votes: self.votes.load(Relaxed),
             height: status.tip.height,
             voted: Height(self.voted.load(Relaxed)),
             key: self.key.get().copied(),
-        };
-        report.encode().into()
+        }
+    }
+
+    /// See [`ReportedPeers::answered`].
+    pub fn answered(
+        &self,
+        peer: Peer,
+        answer: ReportResponse,
+        times: (Duration, Duration),
+        tip: Height,
+    ) {
+        self.peers.lock().answered(peer, answer, times, tip);
     }
 
     /// Requests reports until the process ends. `events` has the connections and disconnections.
@@ -190,9 +198,9 @@ impl PeerReports {
         status: watch::Receiver<ChainStatus>,
     ) {
         let request = Request::Report.encode();
-        let asked = self.since.elapsed();
+        let asked = self.clock.now();
         let answer = mesh.ask(peer, Channel::Blocks, request, ANSWER_WITHIN).await;
-        let answered = self.since.elapsed();
+        let answered = self.clock.now();
         let answer = match answer.map(|bytes| Report::decode(&bytes)) {
             Ok(Ok(report)) => ReportResponse::Report(report),
             Err(AskError::Declined { .. }) => ReportResponse::Declined,
@@ -202,6 +210,6 @@ impl PeerReports {
             }
         };
         let tip = status.borrow().tip.height;
-        self.peers.lock().answered(peer, answer, (asked, answered), tip);
+        self.answered(peer, answer, (asked, answered), tip);
     }
 }

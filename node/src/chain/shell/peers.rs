@@ -179,13 +179,14 @@ impl Request {
 
 /// The bodies of proposed blocks, for peers that lack them.
 #[derive(Clone, Default)]
-pub(super) struct ProposedBodies(Arc<Mutex<VecDeque<(BlockId, Body)>>>);
+pub struct ProposedBodies(Arc<Mutex<VecDeque<(BlockId, Body)>>>);
 
 /// The maximum number of bodies. The newest are kept; correct proposers create one per round.
 const BODIES_MAX: usize = 8;
 
 impl ProposedBodies {
-    pub(super) fn put(&self, block: BlockId, body: Body) {
+    /// Adds a body, or makes it the newest.
+    pub fn put(&self, block: BlockId, body: Body) {
         let mut bodies = self.0.lock();
         bodies.retain(|(kept, _)| *kept != block);
         if bodies.len() == BODIES_MAX {
@@ -194,11 +195,13 @@ impl ProposedBodies {
         bodies.push_back((block, body));
     }
 
-    pub(super) fn clear(&self) {
+    /// Drops all bodies.
+    pub fn clear(&self) {
         self.0.lock().clear();
     }
 
-    fn get(&self, block: &BlockId) -> Option<Body> {
+    /// The body of a block.
+    pub fn get(&self, block: &BlockId) -> Option<Body> {
         let bodies = self.0.lock();
         bodies.iter().find(|(kept, _)| kept == block).map(|(_, body)| body.clone())
     }
@@ -241,7 +244,7 @@ impl Service for Blocks {
                 Ok(encode_body(&body))
             }
             Request::QuorumHeight => quorum_height::answer(&self.status.borrow()),
-            Request::Report => Ok(self.reports.answer(&self.status.borrow())),
+            Request::Report => Ok(self.reports.own(&self.status.borrow()).encode().into()),
             Request::Consent(protocol) => {
                 let sign = Arc::clone(&self.sign_consent);
                 let consent = tokio::task::spawn_blocking(move || sign(protocol)).await;

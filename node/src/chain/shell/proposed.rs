@@ -1,14 +1,9 @@
-//! The blocks that are proposed for the height in progress, as the chain's thread sees them.
+//! The blocks that are proposed for the height in progress, as a chain sees them.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::{
-    block::{Body, Header},
-    ids::BlockId,
-};
-
-use super::peers::ProposedBodies;
+use cairn_ledger::{block::Header, ids::BlockId};
 
 /// The maximum number of proposals whose arrival is recorded.
 const SEEN_MAX: usize = 64;
@@ -17,15 +12,21 @@ const SEEN_MAX: usize = 64;
 #[derive(Default)]
 pub(super) struct Proposals {
     blocks: BTreeMap<BlockId, ProposalState>,
-    /// The bodies that peers may request.
-    bodies: ProposedBodies,
+}
+
+/// When a proposal first arrived.
+#[derive(Clone, Copy)]
+pub(super) struct Arrival {
+    /// By the clock of the chain.
+    pub(super) at: Duration,
+    /// For metrics and traces.
+    pub(super) watch: Stopwatch,
 }
 
 /// A proposed block.
 #[derive(Default)]
 struct ProposalState {
-    /// When it first arrived.
-    seen: Option<Stopwatch>,
+    seen: Option<Arrival>,
     /// The header while the body is missing, and how long the log may take to provide it.
     expected: Option<(Header, Duration)>,
     /// Whether a peer sent its body.
@@ -35,20 +36,17 @@ struct ProposalState {
 }
 
 impl Proposals {
-    pub(super) fn new(bodies: ProposedBodies) -> Self {
-        Self { blocks: BTreeMap::new(), bodies }
-    }
-
     /// Records the arrival of a proposal. If a height has very many rounds, only the first
     /// proposals are recorded.
-    pub(super) fn saw(&mut self, block: BlockId) {
+    pub(super) fn saw(&mut self, block: BlockId, now: Duration) {
         if self.blocks.len() < SEEN_MAX {
-            self.blocks.entry(block).or_default().seen.get_or_insert_with(Stopwatch::start);
+            let arrival = || Arrival { at: now, watch: Stopwatch::start() };
+            self.blocks.entry(block).or_default().seen.get_or_insert_with(arrival);
         }
     }
 
     /// When a block was first proposed.
-    pub(super) fn seen(&self, block: &BlockId) -> Option<Stopwatch> {
+    pub(super) fn seen(&self, block: &BlockId) -> Option<Arrival> {
         self.blocks.get(block)?.seen
     }
 
@@ -94,15 +92,9 @@ impl Proposals {
         expected.map(|(_, until)| *until).min()
     }
 
-    /// Allows peers to request the body of a block.
-    pub(super) fn keep_body(&self, block: BlockId, body: Body) {
-        self.bodies.put(block, body);
-    }
-
     /// The height is decided.
     pub(super) fn clear(&mut self) {
         self.blocks.clear();
-        self.bodies.clear();
     }
 }
 
@@ -146,7 +138,7 @@ mod tests {
     fn proposals_are_dropped_after_their_height() {
         let (mut proposals, block) = (Proposals::default(), BlockId([1; 32]));
         assert!(!proposals.take_fetched(&block) && !proposals.is_timely(&block));
-        proposals.saw(block);
+        proposals.saw(block, Duration::ZERO);
         proposals.fetched(block);
         proposals.accept_time(block);
         assert!(proposals.seen(&block).is_some() && proposals.is_timely(&block));
@@ -154,7 +146,7 @@ mod tests {
         proposals.clear();
         assert!(proposals.seen(&block).is_none() && !proposals.is_timely(&block));
         for number in 0..200 {
-            proposals.saw(BlockId([number; 32]));
+            proposals.saw(BlockId([number; 32]), Duration::ZERO);
         }
         assert_eq!(proposals.blocks.len(), SEEN_MAX);
     }

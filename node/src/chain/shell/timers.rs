@@ -1,35 +1,35 @@
-//! The timers of the chain's thread.
+//! The timers of a chain.
 
 use std::{
     collections::{BTreeMap, HashMap},
+    sync::Arc,
     time::Duration,
 };
 
-use cairn_base::clock::Stopwatch;
-
+use super::Clock;
 use crate::chain::machine::Timer;
 
-/// The expiry of a timer since the start, and a number that distinguishes timers with the same
+/// The expiry of a timer, and a number that distinguishes timers with the same
 /// expiry.
 type Place = (Duration, u64);
 
 /// The active timers and their clock.
 pub(super) struct Timers {
-    watch: Stopwatch,
+    clock: Arc<dyn Clock>,
     running: BTreeMap<Place, Timer>,
     places: HashMap<Timer, Place>,
     made: u64,
 }
 
 impl Timers {
-    pub(super) fn start() -> Self {
+    pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
         let (running, places) = Default::default();
-        Self { watch: Stopwatch::start(), running, places, made: 0 }
+        Self { clock, running, places, made: 0 }
     }
 
-    /// The time since the start.
+    /// The time of the monotonic clock.
     pub(super) fn now(&self) -> Duration {
-        self.watch.elapsed()
+        self.clock.now()
     }
 
     /// Starts a timer. It replaces an active one with the same identity.
@@ -58,7 +58,7 @@ impl Timers {
     /// Removes and returns the next expired timer.
     pub(super) fn take_expired(&mut self) -> Option<Timer> {
         let entry = self.running.first_entry()?;
-        if entry.key().0 > self.watch.elapsed() {
+        if entry.key().0 > self.clock.now() {
             return None;
         }
         let timer = entry.remove();
@@ -74,16 +74,17 @@ impl Timers {
 
 #[cfg(test)]
 mod tests {
+    use cairn_base::clock::Stopwatch;
     use cairn_ledger::ids::Height;
 
     use super::*;
-    use crate::chain::machine::RoundStep;
+    use crate::chain::{machine::RoundStep, shell::SystemClock};
 
     #[test]
     fn timers_run_out_in_order_and_an_equal_one_is_replaced() {
         let round = |round| Timer::Round { height: Height(1), round, step: RoundStep::Propose };
         let (soon, never) = (Duration::ZERO, Duration::from_secs(3600));
-        let mut timers = Timers::start();
+        let mut timers = Timers::new(Arc::new(SystemClock(Stopwatch::start())));
         timers.schedule(round(0), soon);
         timers.schedule(Timer::Status, soon);
         timers.schedule(round(1), soon);

@@ -1,0 +1,122 @@
+//! The surroundings of a simulated chain. They record what it does in a turn; its node passes that
+//! on to the network and the invariants afterwards.
+
+use std::{io, sync::Arc};
+
+use cairn_ledger::{
+    block::{Block, Body, Header, Tip},
+    federation::FederationTip,
+    ids::{BlockId, Height, Position},
+};
+use cairn_mesh::Peer;
+use cairn_node::{
+    chain::{
+        executor::Stored,
+        journal::{OwnSignature, SimulatedDisk},
+        machine::Record,
+        message::{Evidence, Message},
+        shell::{Host, ProposedBodies},
+    },
+    traces::DecisionTimes,
+};
+use parking_lot::Mutex;
+
+use crate::hardware::Power;
+
+/// Something that a chain has done. Peers are indexes of its roster.
+#[derive(Debug)]
+pub(crate) enum Output {
+    /// One of its signatures was on the disk when it left. Comes before the message with it.
+    Durable([u8; 64]),
+    /// A message to one peer, or to all.
+    Message(Option<Peer>, Message),
+    BodyWanted(Peer, Box<Header>),
+    BlocksWanted(Peer, Height),
+    /// It has the body of a valid block.
+    Examined(BlockId),
+    Stored(Arc<Block>, Tip),
+    Evidence(Evidence),
+}
+
+pub(crate) struct SimulatedHost {
+    pub(crate) me: Peer,
+    pub(crate) power: Arc<Mutex<Power>>,
+    /// The disk of the journal.
+    pub(crate) disk: SimulatedDisk,
+    pub(crate) bodies: ProposedBodies,
+    pub(crate) outputs: Vec<Output>,
+}
+
+impl SimulatedHost {
+    fn record(&mut self, output: Output) {
+        if !self.power.lock().is_off {
+            self.outputs.push(output);
+        }
+    }
+
+    fn transmit(&mut self, to: Option<Peer>, message: &Message) {
+        if let Some(signed) = signed_by(message, self.me)
+            && self.disk.holds_durably(&signed.signature)
+        {
+            self.record(Output::Durable(signed.signature));
+        }
+        if self.power.lock().lasts() {
+            self.outputs.push(Output::Message(to, message.clone()));
+        }
+    }
+}
+
+impl Host for SimulatedHost {
+    fn broadcast(&mut self, message: &Message) {
+        self.transmit(None, message);
+    }
+
+    fn send(&mut self, to: Peer, message: &Message) {
+        self.transmit(Some(to), message);
+    }
+
+    fn fetch_body(&mut self, from: Peer, header: Header) {
+        self.record(Output::BodyWanted(from, Box::new(header)));
+    }
+
+    fn fetch_blocks(&mut self, from: Peer, height: Height) {
+        self.record(Output::BlocksWanted(from, height));
+    }
+
+    fn serve_body(&mut self, block: BlockId, body: Body) {
+        self.bodies.put(block, body);
+        self.record(Output::Examined(block));
+    }
+
+    /// All nodes of a run are connected.
+    fn admit_guests(&mut self, _: &FederationTip) {}
+
+    fn is_log_durable(&self) -> bool {
+        true
+    }
+
+    /// The log of a run keeps all entries.
+    fn release_log(&mut self, _: Position) {}
+
+    fn stored(&mut self, stored: &Stored, _: &DecisionTimes, _: usize) {
+        self.bodies.clear();
+        self.record(Output::Stored(Arc::clone(&stored.block), stored.tip.clone()));
+    }
+
+    fn keep_evidence(&mut self, evidence: &Evidence) -> io::Result<()> {
+        self.record(Output::Evidence(evidence.clone()));
+        Ok(())
+    }
+}
+
+/// The signature of a validator's own vote or proposal.
+pub(crate) fn signed_by(message: &Message, me: Peer) -> Option<OwnSignature> {
+    let record = match message {
+        Message::Vote(vote) => Record::Vote(vote.clone()),
+        Message::Proposal(proposal) => Record::Proposal(proposal.clone()),
+        Message::PolkaCertificate(_) | Message::RoundCertificate(_) | Message::Status(_) => {
+            return None;
+        }
+    };
+    record.signed_by(me).map(Into::into)
+}
