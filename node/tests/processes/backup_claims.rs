@@ -280,6 +280,14 @@ fn a_rebuild_guesses_nothing() {
     assert!(fixture.fails("backup rebuild copy --genesis own.json").contains("--to-height 1"));
     assert_eq!(fixture.value("backup rebuild copy --genesis own.json --to-height 1")["height"], 1);
     assert_eq!(fixture.value("backup verify copy")["blocks"], 1);
+    fixture.value("backup delete copy --above 3 --yes");
+    assert!(copy.join(&names[3]).exists(), "block 3 was to stay");
+
+    // The genesis of another chain does not replace a manifest.
+    fixture.fresh_copy();
+    let other = cairn_store::testing::Federation::new(1).genesis;
+    fs::write(copy.join("genesis.json"), other.to_json()).unwrap();
+    assert!(fixture.fails("backup rebuild copy --to-height 0").contains("move the wrong one away"));
 
     // Files that were given up come back, as from a mirror.
     fixture.fresh_copy();

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{
     damage::mark_visible,
-    manifest::{BLOCKS, DELETED, GENESIS, MANIFEST, Manifest},
+    manifest::{BLOCKS, BlocksFile, DELETED, GENESIS, MANIFEST, Manifest},
     manifest_file::ManifestFile,
     place::Place,
 };
@@ -95,8 +95,15 @@ fn truncate(
     for kept in &after.files {
         found.remove(&kept.name);
     }
+    let mut names = deleted_names(file.place)?;
+    // A rebuild or an old copy of the manifest may have left out files with blocks that are to stay.
+    for BlocksFile { name, first, last, .. } in BlocksFile::found_in(file.place)? {
+        let is_wanted = first <= arguments.above.unwrap_or(0) && last > after.height;
+        if is_wanted && !names.contains(&name) && found.remove(&name).is_some() {
+            note!("{name} stays, although the manifest lacks it: cairn backup rebuild lists it");
+        }
+    }
     if !found.is_empty() {
-        let mut names = deleted_names(file.place)?;
         names.extend(found.keys().cloned());
         let lines: Vec<_> = names.iter().flat_map(|name| [name.as_str(), "\n"]).collect();
         // A deletion must work on a full disk.

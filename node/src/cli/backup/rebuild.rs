@@ -7,12 +7,18 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{
+    delete::deleted_names,
     manifest::{BlocksFile, GENESIS, MANIFEST, check_format},
     place::Place,
     survey::Survey,
 };
 use crate::{
-    cli::{interrupt::Interrupt, ledger::Trusted, number, print::Printed},
+    cli::{
+        interrupt::Interrupt,
+        ledger::Trusted,
+        number,
+        print::{Printed, harmless},
+    },
     exit::Failure,
 };
 
@@ -41,6 +47,15 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     let (genesis, is_stored) = genesis(arguments, &place)?;
     let to_height = arguments.to_height.unwrap_or(u64::MAX);
     let survey = Survey::take(&place, &genesis, to_height, &Interrupt::default())?;
+    // Without a block that follows the genesis, nothing shows which of the two is the wrong one.
+    let chain = fields["chain_id"].as_str().filter(|_| survey.manifest.height == 0);
+    if let Some(listed) = chain.filter(|it| *it != genesis.chain().to_string()) {
+        let why =
+            format!("is of chain {}, the genesis is of {}", harmless(listed), genesis.chain());
+        let advice =
+            format!("move the wrong one away, {GENESIS} or {MANIFEST}; --genesis names another");
+        return Err(place.fail(MANIFEST, &why).advise(&advice));
+    }
     let (manifest, unlisted) = (&survey.manifest, survey.unlisted());
     for line in &unlisted {
         note!("left out: {line}");
@@ -54,9 +69,18 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
         None => listed.filter(|it| *it != height).map(|it| format!("and {MANIFEST} says {it}")),
     };
     if let Some(doubt) = doubt {
+        let remedy = if listed.is_some_and(|listed| listed < height) {
+            "run it again if another command was writing"
+        } else if !deleted_names(&place)?.is_empty() {
+            "put back what is missing, remove the lines of wanted files from deleted.txt"
+        } else if height == 0 {
+            "check that the genesis is that of these files, put back what is missing"
+        } else {
+            "put back what is missing"
+        };
         return Err(Failure::general(format!(
-            "the files of {place} hold up to block {height}, {doubt}: nothing was written; put back \
-             what is missing, or accept this end with --to-height {height}"
+            "the files of {place} hold up to block {height}, {doubt}: nothing was written; {remedy}, or \
+             accept this end with --to-height {height}"
         )));
     }
     if !is_stored {
