@@ -162,7 +162,8 @@ impl<H: Host> Chain<H> {
             }
         }
         if let Some(OwnSignature { height, round, .. }) = lacks {
-            *sign_from = journal.may_sign_from();
+            // A promise to a recovery may reach further.
+            *sign_from = journal.may_sign_from().max(*sign_from);
             *waited = true;
             let why = format!(
                 "SIGN_STATE_OLD: peers have seen a signature of this validator at height {height} round {round} that the signing state lacks: the data directory is a copy or was restored; nothing is signed before height {sign_from}",
