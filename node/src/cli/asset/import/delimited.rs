@@ -279,7 +279,12 @@ impl Dialect {
         let own = start(fields[0].text.lines().next().unwrap_or_default());
         let is_like_record = |line: &str| count(line) >= at.max(1) && start(line) == own;
         let is_spaced = fields.iter().any(|it| !it.is_quoted && it.text.starts_with(' '));
+        // The address `12, High St, Leeds` has blanks that its record lacks.
+        let is_prose = !is_spaced
+            && fields.len() > 2
+            && fields[at].text.split(separator).skip(1).all(|it| it.starts_with(' '));
         (own.contains(&'9')
+            && !is_prose
             && !own.contains(&' ')
             && rest.lines().all(is_like_record)
             && count(rest) > 0)
@@ -295,12 +300,25 @@ impl Dialect {
             return false;
         };
         let count = |text: &str| text.matches(separator).count();
-        let is_tight = |rest: &str| !rest.starts_with([' ', '\n']);
+        let is_tight = |(at, mark): (usize, &str)| {
+            let (front, rest) = (&text[..at], &text[at + mark.len()..]);
+            !(rest.starts_with([' ', '\n']) || (separator == ',' && is_in_amount(front, rest)))
+        };
         at + count(first) < width
             && count(text) + 1 >= width
             && text.lines().all(|line| count(line) < width)
-            && (separator == '\t' && count(text) > 0 || text.split(separator).skip(1).any(is_tight))
+            && (separator == '\t' && count(text) > 0 || text.match_indices(separator).any(is_tight))
     }
+}
+
+/// Whether the comma between two texts is that of `$1,200` or of `about 1,200 pieces`.
+fn is_in_amount(front: &str, rest: &str) -> bool {
+    let is_digit = |c: char| c.is_ascii_digit();
+    let (before, after) = (front.trim_end_matches(is_digit), rest.trim_start_matches(is_digit));
+    (1..=3).contains(&(front.len() - before.len()))
+        && rest.len() - after.len() == 3
+        && (before.ends_with(['$', '£', '€', '¥', '₹'])
+            || (before.ends_with(' ') && after.starts_with(' ')))
 }
 
 impl Fault {

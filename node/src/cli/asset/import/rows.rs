@@ -5,15 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     cells::{Cell, Row, shape},
+    numbers::is_number,
     options::{Hidden, Options, named_rows, row_list},
     sheet::Table,
     totals::{Totals, values},
+    values::is_missing,
 };
 
 /// Why a row may be no asset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reason {
     Names,
+    Units,
     Rule,
     Total,
     Filler,
@@ -86,11 +89,15 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
                 || rows
                     .get(at + 1)
                     .is_none_or(|next| usual.is_filler(next) || totals.is_total(next, true)));
+        let mut around = rows[at.saturating_sub(1)..].iter().take(3);
+        let is_extreme = around.any(|other| totals.are_extremes(row, other));
         let reason = match () {
             () if options.keeps(row.number) || options.last == Some(row.number) => None,
             () if usual.repeats_names(row) => Some(Reason::Names),
             () if is_rule(row) => Some(Reason::Rule),
             () if totals.is_total(row, is_last) => Some(Reason::Total),
+            () if is_extreme || totals.is_count(row) => Some(Reason::Total),
+            () if at == 0 && begins_with_units(rows) => Some(Reason::Units),
             () if at == 0 && begins_with_total(table) => Some(Reason::Total),
             () if follows_total && totals.lacks_key(row) => Some(Reason::Total),
             () if is_filler => Some(Reason::Filler),
@@ -116,6 +123,18 @@ fn begins_with_total(table: &Table) -> bool {
     let mut totals = Totals::new(table.names.len());
     others.iter().for_each(|row| totals.add(row));
     others.len() > 1 && totals.is_total(first, true)
+}
+
+/// Whether the first row has words such as `cm` and `kg` above columns of numbers.
+fn begins_with_units(rows: &[Row]) -> bool {
+    let [first, others @ ..] = rows else { return false };
+    let is_unit = |(at, cell): &(usize, &Cell)| {
+        !is_missing(cell.shown()) && others.iter().all(|row| is_number(row.cell(*at).shown()))
+    };
+    let least = if *first.cell(0) == Cell::Empty { 1 } else { 2 };
+    others.len() > 1
+        && first.filled().all(|(_, cell)| !cell.has_digit())
+        && first.filled().filter(is_unit).count() >= least
 }
 
 /// The rows that share a cell with the names, or have one cell for several named columns.
@@ -239,6 +258,7 @@ impl Reason {
     fn message(self, rows: &[&Row], last: Option<u64>) -> String {
         let what = match self {
             Self::Names => "names of columns",
+            Self::Units => "units or further names of columns",
             Self::Rule => "a line",
             Self::Total => "totals",
             Self::Filler => "filler of formulas or zeros",

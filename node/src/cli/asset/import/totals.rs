@@ -11,7 +11,8 @@ const LABELS: &str = "total totals subtotal subtotals sum average totaal subtota
     totales totaux summe zwischensumme gesamt gesamtsumme insgesamt ergebnis gesamtergebnis übertrag somme \
     suma soma summa totalt ialt yhteensä razem ogółem celkem skupaj kokku kopā viso gesamtbetrag gesamtwert \
     spolu összesen toplam ukupno σύνολο итого итог \
-    всего разом всього المجموع الإجمالي कुल jumlah รวม 合計 小計 総計 總計 合计 小计 总计 합계 소계 총계";
+    всего разом всього المجموع الإجمالي कुल jumlah รวม 合計 小計 総計 總計 合计 小计 总计 합계 소계 총계 \
+    mean median avg durchschnitt mittelwert moyenne promedio gemiddelde среднее 平均";
 
 /// Words that only qualify a label.
 const QUALIFIERS: [&str; 7] = ["grand", "sub", "sous", "general", "général", "geral", "generale"];
@@ -91,6 +92,25 @@ impl Totals {
         self.all.columns[0].filled == self.all.rows && *row.cell(0) == Cell::Empty
     }
 
+    /// Whether a row states how many rows were added.
+    pub(super) fn is_count(&self, row: &Row) -> bool {
+        let is_own = |(_, cell): (usize, &Cell)| cell.shown().parse() == Ok(self.all.rows);
+        self.all.rows > 1 && is_called(row, &["count", "anzahl"]) && row.filled().any(is_own)
+    }
+
+    /// Whether two rows have the least and the greatest values. `Min` and `Max` may also be people.
+    pub(super) fn are_extremes(&self, one: &Row, other: &Row) -> bool {
+        let is_largest = |(at, cell): (usize, &Cell)| {
+            values(cell).is_some_and(|it| it.contains(&self.all.columns[at].largest))
+        };
+        let are_both = |(least, greatest): (&Row, &Row)| {
+            is_called(least, &["min", "minimum"])
+                && is_called(greatest, &["max", "maximum"])
+                && greatest.filled().any(is_largest)
+        };
+        self.all.rows > 1 && [(one, other), (other, one)].into_iter().any(are_both)
+    }
+
     /// How many numbers of the row are sums of several rows, and hardly by chance.
     fn large_sums(&self, numbers: &[(usize, [f64; 2])]) -> usize {
         let is_sum = |(at, values): &&(usize, [f64; 2])| {
@@ -129,7 +149,10 @@ impl Totals {
 
             let (large, are_words) =
                 (self.large_sums(&numbers), texts.iter().all(|it| !it.1.has_digit()));
+            // A small quantity within a list is often the sum of those above it.
+            let is_chance = !is_last && !is_rare && numbers.len() == 1;
             return match texts[..] {
+                [(0, _)] if is_chance && !(is_foreign && has_gap) => false,
                 _ if are_words && !texts.is_empty() && large > 1 => true,
                 _ if is_foreign => are_sums(2) || large > 0,
                 // Other columns may have averages.
@@ -167,6 +190,14 @@ impl Sums {
         };
         filled >= rows && values.into_iter().zip(sums).any(is_sum)
     }
+}
+
+/// Whether the first value of a row is one of these words.
+fn is_called(row: &Row, names: &[&str]) -> bool {
+    row.filled().next().is_some_and(|(_, cell)| {
+        let text = cell.shown().trim_end_matches([':', '.']);
+        names.iter().any(|name| name.eq_ignore_ascii_case(text))
+    })
 }
 
 fn label(cell: &Cell) -> Option<Label> {
