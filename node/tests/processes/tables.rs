@@ -59,7 +59,7 @@ fn each_row_of_a_table_becomes_an_asset_once() {
     let shown = shell.value(&["asset", "import", "stock.jsonl", "--dry-run"]);
     assert_eq!(shown["examples"].to_string(), r#"[{"kg":1.5},{"a":{"b":[1]}}]"#);
 
-    // Nobody reads the ids, as after `| head`. Rows remain, so the command fails.
+    // Stdout is closed, as after `| head`. Rows remain, so the command fails.
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
     let done = shell.command(&import).stdout(writer).output().unwrap();

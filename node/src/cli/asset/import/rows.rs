@@ -209,7 +209,7 @@ impl<'a> Usual<'a> {
             && row.filled().any(|(at, _)| self.has_codes[at])
     }
 
-    /// Whether a row has only what formulas leave in a form that nobody has filled in.
+    /// Whether a row has only the results that formulas give for empty inputs.
     fn is_filler(&self, row: &Row) -> bool {
         let is_nothing = |(_, cell): (usize, &Cell)| {
             let text = cell.shown();
