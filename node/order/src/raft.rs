@@ -497,7 +497,7 @@ impl Order for Raft {
             if let Err(error) = member.raft.shutdown().await {
                 tracing::warn!(target: "cairn_node::order::raft", %error, "raft did not stop in order");
             }
-            member.log.quiet().await;
+            member.log.close().await;
         }
     }
 }

@@ -26,7 +26,7 @@ use openraft::{
     EntryPayload, ErrorSubject, ErrorVerb, LogState, OptionalSend, RaftLogReader,
     storage::{LogFlushed, RaftLogStorage},
 };
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
 use super::{
     high_water::HighWaterMark,
@@ -199,6 +199,8 @@ struct Inner {
     /// This member's id, if its own election counts as not won: see [`Log::forget_own_election`].
     not_elected: OnceLock<u64>,
     making_spare: AtomicBool,
+    /// Whether the log is closed. Work in the background holds it for reading while it changes files.
+    is_closed: RwLock<bool>,
     /// The first error that was returned to openraft.
     failure: OnceLock<io::Error>,
     /// The histogram of the durations of syncs.
@@ -263,6 +265,7 @@ impl Log {
             newest,
             not_elected: OnceLock::new(),
             making_spare: AtomicBool::new(false),
+            is_closed: RwLock::new(false),
             failure: OnceLock::new(),
             syncs: OnceLock::new(),
         }));
@@ -452,10 +455,21 @@ impl Log {
         all.bytes_before(up_to + 1).saturating_sub(all.bytes_before(after + 1))
     }
 
-    /// Waits for writes in progress.
-    pub(crate) async fn quiet(&self) {
+    /// Waits for writes in progress, and lets no work in the background change a file afterwards.
+    /// The directory can then be opened again.
+    pub(crate) async fn close(&self) {
         let log = self.clone();
-        blocking(move || drop(log.0.files.lock())).await;
+        blocking(move || {
+            *log.0.is_closed.write() = true;
+            drop(log.0.files.lock());
+        })
+        .await;
+    }
+
+    /// Runs work that changes files and that openraft does not wait for when it stops.
+    pub(crate) fn unless_closed<T>(&self, work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        let is_closed = self.0.is_closed.read();
+        if *is_closed { Err(io::Error::other("the log is closed")) } else { work() }
     }
 
     /// Writes records with one sync for all of them, or two if a segment ends.
@@ -507,7 +521,7 @@ impl Log {
             };
             // The last free space of a disk is reserved for records.
             let room = check_room(&inner.directory, RESERVE_BYTES + inner.sizes.segment as u64);
-            if let Ok(path) = room.and_then(|()| inner.make_spare(number)) {
+            if let Ok(path) = room.and_then(|()| log.unless_closed(|| inner.make_spare(number))) {
                 inner.files.lock().spares.push(path);
             }
             inner.making_spare.store(false, Ordering::Release);

@@ -110,7 +110,7 @@ impl Machine {
         let machine = self.clone();
         blocking(move || {
             let inner = &machine.0;
-            write_pointer(&inner.directory, &inner.chain, &meta)?;
+            inner.log.unless_closed(|| write_pointer(&inner.directory, &inner.chain, &meta))?;
             inner.state.lock().pointer = Some(meta);
             Ok(())
         })

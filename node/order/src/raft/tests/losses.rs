@@ -232,3 +232,16 @@ async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders()
         cluster.stop().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stopped_member_changes_no_file() {
+    for _ in 0..5 {
+        // The first append starts to fill a spare segment in the background.
+        let mut cluster = Cluster::new(1).await;
+        append_surely(&cluster.view(0), &batch(1, 1, 1)).await;
+        cluster.kill(0).await;
+        let files = fs::read_dir(cluster.directories[0].0.join("raft")).unwrap();
+        let files: Vec<_> = files.map(|file| file.unwrap().path()).collect();
+        assert!(!files.iter().any(|file| file.extension() == Some("making".as_ref())), "{files:?}");
+    }
+}
