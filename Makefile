@@ -57,7 +57,7 @@ crds: ## Writes the CRDs, and the copy in their chart, from the operator's types
 
 .PHONY: dashboards
 dashboards: ## Writes what is generated for those who watch: docs/reference/metrics.md, dashboards, rules
-	UPDATE_GOLDENFILES=1 cargo test --quiet --workspace --locked --features cairn-node/tikv --test boards --test metrics --test rules --test objects
+	UPDATE_GOLDENFILES=1 cargo test --quiet --workspace --locked --test boards --test metrics --test rules --test objects
 
 REGISTRY ?= ghcr.io/cairndb
 # release, or debug: which takes less time to make, and more to run.
@@ -65,7 +65,7 @@ PROFILE ?= release
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 IMAGES := $(TARGET)/images
 # One set of features for everything in the workspace, so that nothing is built twice; `make test` has the same.
-BUILD := cargo build --workspace --locked --features cairn-node/tikv --release
+BUILD := cargo build --workspace --locked --release
 
 .PHONY: images
 images: $(if $(filter debug,$(PROFILE)),debug) ## Builds the images of validator and operator as OCI archives with their SBOMs, without Docker
@@ -155,7 +155,7 @@ needs:
 SUITES := test-openapi test-planted test-dashboards test-wasm test-explorer test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-backup test-demo test-deb
 
 # As BUILD, so that nothing is built twice.
-TEST := cargo test --workspace --locked --features cairn-node/tikv
+TEST := cargo test --workspace --locked
 
 .PHONY: test-rust
 test-rust: debug tikv-build kubernetes-build
@@ -196,7 +196,7 @@ test-seeds: # only the seeds of the simulation, for more of them than test-rust 
 # Programs and tests at once: programs alone would be built with fewer features of what both use, and so again.
 .PHONY: debug
 debug:
-	@cargo build --workspace --locked --features cairn-node/tikv --bins --tests --quiet
+	@cargo build --workspace --locked --bins --tests --quiet
 
 .PHONY: test-driver
 test-driver: debug # the official BigchainDB driver from npm against a running federation

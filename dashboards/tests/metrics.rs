@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, env, fs, path::PathBuf};
 use cairn_metrics::{Described, document};
 
 fn lists() -> (Vec<Described>, Vec<Described>) {
-    let validator = cairn_node::metrics::Metrics::new().described().to_vec();
+    let validator = cairn_telemetry::metrics::Metrics::new().described().to_vec();
     (validator, cairn_operator::metrics::Metrics::new().described().to_vec())
 }
 

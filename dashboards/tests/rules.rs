@@ -68,7 +68,7 @@ fn between(text: &str, marker: &str, new: &str) -> String {
 
 /// Names of all series of validators and the operator, and `up`, which Prometheus adds.
 fn known() -> BTreeSet<String> {
-    let validator = cairn_node::metrics::Metrics::new();
+    let validator = cairn_telemetry::metrics::Metrics::new();
     let operator = cairn_operator::metrics::Metrics::new();
     let described = validator.described().iter().chain(operator.described());
     described.flat_map(cairn_metrics::Described::series_names).chain(["up".to_owned()]).collect()

@@ -6,7 +6,7 @@
 # run.
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-: "${TEST:=cargo test --workspace --locked --features cairn-node/tikv}"
+: "${TEST:=cargo test --workspace --locked}"
 
 need_prometheus() {
   prometheus_program=$("$here/prometheus.sh") && return

@@ -1,41 +1,20 @@
-//! The `cairn` program. This library is an internal part of it: it has no stable interface and is
-//! not meant for other programs, which use `cairn_ledger` and `cairn_verifier`.
+//! The `cairn` program. The folders beside this one are its crates; ARCHITECTURE.md has the map.
 //!
-//! Modules on the path of a transaction, in reading order:
-//!
-//! 1. [`api`]: serves HTTP, and checks transactions before they are admitted.
-//! 2. [`mempool`]: holds admitted transactions until a block decides them, and appends them to the
-//!    ordered log.
-//! 3. [`cairn_order`]: the ordered log of batches, the same on every validator.
-//! 4. [`chain`]: BFT consensus: proposals, votes and certificates turn slices of the log into
-//!    blocks.
-//! 5. [`cairn_store`]: stores decided blocks and the state after them durably.
-//! 6. [`query`]: reads of the store at a height.
-//! 7. [`search`]: the index of assets, outputs and metadata.
-//! 8. [`streams`]: event streams of decided transactions and blocks.
-//!
-//! Supporting modules:
-//!
-//! * [`node`] starts and stops all parts of a validator.
-//! * [`config`] reads and checks `cairn.toml`, environment variables and flags.
-//! * [`keys`] reads and writes key files.
-//! * [`metrics`] defines all metrics; [`traces`] exports traces of single transactions.
-//! * [`cli`] implements the subcommands of `cairn`; [`exit`] defines their exit codes.
+//! This library only names them. It has no stable interface: applications use `cairn_client`.
 
-pub mod api;
-pub mod chain;
-pub mod cli;
-pub mod config;
-pub mod exit;
-pub mod history;
-pub mod keys;
-pub mod mempool;
-pub mod metrics;
-pub mod node;
-pub mod query;
-pub mod search;
-pub mod streams;
-pub mod traces;
+pub use cairn_api as api;
+pub use cairn_base::exit;
+pub use cairn_cli as cli;
+pub use cairn_history as history;
+pub use cairn_keys as keys;
+pub use cairn_mempool as mempool;
+pub use cairn_query::{self as query, streams};
+pub use cairn_search as search;
+pub use cairn_server::{self as node, config};
+pub use cairn_telemetry::{metrics, traces};
 
-#[cfg(test)]
-mod testing;
+/// The voting protocol, and the shell that runs it.
+pub mod chain {
+    pub use cairn_chain::*;
+    pub use cairn_consensus::*;
+}

@@ -1,138 +1,128 @@
-//! Checks which module of the server may import which. The layers below (base, mesh, order, store)
-//! are crates.
+//! Checks which crate may depend on which, how large a crate may be, and that one set of features
+//! serves all tests.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
-/// A module, and the modules that it may import, from the outside to the inside.
-#[rustfmt::skip]
-const MAP: &[(&str, &[&str])] = &[
-    ("cli",     &["api", "config", "exit", "keys", "node"]),
-    ("node",    &["api", "chain", "config", "exit", "history", "keys", "mempool", "metrics", "query", "search", "streams", "traces"]),
-    ("api",     &["mempool", "metrics", "query", "search", "streams", "traces"]),
-    ("chain",   &["history", "mempool", "metrics", "traces"]),
-    ("mempool", &["metrics", "traces"]),
-    ("search",  &["metrics", "query"]),
-    ("streams", &["metrics", "query"]),
-    ("query",   &["history"]),
-    ("config",  &["api", "exit", "mempool", "streams", "traces"]),
-    ("history", &[]),
-    ("keys",    &["exit"]),
-    ("exit",    &[]),
-    ("traces",  &["metrics"]),
-    ("metrics", &[]),
+/// The crates below `node/`, from the inside to the outside. A crate may depend on those of
+/// earlier lines.
+const LAYERS: &[&[&str]] = &[
+    &["base", "ledger", "metrics", "testing", "verifier"],
+    &["api-types", "consensus", "keys", "mesh", "tables", "telemetry", "tikv"],
+    &["client", "order", "store"],
+    &["archive", "history", "mempool"],
+    &["chain", "query"],
+    &["search"],
+    &["api"],
+    &["explorer"],
+    &["server"],
+    &["cli"],
 ];
 
-/// Dependencies that the ledger must never have, because its rules are deterministic.
-const NOT_IN_LEDGER: &[&str] =
-    &["tokio", "axum", "rand", "getrandom", "openraft", "malachite", "fjall"];
+/// The size of a crate without its tests, in lines.
+const LINES_MAX: usize = 15_000;
+
+/// Crates that are deterministic, and all that they may depend on.
+#[rustfmt::skip]
+const PURE: &[(&str, &[&str])] = &[
+    ("ledger", &["blake3", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
+    ("consensus", &["cairn-ledger", "malachite-core", "malachite-types", "thiserror"]),
+];
+
+fn node() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn crates() -> Vec<String> {
+    let folders = fs::read_dir(node()).expect("the source tree is readable").flatten();
+    let folders = folders.filter(|folder| folder.path().join("Cargo.toml").exists());
+    folders.map(|folder| folder.file_name().to_string_lossy().into_owned()).collect()
+}
+
+fn dependencies(name: &str) -> Vec<String> {
+    let text = fs::read_to_string(node().join(name).join("Cargo.toml")).expect("it has a manifest");
+    let manifest: toml::Table = text.parse().expect("the manifest is TOML");
+    manifest["dependencies"].as_table().expect("it has some").keys().cloned().collect()
+}
+
+fn layer_of(name: &str) -> usize {
+    let layer = LAYERS.iter().position(|layer| layer.contains(&name));
+    layer.unwrap_or_else(|| panic!("{name} is in no layer"))
+}
 
 #[test]
-fn modules_import_only_allowed_modules() {
-    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let modules: BTreeSet<&str> = MAP.iter().map(|(module, _)| *module).collect();
-    let mut broken = Vec::new();
-    for (module, allowed) in MAP {
-        let mut files = Vec::new();
-        collect(&src.join(format!("{module}.rs")), &mut files);
-        collect(&src.join(module), &mut files);
-        assert!(!files.is_empty(), "the map names {module}, which is not there");
-        for (path, text) in &files {
-            for used in imports(without_tests(text)) {
-                if modules.contains(used) && used != *module && !allowed.contains(&used) {
-                    broken.push(format!("{path}: {module} may not use {used}"));
-                }
-            }
+fn a_crate_depends_only_on_inner_layers() {
+    for name in crates() {
+        let layer = layer_of(&name);
+        for used in dependencies(&name).iter().filter_map(|used| used.strip_prefix("cairn-")) {
+            assert!(layer_of(used) < layer, "{name} may not use {used}");
         }
     }
-    assert!(broken.is_empty(), "\n{}", broken.join("\n"));
 }
 
 #[test]
-fn every_module_is_on_the_map() {
-    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    for entry in fs::read_dir(src).expect("the source tree is readable") {
-        let name = entry.expect("readable").file_name().to_string_lossy().replace(".rs", "");
-        let known = MAP.iter().any(|(module, _)| *module == name);
-        assert!(
-            known || ["lib", "main", "testing"].contains(&name.as_str()),
-            "{name} is not on the map"
-        );
-    }
-}
-
-#[test]
-fn the_ledger_has_no_clock_no_randomness_and_no_runtime() {
-    let manifest = Path::new(env!("CARGO_MANIFEST_DIR")).join("ledger/Cargo.toml");
-    let text = fs::read_to_string(manifest).expect("the ledger has a manifest");
-    let dependencies = text.split("[dev-dependencies]").next().expect("split gives one part");
-    for name in NOT_IN_LEDGER {
-        assert!(!dependencies.contains(name), "the ledger may not depend on {name}");
+fn rules_and_votes_have_no_clock_no_randomness_and_no_runtime() {
+    for (name, allowed) in PURE {
+        for used in dependencies(name) {
+            assert!(allowed.contains(&used.as_str()), "{name} may not depend on {used}");
+        }
     }
 }
 
 /// An auditor of the verifier need not read any other crate of Cairn.
 #[test]
 fn the_verifier_stands_alone() {
-    let manifest = Path::new(env!("CARGO_MANIFEST_DIR")).join("verifier/Cargo.toml");
-    let text = fs::read_to_string(manifest).expect("the verifier has a manifest");
-    let dependencies = text.split("[dependencies]").nth(1).expect("it has some");
-    let dependencies = dependencies.split("[dev-dependencies]").next().expect("one part");
-    assert!(!dependencies.contains("cairn"), "{dependencies}");
-    assert!(dependencies.lines().filter(|line| line.contains("workspace")).count() <= 7);
+    let used = dependencies("verifier");
+    assert!(used.len() <= 7 && !used.iter().any(|name| name.starts_with("cairn")), "{used:?}");
 }
 
 /// Only one crate uses the client, because its calls have no timeouts and its errors are ambiguous.
 #[test]
 fn only_one_crate_speaks_to_tikv() {
-    let mut files = Vec::new();
-    collect(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut files);
-    assert!(files.len() > 100, "the source tree is readable");
-    for (path, text) in files {
-        assert!(!text.contains("tikv_client"), "{path} goes past cairn_tikv");
-    }
+    let uses = |name: &String| dependencies(name).iter().any(|used| used == "tikv-client");
+    assert_eq!(crates().into_iter().filter(uses).collect::<Vec<_>>(), ["tikv"]);
 }
 
 #[test]
-fn reads_both_ways_of_importing() {
-    let text = "use crate::api;\nuse crate::{\n    query::{Page, Query},\n    keys,\n};\n";
-    assert_eq!(imports(text), BTreeSet::from(["api", "keys", "query"]));
+fn no_crate_is_too_large() {
+    for name in crates() {
+        let lines = lines_without_tests(node().join(&name).join("src"));
+        assert!((1..=LINES_MAX).contains(&lines), "{name} has {lines} lines without its tests");
+    }
 }
 
-/// Unit tests in a file may import other modules.
-fn without_tests(text: &str) -> &str {
-    text.split("#[cfg(test)]\nmod tests {").next().expect("split gives one part")
+fn lines_without_tests(path: PathBuf) -> usize {
+    if path.file_stem().is_some_and(|stem| stem == "tests") {
+        return 0;
+    }
+    if let Ok(entries) = fs::read_dir(&path) {
+        return entries.flatten().map(|entry| lines_without_tests(entry.path())).sum();
+    }
+    let is_rust = path.extension().is_some_and(|extension| extension == "rs");
+    let text = fs::read_to_string(path).ok().filter(|_| is_rust).unwrap_or_default();
+    text.split("#[cfg(test)]\nmod tests {").next().map_or(0, |code| code.lines().count())
 }
 
-/// The first path segment after each `crate::`, also in braces.
-fn imports(text: &str) -> BTreeSet<&str> {
-    let code = |line: &&str| !line.trim_start().starts_with("//");
-    let mut found = BTreeSet::new();
-    for line in text.split_inclusive(';').flat_map(|item| item.split("crate::").skip(1)) {
-        let group = line.strip_prefix('{');
-        let mut depth = 0;
-        for part in group.unwrap_or(line).lines().filter(code).flat_map(|l| l.split(',')) {
-            if depth == 0 {
-                let name = part.trim().split(|c: char| !c.is_alphanumeric() && c != '_').next();
-                found.extend(name.filter(|name| !name.is_empty()));
-            }
-            depth += part.matches('{').count() as i32 - part.matches('}').count() as i32;
-            if group.is_none() {
-                break;
-            }
-        }
-    }
-    found
+/// The packages of others that a selection compiles, each with its features.
+fn compiled(selection: &str) -> BTreeSet<String> {
+    let tree = Command::new(env!("CARGO"))
+        .args(["tree", "--frozen", "--prefix=none", "--format={p} {f}", selection])
+        .current_dir(node())
+        .output()
+        .expect("cargo runs");
+    assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
+    let text = String::from_utf8_lossy(&tree.stdout).replace(" (*)", "");
+    let of_others = text.lines().filter(|line| !line.is_empty() && !line.starts_with("cairn-"));
+    of_others.map(str::to_owned).collect()
 }
 
-fn collect(path: &Path, files: &mut Vec<(String, String)>) {
-    // A file with tests is beside the module that it tests.
-    if path.ends_with("tests.rs") || path.ends_with("contract.rs") {
-        return;
-    }
-    if let Ok(text) = fs::read_to_string(path) {
-        files.push((path.display().to_string(), text));
-    }
-    for entry in fs::read_dir(path).into_iter().flatten() {
-        collect(&entry.expect("the source tree is readable").path(), files);
-    }
+#[test]
+fn one_package_selects_the_features_of_the_whole_workspace() {
+    let (all, selected) = (compiled("--workspace"), compiled("--package=cairn-features"));
+    let missing: Vec<_> = all.difference(&selected).collect();
+    assert!(missing.is_empty(), ".ci/features/Cargo.toml does not select {missing:#?}");
 }

@@ -13,6 +13,7 @@ const LEVELS: [&str; 5] = ["error!(", "warn!(", "info!(", "debug!(", "trace!("];
 struct Line {
     at: String,
     message: String,
+    has_target: bool,
     fields: BTreeSet<String>,
     /// Fields that are formatted by `Display`.
     texts: BTreeSet<String>,
@@ -38,6 +39,16 @@ fn a_message_is_always_the_same() {
         }
     }
     assert!(broken.is_empty(), "\n{}", broken.join("\n"));
+}
+
+/// Filters such as `cairn_node=debug` select by target. The default target is the path of the
+/// module, which changes when code moves.
+#[test]
+fn a_line_of_the_validator_names_its_target() {
+    let lines = lines();
+    let of_validator = lines.iter().filter(|line| !line.at.contains("/operator/src/"));
+    let without: Vec<_> = of_validator.filter(|it| !it.has_target).map(|it| &it.at).collect();
+    assert!(without.is_empty(), "{without:#?}");
 }
 
 #[test]
@@ -99,15 +110,10 @@ fn root() -> &'static Path {
 
 fn lines() -> Vec<Line> {
     let mut files = Vec::new();
-    for program in [
-        "node/src",
-        "node/mesh/src",
-        "node/order/src",
-        "node/store/src",
-        "node/tikv/src",
-        "operator/src",
-    ] {
-        collect(&root().join(program), &mut files);
+    collect(&root().join("operator/src"), &mut files);
+    for folder in fs::read_dir(root().join("node")).expect("the source tree is readable").flatten()
+    {
+        collect(&folder.path().join("src"), &mut files);
     }
     assert!(files.len() > 200, "the source trees are readable");
     files.iter().flat_map(|(path, text)| read(path, text)).collect()
@@ -131,7 +137,8 @@ fn read(path: &str, text: &str) -> Vec<Line> {
 
 fn line(at: String, text: &str) -> Line {
     let (message, debugged) = (String::new(), Vec::new());
-    let mut line = Line { at, message, fields: BTreeSet::new(), texts: BTreeSet::new(), debugged };
+    let (fields, texts) = (BTreeSet::new(), BTreeSet::new());
+    let mut line = Line { at, message, has_target: false, fields, texts, debugged };
     for argument in arguments(text) {
         let argument = argument.trim();
         let (name, value) = match argument.split_once(" = ") {
@@ -146,7 +153,9 @@ fn line(at: String, text: &str) -> Line {
         }
         if let Some(text) = argument.strip_prefix('"') {
             line.message = text.trim_end_matches('"').to_owned();
-        } else if !argument.starts_with("target:") && !argument.is_empty() {
+        } else if argument.starts_with("target:") {
+            line.has_target = true;
+        } else if !argument.is_empty() {
             line.fields.insert(name.to_owned());
         }
     }

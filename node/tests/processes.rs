@@ -23,7 +23,6 @@ mod claims;
 mod client;
 #[path = "processes/clocks.rs"]
 mod clocks;
-mod collector;
 #[path = "processes/commands.rs"]
 mod commands;
 #[path = "processes/costs.rs"]

@@ -41,13 +41,10 @@ mod random;
 mod recovery;
 #[path = "sim/roster.rs"]
 mod roster;
-#[cfg(feature = "tikv")]
 #[path = "tikv/servers.rs"]
 mod servers;
-#[cfg(feature = "tikv")]
 #[path = "sim/slots.rs"]
 mod slots;
-#[cfg(feature = "tikv")]
 #[path = "sim/tikv.rs"]
 mod tikv;
 #[path = "sim/volume.rs"]

@@ -33,7 +33,7 @@ const NOT_SHOWN: &[(&str, &str)] = &[
 
 /// All metrics of validators and the operator, by the names of their series.
 fn known() -> BTreeMap<String, Described> {
-    let validator = cairn_node::metrics::Metrics::new();
+    let validator = cairn_telemetry::metrics::Metrics::new();
     let operator = cairn_operator::metrics::Metrics::new();
     let all = validator.described().iter().chain(operator.described());
     all.flat_map(|metric| metric.series_names().into_iter().map(|name| (name, metric.clone())))

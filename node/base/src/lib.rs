@@ -1,8 +1,10 @@
 //! What every part of a validator uses: [`clock`], the only source of time and random numbers,
-//! [`files`], which makes changes to directories durable, [`pace`], which reads files slowly, and
-//! [`text`], which reads what people write.
+//! [`files`], which makes changes to directories durable, [`pace`], which reads files slowly,
+//! [`text`], which reads what people write, and [`exit`], the exit codes.
 
 pub mod clock;
+pub mod exit;
 pub mod files;
 pub mod pace;
 pub mod text;
+pub mod toml_text;

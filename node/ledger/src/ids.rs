@@ -187,6 +187,9 @@ pub struct OutputReference {
     pub index: u32,
 }
 
+/// The index of a validator among those that vote. Guests have greater ones.
+pub type Peer = u16;
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

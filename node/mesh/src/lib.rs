@@ -73,8 +73,7 @@ use self::{
     tls::Identity,
 };
 
-/// The index of a validator among those that vote. Guests have greater ones.
-pub type Peer = u16;
+pub use cairn_ledger::ids::Peer;
 
 /// The service that receives a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -103,7 +103,6 @@ pub(crate) struct Forwarder {
 impl Forwarder {
     /// Whether this member is a validator, and not cut off from all others. A member that was removed
     /// while it was down takes itself for a validator, and gets no connection.
-    #[cfg(feature = "tikv")]
     pub(crate) fn may_lead(&self) -> bool {
         let mut others = (0..self.validators).filter(|peer| *peer != self.me);
         self.me < self.validators

@@ -21,13 +21,12 @@ pub mod continued;
 pub mod forward;
 pub mod memory;
 pub mod raft;
-#[cfg(feature = "tikv")]
 pub mod tikv;
 
 #[cfg(test)]
 mod contract;
 
-#[cfg(all(test, feature = "tikv"))]
+#[cfg(test)]
 #[path = "../../tests/tikv/servers.rs"]
 mod servers;
 

@@ -25,7 +25,6 @@ mod recent;
 pub mod retrying;
 mod rows;
 mod sorted;
-#[cfg(feature = "tikv")]
 pub mod tikv;
 
 #[cfg(any(test, feature = "testing"))]
@@ -34,7 +33,7 @@ pub mod testing;
 #[cfg(test)]
 mod contract;
 
-#[cfg(all(test, feature = "tikv"))]
+#[cfg(test)]
 #[path = "../../tests/tikv/servers.rs"]
 mod servers;
 

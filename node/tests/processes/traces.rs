@@ -1,6 +1,7 @@
 //! The trace of a transaction through a federation, as a collector receives it; and a federation
 //! whose collector is down.
 
+use cairn_testing::collector::{Receiver, attribute, traces};
 use std::{
     fs,
     io::{BufRead, BufReader},
@@ -12,7 +13,6 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 
 use super::{
     client::{asset, id_of},
-    collector::{Receiver, attribute, traces},
     federation::{Federation, Node, until},
 };
 

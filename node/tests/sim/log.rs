@@ -33,7 +33,6 @@ pub(crate) fn between(entries: &[Ordered], after: u64, end: u64) -> Vec<Ordered>
 }
 
 /// A log that another run wrote.
-#[cfg_attr(not(feature = "tikv"), expect(dead_code, reason = "only used for logs in TiKV"))]
 pub(crate) struct Replayed {
     pub(crate) entries: Vec<Ordered>,
     /// The position of each append.

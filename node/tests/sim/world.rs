@@ -527,7 +527,6 @@ pub(crate) fn chain_of(faults: &Faults) -> ChainId {
 }
 
 /// The chain of a seed, and the number of its validators.
-#[cfg(feature = "tikv")]
 pub(crate) fn chain_of_seed(seed: u64) -> (ChainId, u8) {
     let faults = Network::new(seed).faults;
     (chain_of(&faults), faults.validators)

@@ -1,0 +1,3 @@
+//! A package needs a target.
+
+fn main() {}

@@ -1,0 +1,152 @@
+//! The admin port: probes, Prometheus metrics and administration. It is served before the chain is
+//! founded, so it does not depend on the store.
+
+use std::sync::Arc;
+
+use axum::{
+    Json, Router,
+    extract::State,
+    http::{HeaderMap, StatusCode, header},
+    response::{IntoResponse, Response},
+    routing::{get, post},
+};
+use cairn_ledger::{
+    genesis::Genesis,
+    ids::{ChainId, PublicKey},
+};
+use tokio::sync::watch;
+
+use super::{
+    NodeStatus,
+    blocks::blocks,
+    json_text,
+    recovery::{self, Recovery},
+};
+use cairn_mempool::Mempool;
+use cairn_query::Query;
+use cairn_telemetry::metrics::{Format, Metrics, value_of};
+
+/// The identity of a validator: its entry in a genesis, without the voting power.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Identity {
+    /// Its name.
+    pub validator: String,
+    /// The public key of its votes.
+    pub consensus_key: PublicKey,
+    /// The public key that identifies it to its peers.
+    pub member_key: PublicKey,
+}
+
+/// The parts of a validator that the admin port reports on.
+#[derive(Debug)]
+pub struct Admin {
+    /// The validator's identity.
+    pub identity: Identity,
+    /// The chain's genesis; `None` until the chain is founded.
+    pub genesis: Option<Arc<Genesis>>,
+    /// The validator's status.
+    pub status: watch::Receiver<NodeStatus>,
+    /// The validator's metrics.
+    pub metrics: Arc<Metrics>,
+    /// The mempool; `None` until it accepts transactions.
+    pub mempool: Option<Arc<Mempool>>,
+    /// The chain's blocks; `None` until it is founded.
+    pub query: Option<Arc<Query>>,
+    /// Recovers the chain; `None` until it is founded.
+    pub recovery: Option<Arc<dyn Recovery>>,
+}
+
+type Shared = State<Arc<Admin>>;
+
+impl Admin {
+    /// The routes of the admin port.
+    pub fn router(self) -> Router {
+        Router::new()
+            .route("/livez", get(live))
+            .route("/readyz", get(ready))
+            .route("/metrics", get(metrics))
+            .route("/status", get(status))
+            .route("/identity", get(identity))
+            .route("/genesis", get(genesis))
+            .route("/blocks", get(blocks))
+            .route("/recovery", get(recovery::part).post(recovery::document).put(recovery::apply))
+            .route("/recovery/approval", post(recovery::approve))
+            .with_state(Arc::new(self))
+    }
+}
+
+/// The liveness probe: every response means that the process is alive.
+async fn live() -> &'static str {
+    "ok\n"
+}
+
+async fn ready(State(admin): Shared) -> Response {
+    let status = admin.status.borrow();
+    if status.ready {
+        // A validator that does not vote or takes no transactions still serves reads, so it stays
+        // ready. Only the text mentions it.
+        let mut text = "ok\n".to_owned();
+        if let Some(why) = &status.not_voting_because {
+            text.push_str(&format!("does not vote: {why}\n"));
+        }
+        if let Some(why) = &status.reads_only_because {
+            text.push_str(&format!("takes no transactions: {why}\n"));
+        }
+        if !status.lag_known {
+            text.push_str("may be behind: too few validators are within reach\n");
+        }
+        return text.into_response();
+    }
+    let why = status.not_ready_because.as_deref().unwrap_or("still starting");
+    let retry = [(header::RETRY_AFTER, "1")];
+    (StatusCode::SERVICE_UNAVAILABLE, retry, format!("{why}\n")).into_response()
+}
+
+async fn metrics(State(admin): Shared, headers: HeaderMap) -> Response {
+    let Admin { metrics, mempool, .. } = &*admin;
+    if let Some(mempool) = mempool {
+        metrics.pending_transactions.set(value_of(mempool.waiting()));
+        metrics.pending_bytes.set(value_of(mempool.waiting_bytes()));
+    }
+    let tokio = tokio::runtime::Handle::current().metrics();
+    metrics.tokio_workers.set(value_of(tokio.num_workers()));
+    metrics.tokio_tasks.set(value_of(tokio.num_alive_tasks()));
+    metrics.tokio_queue_depth.set(value_of(tokio.global_queue_depth()));
+    let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
+    let format = Format::asked_for(accept.unwrap_or_default());
+    ([(header::CONTENT_TYPE, format.content_type())], metrics.page(format)).into_response()
+}
+
+async fn status(State(admin): Shared) -> Response {
+    Json(&*admin.status.borrow()).into_response()
+}
+
+/// The response of `/identity`.
+#[derive(serde::Serialize)]
+struct Shown<'a> {
+    validator: &'a str,
+    consensus_key: PublicKey,
+    member_key: PublicKey,
+    chain_id: Option<ChainId>,
+    version: &'static str,
+}
+
+async fn identity(State(admin): Shared) -> Response {
+    let Identity { validator, consensus_key, member_key } = &admin.identity;
+    let current = admin.recovery.as_ref().and_then(|recovery| recovery.consensus_key());
+    Json(Shown {
+        validator,
+        consensus_key: current.unwrap_or(*consensus_key),
+        member_key: *member_key,
+        chain_id: admin.genesis.as_ref().map(|genesis| genesis.chain()),
+        version: env!("CARGO_PKG_VERSION"),
+    })
+    .into_response()
+}
+
+async fn genesis(State(admin): Shared) -> Response {
+    match &admin.genesis {
+        Some(genesis) => json_text(StatusCode::OK, genesis.to_json()),
+        None => (StatusCode::NOT_FOUND, "this validator waits for its genesis\n").into_response(),
+    }
+}

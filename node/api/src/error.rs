@@ -1,0 +1,425 @@
+//! Maps failures to HTTP responses, for both versions of the API.
+//!
+//! v1 responds like BigchainDB 2.2.2: `{"message":"…","status":400}`, and
+//! `{"message":{"mode":"…"}}` for parameters. v2 responds with `application/problem+json` and a
+//! stable `code`.
+
+use std::time::Duration;
+
+use axum::{
+    http::{HeaderValue, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use cairn_ledger::{
+    ids::{Height, OutputReference, TransactionId},
+    refusal::{RecordedRefusal, Refusal},
+    transaction::RespelledNumber,
+};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+
+use super::{
+    Api,
+    access::log::request_id,
+    admission::Behind,
+    codes::{self, Code},
+};
+use cairn_mempool::Busy;
+use cairn_query::StoreError;
+
+const LOG_TARGET: &str = "cairn_node::api::error";
+
+/// `Retry-After` in seconds for a damaged block: a connected peer replaces it within this time.
+const RETRY_DAMAGED_S: u64 = 2;
+
+/// `Retry-After` in seconds while the issuer of tokens does not respond.
+const RETRY_ISSUER_S: u64 = 10;
+
+/// `Retry-After` in seconds for a transaction without a decision.
+const RETRY_UNDECIDED_S: u64 = 5;
+
+/// Why a request failed.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub(super) enum ApiError {
+    #[error("{0}")]
+    Refused(Refusal),
+    /// Like [`Refusal::SignatureInvalid`], with the index of the input.
+    #[error("{} The signature of input {input} does not hold.", Refusal::SignatureInvalid)]
+    Unsigned { input: usize },
+    /// Like [`Refusal::ConditionMismatch`], when signatures are missing.
+    #[error(
+        "{} Input {input} has {have} of the {need} signatures that its output asks for.",
+        Refusal::SignatureInvalid
+    )]
+    Unmet { input: usize, have: usize, need: usize },
+    #[error("the transaction was decided and refused: {}", .1.text)]
+    Decided(TransactionId, RecordedRefusal),
+    #[error("no decision on transaction {id}: {why}; it may still be committed: query its id")]
+    Undecided { id: TransactionId, why: String },
+    #[error("transaction {0} waits for a decision")]
+    StillPending(TransactionId),
+    #[error("{0}")]
+    Busy(Busy),
+    #[error("more requests arrive than can be checked; try again in 1 s")]
+    Overloaded,
+    #[error("this validator is stopping")]
+    Stopping,
+    #[error("{0}")]
+    Trouble(String),
+    #[error(
+        "the disk of this validator is full, or almost: it takes no transactions until there is \
+         space, and serves reads; send this one to another validator"
+    )]
+    StorageFull,
+    #[error(
+        "this member is not a validator of the chain: it was removed or is not admitted yet, and \
+         takes no transactions; send this one to a validator"
+    )]
+    NotAValidator,
+    #[error(
+        "block {0} is damaged on this validator, which fetches it from another one; try again in \
+         {RETRY_DAMAGED_S} s, or ask another validator"
+    )]
+    BlockDamaged(Height),
+    #[error("the store is unavailable: {0}; try again")]
+    StoreUnavailable(String),
+    #[error(
+        "output {} of {} is being spent by transaction {by}, which is not decided yet; this decides nothing about your transaction: send it again once that one is decided",
+        output.index,
+        output.transaction
+    )]
+    InputPending { output: OutputReference, by: TransactionId },
+    /// Like [`Refusal::IdMismatch`], when the signer spells a number in another way.
+    #[error(
+        "{refusal} It is the hash with the number at {} written as {}, and ids are computed with {}, \
+         as in BigchainDB: write this number as a string, or in a larger unit.",
+        number.path, number.signed, number.canonical
+    )]
+    Respelled { refusal: Refusal, number: Box<RespelledNumber> },
+    /// Like [`Refusal::OutputUnknown`], for an index that does not fit into 32 bits.
+    #[error("input `{transaction}` doesn't exist: it has no output {index}")]
+    OutputIndex { transaction: TransactionId, index: String },
+    #[error("the body is larger than {0} bytes, the maximum")]
+    BodyTooLarge(usize),
+    #[error("a compressed body must be valid gzip")]
+    ContentEncoding,
+    #[error("the head of a request must have at most {bytes} bytes and {fields} header fields")]
+    HeadTooLarge { bytes: usize, fields: usize },
+    #[error("the request is not valid HTTP/1.1: {0}")]
+    Http(&'static str),
+    #[error("the page's origin {0} must be listed in `api.cors.origins`")]
+    ForeignPage(String),
+    #[error("the body did not arrive within {0} s")]
+    BodyTimeout(u64),
+    #[error("the body ended before it was whole")]
+    BodyBroken,
+    #[error("the body is empty: send a transaction as JSON")]
+    BodyEmpty,
+    #[error("the body is not a list of transactions: {what} at byte {at}")]
+    BatchSyntax { what: &'static str, at: usize },
+    #[error("more than {0} transactions in one request: send several")]
+    BatchLimit(usize),
+    #[error("the body must be application/json or application/x-ndjson, as Content-Type says")]
+    MediaType,
+    #[error("the body must be application/json, as Content-Type says")]
+    MediaTypeJson,
+    #[error("the body is not JSON: {0}")]
+    ReceiptSyntax(String),
+    #[error("{name}: {text}")]
+    Parameter { name: &'static str, text: &'static str },
+    #[error("{name}: {wanted}")]
+    Value { name: &'static str, wanted: String },
+    #[error("filter, at character {at}: {wanted}")]
+    Filter { at: usize, wanted: String },
+    #[error("the cursor belongs to another query or is damaged: repeat the query without it")]
+    Cursor,
+    #[error("height {wanted} is not stored here yet: this validator stands at {stands}")]
+    HeightNotReached { wanted: Height, stands: Height },
+    #[error("this validator may be behind the others: {0}; try again in 1 s, or ask another one")]
+    NotCurrent(String),
+    #[error("{0}")]
+    Unauthorized(&'static str),
+    #[error("{0}")]
+    BadToken(&'static str),
+    #[error("the keys of the token's issuer cannot be fetched; try again in {RETRY_ISSUER_S} s")]
+    IssuerAway,
+    #[error("no result within {0} s; the request may still be executed")]
+    TookTooLong(u64),
+    #[error("{0}")]
+    Forbidden(&'static str),
+    #[error("too many requests; try again in {retry_after_s} s")]
+    RateLimited { retry_after_s: u64 },
+    #[error("{0}")]
+    TooMuch(String),
+    #[error("there is no parameter `{name}` here: known are {known}")]
+    UnknownParameter { name: String, known: String },
+    #[error("text_search cannot be empty")]
+    SearchEmpty,
+    #[error(
+        "this path is a WebSocket: connect as in RFC 6455, version 13, with `Upgrade: websocket`"
+    )]
+    NoUpgrade,
+    #[error("{0} streams are open, which is the maximum; try again in {STREAMS_RETRY_S} s")]
+    TooManyStreams(usize),
+    #[error("Unknown arguments: {0}")]
+    UnknownArguments(String),
+    #[error("Not found")]
+    NotFound,
+    #[error("Method not allowed")]
+    MethodNotAllowed,
+}
+
+impl From<StoreError> for ApiError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Full { .. } => Self::StorageFull,
+            StoreError::Damaged { height } => Self::BlockDamaged(height),
+            StoreError::Unreachable(why) => Self::StoreUnavailable(why),
+            // These name files of the server.
+            StoreError::Io { .. } | StoreError::Corrupt { .. } | StoreError::Foreign(_) => {
+                log_new(&error.to_string());
+                Self::Trouble(
+                    "the store of this validator failed; its log has the reason".to_owned(),
+                )
+            }
+        }
+    }
+}
+
+/// Logs an error of the store, unless it is the one that was logged last.
+fn log_new(error: &str) {
+    static LAST: Mutex<String> = Mutex::new(String::new());
+    let mut last = LAST.lock();
+    if *last != error {
+        error.clone_into(&mut last);
+        tracing::error!(target: LOG_TARGET, error, "the store could not answer a request");
+    }
+}
+
+impl ApiError {
+    /// The failure for a transaction whose input is unknown here while this validator may be
+    /// behind.
+    pub(super) fn behind(why: Behind) -> Self {
+        Self::NotCurrent(format!("what is spent is not known here, and {why}"))
+    }
+
+    /// The failure for a transaction without a decision within the time limit.
+    pub(super) fn undecided(api: &Api, id: TransactionId, waited: Duration) -> Self {
+        let why = match &api.status.borrow().no_quorum_because {
+            Some(why) => format!("there is no quorum: {why}"),
+            None => format!("none came within {} s", waited.as_secs()),
+        };
+        Self::Undecided { id, why }
+    }
+
+    /// The failure while the store has fewer blocks than it had before.
+    pub(super) fn rolled_back(tip: Height, highest_stored: Height) -> Self {
+        Self::NotCurrent(format!(
+            "it has {tip} blocks of the {highest_stored} that it had once, and fetches the others"
+        ))
+    }
+
+    /// The stable code of API v2, whose status, cause and remedy are in [`codes`].
+    pub(super) fn code(&self) -> &'static str {
+        match self {
+            Self::Refused(refusal) => refusal.code(),
+            Self::Unsigned { .. } => Refusal::SignatureInvalid.code(),
+            Self::Unmet { .. } => "CONDITION_UNMET",
+            Self::Decided(_, why) => why.code(),
+            Self::Undecided { .. } => "NO_QUORUM",
+            Self::StillPending(_) => "TX_NOT_DECIDED",
+            Self::Busy(_) => "POOL_FULL",
+            Self::Overloaded | Self::RateLimited { .. } => "RATE_LIMITED",
+            Self::Stopping => "STOPPING",
+            Self::Trouble(_) => "TROUBLE",
+            Self::StorageFull => "STORAGE_FULL",
+            Self::NotAValidator => "NOT_A_VALIDATOR",
+            Self::BlockDamaged(_) => "BLOCK_DAMAGED",
+            Self::StoreUnavailable(_) => "STORE_UNAVAILABLE",
+            Self::InputPending { .. } => "INPUT_PENDING",
+            Self::Respelled { .. } => "JSON_NUMBER",
+            Self::OutputIndex { .. } => "INPUT_NOT_FOUND",
+            Self::BodyTooLarge(_) => "BODY_TOO_LARGE",
+            Self::ContentEncoding => "CONTENT_ENCODING",
+            Self::HeadTooLarge { .. } => "HEAD_TOO_LARGE",
+            Self::Http(_) => "HTTP_SYNTAX",
+            Self::ForeignPage(_) => "ORIGIN_FORBIDDEN",
+            Self::BodyTimeout(_) => "BODY_TIMEOUT",
+            Self::BodyBroken => "BODY_BROKEN",
+            Self::BodyEmpty => "JSON_EMPTY",
+            Self::BatchSyntax { .. } | Self::ReceiptSyntax(_) => "JSON_SYNTAX",
+            Self::BatchLimit(_) => "BATCH_LIMIT",
+            Self::MediaType | Self::MediaTypeJson => "MEDIA_TYPE",
+            Self::Parameter { .. } | Self::Value { .. } | Self::SearchEmpty => "PARAM_INVALID",
+            Self::Filter { .. } => "FILTER_SYNTAX",
+            Self::Cursor => "CURSOR_INVALID",
+            Self::HeightNotReached { .. } => "HEIGHT_NOT_REACHED",
+            Self::NotCurrent(_) => "NOT_CURRENT",
+            Self::Unauthorized(_) | Self::BadToken(_) => "UNAUTHORIZED",
+            Self::IssuerAway => "ISSUER_UNREACHABLE",
+            Self::TookTooLong(_) => "REQUEST_TIMEOUT",
+            Self::Forbidden(_) => "FORBIDDEN",
+            Self::TooMuch(_) => "QUERY_TOO_MUCH",
+            Self::NoUpgrade => "UPGRADE_REQUIRED",
+            Self::TooManyStreams(_) => "STREAMS_FULL",
+            Self::UnknownArguments(_) | Self::UnknownParameter { .. } => "PARAM_UNKNOWN",
+            Self::NotFound => "NOT_FOUND",
+            Self::MethodNotAllowed => "METHOD",
+        }
+    }
+
+    /// The response of API v1, in the format of BigchainDB 2.2.2.
+    pub(super) fn v1(&self) -> Response {
+        let (status, message) = match self {
+            // BigchainDB's parser of parameters has its own format of errors.
+            Self::Parameter { name, text } => {
+                return self.json(StatusCode::BAD_REQUEST, &json!({"message": {*name: text}}));
+            }
+            Self::Value { name, wanted } => {
+                return self.json(StatusCode::BAD_REQUEST, &json!({"message": {*name: wanted}}));
+            }
+            // So does BigchainDB's router.
+            Self::MethodNotAllowed => {
+                let body = json!({"message": "The method is not allowed for the requested URL."});
+                return self.json(StatusCode::METHOD_NOT_ALLOWED, &body);
+            }
+            Self::UnknownArguments(_) => {
+                let body = json!({"message": self.to_string()});
+                return self.json(StatusCode::BAD_REQUEST, &body);
+            }
+            Self::Refused(refusal) => (StatusCode::BAD_REQUEST, refusal_v1(refusal)),
+            Self::Respelled { refusal, .. } => {
+                let message = format!("Invalid transaction ({}): {self}", refusal.class());
+                (StatusCode::BAD_REQUEST, message)
+            }
+            Self::OutputIndex { .. } => {
+                let message = format!("Invalid transaction (InputDoesNotExist): {self}");
+                (StatusCode::BAD_REQUEST, message)
+            }
+            Self::Unsigned { .. } | Self::Unmet { .. } => {
+                (StatusCode::BAD_REQUEST, refusal_v1(&Refusal::SignatureInvalid))
+            }
+            Self::Decided(_, why) => {
+                let (class, reason) = why.text.split_once(": ").unwrap_or(("", &why.text));
+                (StatusCode::BAD_REQUEST, format!("Invalid transaction ({class}): {reason}"))
+            }
+            // BigchainDB's clients expect 429 for back-pressure of any kind.
+            Self::Busy(_) => (StatusCode::TOO_MANY_REQUESTS, self.to_string()),
+            other => (codes::of(other.code()).status, other.to_string()),
+        };
+        self.json(status, &json!({"message": message, "status": status.as_u16()}))
+    }
+
+    /// The response of API v2, as `application/problem+json`.
+    pub(super) fn v2(&self) -> Response {
+        let (status, problem) = self.problem();
+        let mut response = self.json(status, &problem);
+        let kind = HeaderValue::from_static("application/problem+json");
+        response.headers_mut().insert(header::CONTENT_TYPE, kind);
+        response
+    }
+
+    /// The status and the problem document (RFC 9457).
+    pub(super) fn problem(&self) -> (StatusCode, Value) {
+        let &Code { name, status, cause, .. } = codes::of(self.code());
+        let mut problem = json!({
+            // With this type, the title is that of the status (RFC 9457, section 4.2.1).
+            "type": "about:blank",
+            "title": status.canonical_reason(),
+            "cause": cause,
+            "status": status.as_u16(),
+            "code": name,
+            "detail": self.detail(),
+            "request_id": &*request_id(),
+        });
+        if let Self::Undecided { id, .. } = self {
+            problem["outcome"] = json!("unknown");
+            problem["id"] = json!(id);
+        }
+        if let Self::Refused(Refusal::DoubleSpend { by, .. }) = self {
+            problem["spent_by"] = json!(by);
+        }
+        if let Self::HeightNotReached { wanted, stands } = self {
+            problem["wanted_height"] = json!(wanted);
+            problem["height"] = json!(stands);
+        }
+        (status, problem)
+    }
+
+    /// The `detail` of API v2. v1's texts are incomplete without their context.
+    pub(super) fn detail(&self) -> String {
+        match self {
+            Self::Refused(refusal) => refusal.detail(),
+            other => other.to_string(),
+        }
+    }
+
+    fn json(&self, status: StatusCode, body: &Value) -> Response {
+        let mut response = (status, axum::Json(body)).into_response();
+        let headers = response.headers_mut();
+        match self {
+            Self::Busy(busy) => {
+                headers.insert(header::RETRY_AFTER, HeaderValue::from(busy.retry_after_s));
+            }
+            Self::RateLimited { retry_after_s } => {
+                headers.insert(header::RETRY_AFTER, HeaderValue::from(*retry_after_s));
+            }
+            Self::TooManyStreams(_) => {
+                headers.insert(header::RETRY_AFTER, HeaderValue::from(STREAMS_RETRY_S));
+            }
+            Self::Undecided { .. } => {
+                headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_UNDECIDED_S));
+            }
+            Self::ContentEncoding => {
+                headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+            }
+            Self::NoUpgrade => {
+                headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
+                headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
+                headers.insert(header::SEC_WEBSOCKET_VERSION, HeaderValue::from_static("13"));
+            }
+            Self::Unauthorized(_) => {
+                headers.insert(
+                    header::WWW_AUTHENTICATE,
+                    HeaderValue::from_static("Bearer realm=\"cairn\""),
+                );
+            }
+            Self::BadToken(_) => {
+                let text = "Bearer realm=\"cairn\", error=\"invalid_token\"";
+                headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(text));
+            }
+            Self::Forbidden(_) => {
+                let text = "Bearer realm=\"cairn\", error=\"insufficient_scope\"";
+                headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(text));
+            }
+            Self::IssuerAway => {
+                headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_ISSUER_S));
+            }
+            Self::BlockDamaged(_) => {
+                headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_DAMAGED_S));
+            }
+            // The rest of the body is not read, so the connection cannot be used again.
+            Self::BodyTooLarge(_) | Self::BodyTimeout(_) | Self::BodyBroken => {
+                headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+            }
+            _ => {}
+        }
+        // Load balancers and clients may rely on it.
+        if matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
+            headers.entry(header::RETRY_AFTER).or_insert(HeaderValue::from_static("1"));
+        }
+        response
+    }
+}
+
+/// Streams stay open for long, so an immediate retry would fail too.
+const STREAMS_RETRY_S: u64 = 10;
+
+/// BigchainDB's text around a refusal's reason.
+fn refusal_v1(refusal: &Refusal) -> String {
+    match refusal.class() {
+        _ if refusal.code().starts_with("JSON_") => refusal.to_string(),
+        "SchemaValidationError" => format!("Invalid transaction schema: {refusal}"),
+        class => format!("Invalid transaction ({class}): {refusal}"),
+    }
+}

@@ -1,0 +1,150 @@
+//! Blocks, and the transactions of one.
+
+use std::sync::Arc;
+
+use axum::{extract::State, http::Uri, response::Response};
+use cairn_ledger::{
+    block::{Block, Place},
+    execution::Outcome,
+    ids::Height,
+    recovery::is_recovery,
+};
+use maud::{Markup, html};
+
+use super::{
+    super::{
+        Api, ApiState, PathSegment,
+        error::ApiError,
+        v2::{
+            blocks::name_of,
+            parameters::{QueryParameters, number},
+        },
+    },
+    Page,
+    layout::{self, count},
+    lines::{self, Line},
+    respond, skipped,
+};
+use cairn_query::{At, Query, StoreError};
+
+/// Rows of a page.
+const ROWS: usize = 50;
+
+pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
+    let page = page_of_blocks(&api, &uri).await;
+    respond(&api, page)
+}
+
+async fn page_of_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
+    let parameters = QueryParameters::ask(api, uri, &["before"]).await?;
+    let tip = api.query.height();
+    let before = parameters.height("before")?.map_or(tip.0 + 1, |before| before.0.min(tip.0 + 1));
+    let first = Height(before.saturating_sub(1));
+    let answer =
+        api.read(move |query| Ok(At { height: tip, found: summaries(query, first, ROWS)? }));
+    let older = first.0.saturating_sub(ROWS as u64) + 1;
+    let content = html! {
+        h1 { "Blocks" }
+        (answer.await?.found)
+        p.pages {
+            @if first < tip { a href="/explorer/blocks" { "Newest" } }
+            @if older > 1 { a href={ "/explorer/blocks?before=" (older) } rel="next" { "Older" } }
+        }
+    };
+    Ok(Page::new("Blocks", tip, content))
+}
+
+/// A table of blocks, from the one at `first` downwards.
+pub(super) fn summaries(query: &Query, first: Height, most: usize) -> Result<Markup, StoreError> {
+    let heights = (1..=first.0).rev().take(most).map(Height);
+    let headers = heights.filter_map(|height| query.header(height).transpose());
+    let headers = headers.collect::<Result<Vec<_>, _>>()?;
+    Ok(html! {
+        table {
+            thead { tr { th { "Block" } th { "Time" } th { "Transactions" } th.extra { "Proposed by" } } }
+            tbody {
+                @for header in &headers {
+                    tr {
+                        td { a href={ "/explorer/blocks/" (header.height) } { (header.height) } }
+                        td { (layout::time(header.time_ms)) }
+                        td {
+                            (header.committed)
+                            @let refused = header.transactions - header.committed;
+                            @if refused > 0 { span.muted { ", " (refused) " refused" } }
+                        }
+                        td.extra { bdi { (name_of(header.proposer, header.height, query)) } }
+                    }
+                }
+            }
+        }
+    })
+}
+
+pub(super) async fn one(
+    State(api): ApiState,
+    PathSegment(height): PathSegment,
+    uri: Uri,
+) -> Response {
+    let page = block(&api, &height, &uri).await;
+    respond(&api, page)
+}
+
+async fn block(api: &Arc<Api>, height: &str, uri: &Uri) -> Result<Page, ApiError> {
+    let parameters = QueryParameters::ask(api, uri, &["from"]).await?;
+    let from = skipped(&parameters)?;
+    let height = number(height).map(Height).ok_or(ApiError::NotFound)?;
+    let answer = api.read(move |query| {
+        let block = query.whole_block(height)?;
+        let found = block.map(|block| content(query, &block, from)).transpose()?;
+        Ok(At { height: query.height(), found })
+    });
+    let At { height: as_of, found } = answer.await?;
+    let content = found.ok_or(ApiError::NotFound)?;
+    Ok(Page::new(format!("Block {height}"), as_of, content))
+}
+
+/// The names of the validators in the certificate of a block.
+pub(super) fn signers(query: &Query, block: &Block) -> String {
+    let validators = query.validators_at(block.header.height);
+    let signers = block.certificate.signatures.iter().filter_map(|(index, _)| {
+        validators.validators().get(usize::from(*index)).map(|validator| validator.name.as_str())
+    });
+    signers.collect::<Vec<_>>().join(", ")
+}
+
+fn content(query: &Query, block: &Block, from: usize) -> Result<Markup, StoreError> {
+    let Block { header, body, outcomes, .. } = block;
+    let height = header.height;
+    let from = from.min(body.len());
+    let mut rows = Vec::new();
+    for (index, (bytes, outcome)) in (0..).zip(body.iter().zip(outcomes)).skip(from).take(ROWS) {
+        rows.push(match outcome {
+            Outcome::Committed => Line::at(query, Place { height, index }, Some(bytes))?.shown(),
+            Outcome::Refused(why) => lines::refused(bytes, &why.text),
+        });
+    }
+    let next = from + rows.len();
+    Ok(html! {
+        h1 { "Block " (height) }
+        dl.facts {
+            dt { "Time" } dd { (layout::time(header.time_ms)) }
+            dt { "Proposed by" } dd { (name_of(header.proposer, height, query)) }
+            dt { "Signed by" } dd { (signers(query, block)) }
+            @if is_recovery(header) {
+                dt { "Recovery" } dd {
+                    "Too few validators were left to decide blocks. The members continued the chain here, with new \
+                    keys for some of them, and signed this block with their member keys."
+                }
+            }
+            dt { "Id" } dd { (layout::copied(&header.id().to_string())) }
+        }
+        h2 { (count(body.len(), "transaction", "transactions")) }
+        ul.lines { @for row in &rows { (row) } }
+        p.pages {
+            @if next < body.len() { a href={ "?from=" (next) } rel="next" { "More transactions" } }
+            @if height.0 > 1 { a href={ "/explorer/blocks/" (height.0 - 1) } rel="prev" { "Previous block" } }
+            @if height < query.height() { a href={ "/explorer/blocks/" (height.0 + 1) } { "Next block" } }
+            a href={ "/api/v2/blocks/" (height) } { "As JSON" }
+        }
+    })
+}

@@ -1,0 +1,72 @@
+//! The first page: the state of the federation, and what was decided last.
+
+use axum::{extract::State, response::Response};
+use cairn_ledger::ids::Height;
+use maud::{Markup, html};
+
+use super::{
+    super::{Api, ApiState, NodeStatus, error::ApiError},
+    Page, blocks,
+    layout::{self, count},
+    lines, respond,
+};
+use cairn_query::At;
+
+/// How many transactions and blocks are shown.
+const LATEST: usize = 10;
+
+pub(super) async fn page(State(api): ApiState) -> Response {
+    let page = home(&api).await;
+    respond(&api, page)
+}
+
+async fn home(api: &std::sync::Arc<Api>) -> Result<Page, ApiError> {
+    let status = api.status.borrow().clone();
+    let answer = api.read(|query| {
+        let tip = query.tip();
+        let lines = lines::latest(query, tip.height, LATEST)?;
+        let blocks = blocks::summaries(query, tip.height, LATEST)?;
+        Ok(At { height: tip.height, found: (tip, lines, blocks) })
+    });
+    let At { height, found: (tip, lines, blocks) } = answer.await?;
+    let content = html! {
+        h1 { (api.query.genesis().name()) }
+        // The script replaces this part while the page is open.
+        div #live {
+            (summary(&status, height, tip.time_ms))
+            div.columns {
+                section {
+                    h2 { "Latest transactions" }
+                    @if lines.is_empty() && height > Height(LATEST as u64) {
+                        p { "The last " (LATEST) " blocks committed none." }
+                    } @else if lines.is_empty() {
+                        p { "There are none yet. " code { "cairn asset create" } " makes the first one." }
+                    } @else {
+                        (lines::list(&lines))
+                    }
+                }
+                section {
+                    h2 { "Latest blocks" }
+                    (blocks)
+                    @if height > Height(LATEST as u64) { p { a href="/explorer/blocks" { "All blocks" } } }
+                }
+            }
+        }
+    };
+    Ok(Page::new("Ledger", height, content))
+}
+
+fn summary(status: &NodeStatus, height: Height, time_ms: u64) -> Markup {
+    let (voting, all) = (status.voting_validators.len(), status.voting_power.len());
+    html! {
+        dl.summary {
+            div { dt { "Blocks" } dd { (layout::grouped(&height.to_string())) } }
+            div { dt { "Last one" } dd { @if height.0 == 0 { "none yet" } @else { (layout::time(time_ms)) } } }
+            div { dt { "Voting" } dd { a href="/explorer/federation" { (voting) " of " (all) " validators" } } }
+            div { dt { "May still fail" } dd { (count(status.quorum_margin.max(0), "validator", "validators")) } }
+        }
+        @if let Some(why) = &status.no_quorum_because {
+            p.warning role="status" { "No new blocks: " (why) "." }
+        }
+    }
+}

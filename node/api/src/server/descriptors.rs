@@ -1,0 +1,68 @@
+//! Raises the limit of open files, because every connection needs a file descriptor.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+const LOG_TARGET: &str = "cairn_node::api::server::descriptors";
+
+/// File descriptors for segments, the index, the mesh and the log.
+const RESERVE: usize = 1024;
+
+/// Raises the limit for this process as far as allowed. Returns how many of `asked` connections
+/// fit.
+pub fn make_room(asked: usize) -> usize {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let raised = Rlimit { current: maximum, maximum };
+    let have = match setrlimit(Resource::Nofile, raised) {
+        Ok(()) => maximum,
+        Err(error) => {
+            tracing::debug!(
+                target: LOG_TARGET, %error, "the limit of file descriptors stays as it is"
+            );
+            current
+        }
+    };
+    let have = have.map_or(usize::MAX, |have| usize::try_from(have).unwrap_or(usize::MAX));
+    let fit = fitting(asked, have);
+    if fit < asked {
+        tracing::warn!(
+            target: LOG_TARGET,
+            descriptors = have,
+            connections = fit,
+            asked,
+            "too few file descriptors for all connections: `ulimit -Hn` says how many there may be"
+        );
+    }
+    fit
+}
+
+/// With a low limit, a quarter is reserved for the rest of the process.
+fn fitting(asked: usize, have: usize) -> usize {
+    asked.min(have - RESERVE.min(have / 4)).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn descriptors_are_reserved_for_other_files() {
+        #[rustfmt::skip]
+        let table = [
+            (16_384, usize::MAX, 16_384, "no limit"),
+            (16_384, 20_000,     16_384, "a limit that is wide enough"),
+            (16_384, 10_000,      8_976, "a narrow one"),
+            (16_384,  1_024,        768, "very few"),
+            (    10,      0,          1, "none: accepting says so itself"),
+        ];
+        for (asked, have, fit, why) in table {
+            assert_eq!(fitting(asked, have), fit, "{why}");
+        }
+    }
+
+    #[test]
+    fn the_soft_limit_is_raised_to_the_hard_one() {
+        make_room(1);
+        let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+        assert_eq!(current, maximum);
+    }
+}

@@ -1,0 +1,118 @@
+//! Submits admitted transactions to the mempool, and waits for their decision if the client does.
+//! API v1 and v2 both use it, for one transaction and for many.
+
+use std::{pin::pin, sync::Arc, time::Duration};
+
+use cairn_ledger::transaction::Admitted;
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
+
+use super::{Api, NodeStatus, error::ApiError, submission_trace::SubmissionTrace};
+use cairn_mempool::{AdmissionMode, SubmitOutcome};
+
+/// When the client gets its response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wait {
+    /// As soon as the transactions are in the mempool.
+    Accepted,
+    /// When all transactions are decided, after this time, or earlier without a quorum.
+    Committed(Duration),
+}
+
+/// Submits transactions together: all are taken or none.
+///
+/// Returns the outcome of each, in order, when the client waits for it; otherwise nothing.
+/// [`SubmitOutcome::Unknown`] means that there was no decision in time.
+///
+/// # Errors
+/// [`ApiError::Busy`] when the mempool is full, [`ApiError::StorageFull`] when the disk almost is,
+/// [`ApiError::NotAValidator`] at a guest.
+pub(super) async fn submit(
+    api: &Api,
+    admitted: Vec<Arc<Admitted>>,
+    wait: Wait,
+    submission: &SubmissionTrace,
+) -> Result<Vec<SubmitOutcome>, ApiError> {
+    let Some(first) = admitted.first().map(|admitted| admitted.id()) else {
+        submission.rejected();
+        return Ok(Vec::new());
+    };
+    if is_excluded(&api.status.borrow()) {
+        return Err(ApiError::NotAValidator);
+    }
+    if api.mempool.admission_mode() != AdmissionMode::Open {
+        return Err(ApiError::StorageFull);
+    }
+    let count = admitted.len();
+    submission.set_transactions(first, count);
+    let trace = submission.transaction_trace();
+    if wait == Wait::Accepted && !submission.logs_decision() {
+        api.mempool.submit_all(admitted, trace).map_err(ApiError::Busy)?;
+        return Ok(Vec::new());
+    }
+    let waiting = api.mempool.submit_each(admitted, trace).map_err(ApiError::Busy)?;
+    submission.log_admitted(first, count);
+    let Wait::Committed(patience) = wait else {
+        submission.log_when_decided(waiting);
+        return Ok(Vec::new());
+    };
+    // One deadline for all, because they were submitted together.
+    let mut deadline = pin!(async {
+        tokio::select! {
+            () = sleep(patience) => {}
+            () = lasting(api.status.clone(), lacks_quorum, api.settings.outage_patience) => {}
+            () = lasting(api.status.clone(), is_excluded, EXCLUDED_PATIENCE) => {}
+        }
+    });
+    let (mut outcomes, mut in_time) = (Vec::with_capacity(count), true);
+    for mut outcome in waiting {
+        if in_time {
+            tokio::select! {
+                biased;
+                outcome = &mut outcome => {
+                    outcomes.push(outcome.unwrap_or(SubmitOutcome::Unknown));
+                    continue;
+                }
+                () = &mut deadline => in_time = false,
+            }
+        }
+        outcomes.push(outcome.try_recv().unwrap_or(SubmitOutcome::Unknown));
+    }
+    submission.log_decided(&outcomes);
+    Ok(outcomes)
+}
+
+/// How long a write still waits after its validator was voted out. The last block may have it.
+const EXCLUDED_PATIENCE: Duration = Duration::from_millis(500);
+
+fn lacks_quorum(status: &NodeStatus) -> bool {
+    status.no_quorum_because.is_some()
+}
+
+/// Whether it is no validator, as after it was voted out. The log takes nothing from it.
+fn is_excluded(status: &NodeStatus) -> bool {
+    let NodeStatus { voting_power, validator, .. } = status;
+    !voting_power.is_empty() && !voting_power.contains_key(validator)
+}
+
+/// Returns once a condition has held for this time.
+async fn lasting(
+    mut status: watch::Receiver<NodeStatus>,
+    holds: fn(&NodeStatus) -> bool,
+    patience: Duration,
+) {
+    loop {
+        // The sender is dropped when the validator stops, which ends the request.
+        if status.wait_for(holds).await.is_err() {
+            return std::future::pending().await;
+        }
+        let ends = async { status.wait_for(|status| !holds(status)).await.is_ok() };
+        match timeout(patience, ends).await {
+            Ok(true) => {}
+            Ok(false) => return std::future::pending().await,
+            Err(_) => return,
+        }
+    }
+}

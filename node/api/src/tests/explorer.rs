@@ -1,0 +1,174 @@
+//! The pages of the explorer, as a browser gets them.
+
+use super::{
+    access::{KeyFile, world},
+    *,
+};
+use crate::access::AccessSettings;
+
+mod holdings;
+mod proxies;
+
+const HTML: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
+
+async fn browse(world: &World, path: &str, header: (&str, &str)) -> Reply {
+    let request = Request::get(path).header(header.0, header.1).body(Body::empty()).unwrap();
+    ask(&world.router, request).await
+}
+
+#[tokio::test]
+async fn pages_show_the_ledger() {
+    let world = World::new();
+    let made = create(&key(1), "Roadster", &[(&[key(1).public()], 10)]);
+    let moved = transfer(
+        made.id,
+        &[(&key(1), made.output(0))],
+        &[(&[key(2).public()], 7), (&[key(1).public()], 3)],
+    );
+    world.commit(&made).await;
+    world.commit(&moved).await;
+    let (asset, transfer, owner) = (made.id, moved.id, key(2).public());
+    #[rustfmt::skip]
+    let table = [
+        ("/explorer".to_owned(),                          200, "Latest transactions"),
+        ("/explorer/".to_owned(),                         200, "Latest blocks"),
+        ("/explorer/blocks".to_owned(),                   200, "Proposed by"),
+        ("/explorer/blocks/2".to_owned(),                 200, "1 transaction"),
+        ("/explorer/blocks/3".to_owned(),                 404, "Not found"),
+        (format!("/explorer/assets/{asset}"),             200, "Roadster"),
+        (format!("/explorer/assets/{asset}"),             200, "Transferred"),
+        (format!("/explorer/assets/{transfer}"),          404, "Not found"),
+        (format!("/explorer/transactions/{transfer}"),    200, "committed"),
+        (format!("/explorer/transactions/{}", "0".repeat(64)), 404, "Not found"),
+        (format!("/explorer/keys/{owner}"),               200, "Roadster"),
+        ("/explorer/keys/nobody".to_owned(),              404, "Not found"),
+        ("/explorer/federation".to_owned(),               200, "validator-0"),
+        ("/explorer/search?q=roadster".to_owned(),        200, "1 result"),
+        ("/explorer/search?q=exists+asset.note".to_owned(), 200, "Roadster"),
+        ("/explorer/search?q=2".to_owned(),               200, "Block 2"),
+        ("/explorer/search?colour=red".to_owned(),        400, "did not work"),
+        ("/explorer/search?q=asset.note+%3D+%22Roadster%22".to_owned(), 200, "1 result"),
+        ("/explorer/search?q=asset.note+%3D+3+and".to_owned(), 400, "at character"),
+        (format!("/explorer/verify/{transfer}"),          200, "id=\"given\""),
+        (format!("/explorer/receipts/{transfer}"),        200, "7 shares to"),
+        (format!("/explorer/receipts/{}", "0".repeat(64)), 404, "Not found"),
+        ("/explorer/receipts/nothing".to_owned(),         404, "Not found"),
+        ("/explorer/verify".to_owned(),                   200, "Verify a Cairn receipt"),
+        ("/explorer/try".to_owned(),                      200, "Create an asset"),
+        ("/explorer/nothing".to_owned(),                  404, "Not found"),
+    ];
+    for (path, status, part) in table {
+        let reply = browse(&world, &path, HTML).await;
+        assert_eq!(reply.status.as_u16(), status, "{path}: {}", reply.text);
+        assert!(reply.text.contains(part), "{path} without {part}: {}", reply.text);
+        assert_eq!(reply.header("content-type"), "text/html; charset=utf-8", "{path}");
+        assert!(reply.header("content-security-policy").contains("default-src 'none'"), "{path}");
+    }
+    for (asked, page) in [(asset, "assets"), (transfer, "transactions")] {
+        let reply = browse(&world, &format!("/explorer/search?q=%20{asked}"), HTML).await;
+        let there = format!("../explorer/{page}/{asked}");
+        assert_eq!((reply.status.as_u16(), reply.header("location")), (303, there.as_str()));
+    }
+}
+
+#[tokio::test]
+async fn a_printed_receipt_has_the_outcome_and_the_address_that_the_browser_used() {
+    let world = World::new();
+    let made = asset("a");
+    let (first, second) = (given(&made, 2), given(&made, 3));
+    let body = [&made, &first, &second].map(|signed| Arc::clone(&signed.bytes));
+    world.order.federation.commit(&*world.store, &body);
+    #[rustfmt::skip]
+    let table = [
+        (&first,  ("host", "ledger.example:9984"),                   "http://ledger.example:9984", "committed"),
+        (&second, ("forwarded", "host=ledger.example;proto=https"), "https://ledger.example",     "already spent"),
+        (&first,  ("host", "\"><b>"),                                "http://localhost",           "validator-003"),
+    ];
+    for (signed, header, origin, part) in table {
+        let path = format!("/explorer/receipts/{}", signed.id);
+        let page = browse(&world, &path, header).await.text;
+        assert!(page.contains(&format!(">{origin}{path}<")) && page.contains(part), "{page}");
+    }
+}
+
+#[tokio::test]
+async fn the_page_that_writes_can_be_turned_off() {
+    for (explorer_try, status) in [(true, 200), (false, 404)] {
+        let world = world(AccessSettings { explorer_try, ..AccessSettings::default() });
+        let home = browse(&world, "/explorer", HTML).await;
+        assert_eq!(
+            (home.status.as_u16(), home.text.contains("/explorer/try")),
+            (200, explorer_try)
+        );
+        assert_eq!(browse(&world, "/explorer/try", HTML).await.status.as_u16(), status);
+        let sent = world.post("/explorer/transactions?wait=committed", text(&asset("a"))).await;
+        assert_eq!(sent.status.as_u16(), status);
+    }
+}
+
+#[tokio::test]
+async fn long_histories_have_pages_with_few_lines() {
+    let world = World::new();
+    let made = asset("a");
+    world.commit(&made).await;
+    let mut last = made.output(0);
+    for _ in 0..60 {
+        let moved = transfer(made.id, &[(&key(1), last)], &[(&[key(1).public()], 1)]);
+        world.commit(&moved).await;
+        last = moved.output(0);
+    }
+    let first = browse(&world, &format!("/explorer/assets/{}", made.id), HTML).await.text;
+    assert_eq!((first.matches("Transferred").count(), first.matches("lanes-1").count()), (50, 1));
+    let next = first.split("href=\"?after=").nth(1).unwrap().split('"').next().unwrap();
+    let path = format!("/explorer/assets/{}?after={next}", made.id);
+    let rest = browse(&world, &path, HTML).await.text;
+    assert_eq!((rest.matches("Transferred").count(), rest.matches("Created").count()), (10, 1));
+}
+
+#[tokio::test]
+async fn browsers_get_pages_and_programs_get_json() {
+    let world = World::new();
+    let reply = browse(&world, "/", HTML).await;
+    assert_eq!((reply.status.as_u16(), reply.header("location")), (303, "./explorer"));
+    for accept in ["*/*", "application/json"] {
+        let reply = browse(&world, "/", ("accept", accept)).await;
+        assert_eq!(reply.json()["software"], "BigchainDB");
+    }
+    let settings = AccessSettings { explorer: false, ..AccessSettings::default() };
+    let without = super::access::world(settings);
+    assert_eq!(browse(&without, "/", HTML).await.json()["software"], "BigchainDB");
+    let reply = browse(&without, "/explorer", HTML).await;
+    assert_eq!((reply.status, reply.text.as_str()), (StatusCode::NOT_FOUND, NO_SUCH));
+}
+
+#[tokio::test]
+async fn people_sign_in_with_a_key() {
+    let file = KeyFile::new("explorer");
+    let world = world(file.settings());
+    let reply = browse(&world, "/explorer", HTML).await;
+    assert_eq!(reply.status, StatusCode::UNAUTHORIZED);
+    assert!(reply.text.contains("action=\"./explorer/sign-in\""), "{}", reply.text);
+    assert_eq!(browse(&world, "/explorer/files/style.css", HTML).await.status, StatusCode::OK);
+    let sign_in = |key: &str| {
+        let form = format!("credential=%20{key}%0D%0A");
+        world.send("POST", "/explorer/sign-in", "application/x-www-form-urlencoded", form)
+    };
+    assert_eq!(sign_in("a;b").await.status, StatusCode::UNAUTHORIZED);
+    let reply = sign_in(&file.reader).await;
+    assert_eq!((reply.status.as_u16(), reply.header("location")), (303, "../explorer"));
+    let (cookie, rules) = reply.header("set-cookie").split_once("; ").unwrap();
+    assert_eq!(rules, "Path=/; HttpOnly; SameSite=Strict");
+    let cookie = format!("theme=dark; {cookie}");
+    let cookie = ("cookie", cookie.as_str());
+    assert_eq!(browse(&world, "/explorer", cookie).await.status, StatusCode::OK);
+    let linked = browse(&world, "/api/v2/blocks", cookie).await;
+    assert_eq!(linked.status, StatusCode::OK, "pages link to it");
+    let request = Request::post("/api/v2/transactions").header(cookie.0, cookie.1);
+    let reply = ask(&world.router, request.body(Body::empty()).unwrap()).await;
+    assert_eq!(reply.status, StatusCode::UNAUTHORIZED, "the API is for programs");
+    let request = Request::post("/explorer/transactions").header(cookie.0, cookie.1);
+    let reply = ask(&world.router, request.body(Body::empty()).unwrap()).await;
+    assert_eq!(reply.status, StatusCode::FORBIDDEN, "this key only reads");
+    let wrong = browse(&world, "/explorer", ("cookie", "cairn_explorer=cairn_nobody")).await;
+    assert!(wrong.text.contains("was not accepted"), "{}", wrong.text);
+}

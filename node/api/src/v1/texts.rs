@@ -1,0 +1,91 @@
+//! Full-text search in assets and metadata.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    extract::State,
+    http::{HeaderName, HeaderValue, StatusCode, Uri},
+    response::Response,
+};
+
+use super::{
+    super::{Api, ApiState, at, error::ApiError, json_text},
+    parameters::Parameters,
+    raw_json::field,
+    respond,
+};
+use cairn_query::{At, ROWS_BYTES_MAX, ROWS_MAX};
+use cairn_search::Collection;
+
+/// How long a search waits until the index has all stored blocks, so that a client finds the asset
+/// that it just committed. BigchainDB updates its index in the commit.
+const INDEX_PATIENCE: Duration = Duration::from_secs(5);
+
+/// Marks a list that ended at a limit, so that other rows may match too.
+const INCOMPLETE: HeaderName = HeaderName::from_static("cairn-incomplete");
+
+/// `GET /api/v1/assets?search&limit`.
+pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
+    respond(with_words(&api, &uri, Collection::Assets).await)
+}
+
+/// `GET /api/v1/metadata?search&limit`.
+pub(super) async fn metadata(State(api): ApiState, uri: Uri) -> Response {
+    respond(with_words(&api, &uri, Collection::Metadata).await)
+}
+
+async fn with_words(
+    api: &Arc<Api>,
+    uri: &Uri,
+    collection: Collection,
+) -> Result<Response, ApiError> {
+    let parameters = Parameters::of(uri);
+    let words = Parameters::required("search", parameters.text("search")?)?;
+    let limit = parameters.integer("limit")?;
+    if words.is_empty() {
+        return Err(ApiError::SearchEmpty);
+    }
+    // BigchainDB treats a missing limit as 0, and MongoDB treats -5 as 5.
+    let most = match limit {
+        None | Some(0) => ROWS_MAX,
+        Some(limit) => usize::try_from(limit.unsigned_abs()).map_or(ROWS_MAX, |n| n.min(ROWS_MAX)),
+    };
+    // If the index is still behind, the result is returned with its height.
+    api.search.reaches(api.query.height(), INDEX_PATIENCE).await;
+    let search = Arc::clone(&api.search);
+    let answer = api.read(move |query| {
+        let At { height, found } = search.text(collection, &words, most)?;
+        let (mut text, mut is_complete) = (vec![b'['], found.is_complete);
+        for place in found.places {
+            if text.len() >= ROWS_BYTES_MAX {
+                is_complete = false;
+                break;
+            }
+            if let Some(row) = row(collection, &query.body_of(place)?) {
+                if text.len() > 1 {
+                    text.push(b',');
+                }
+                text.extend_from_slice(&row);
+            }
+        }
+        text.push(b']');
+        Ok(At { height, found: (text, is_complete) })
+    });
+    let At { height, found: (text, is_complete) } = answer.await?;
+    let mut response = at(height, json_text(StatusCode::OK, text));
+    if !is_complete {
+        response.headers_mut().insert(INCOMPLETE, HeaderValue::from_static("true"));
+    }
+    Ok(response)
+}
+
+/// The document in BigchainDB's collection for a transaction; `None` if it cannot be parsed.
+fn row(collection: Collection, transaction: &[u8]) -> Option<Vec<u8>> {
+    let (name, value) = match collection {
+        Collection::Assets => ("data", field(field(transaction, "asset")?, "data")?),
+        Collection::Metadata => ("metadata", field(transaction, "metadata")?),
+    };
+    let id = field(transaction, "id")?;
+    let name = format!("{{\"{name}\":");
+    Some([name.as_bytes(), value, b",\"id\":", id, b"}"].concat())
+}

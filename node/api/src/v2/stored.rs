@@ -1,0 +1,182 @@
+//! Parses stored transactions for responses. Free-form data is copied as text, so that its numbers
+//! do not change.
+
+use std::sync::Arc;
+
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, OutputReference, TransactionId},
+};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
+
+use super::{owners::Owners, schema};
+use cairn_query::{Query, StoreError, unreadable};
+
+/// JSON text as submitted; `None` for `null`.
+pub(crate) type Raw = Option<Box<RawValue>>;
+
+/// The parts of a committed transaction that responses contain.
+#[derive(Debug, Deserialize)]
+pub(crate) struct StoredTransaction {
+    pub(crate) id: TransactionId,
+    pub(crate) operation: String,
+    asset: Asset,
+    #[serde(default)]
+    pub(crate) metadata: Raw,
+    pub(crate) inputs: Vec<Input>,
+    pub(crate) outputs: Vec<Output>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Asset {
+    #[serde(default)]
+    id: Option<TransactionId>,
+    #[serde(default)]
+    data: Raw,
+}
+
+/// An input: the output that it spends, and the public keys that signed.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Input {
+    pub(crate) owners_before: Vec<String>,
+    pub(crate) fulfills: Option<Reference>,
+}
+
+/// A reference to an output.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
+#[schema(as = OutputReference)]
+pub(crate) struct Reference {
+    /// The transaction that created the output.
+    #[schema(value_type = schema::Id)]
+    pub(crate) transaction_id: TransactionId,
+    /// The index of the output in that transaction, from 0.
+    #[serde(deserialize_with = "index")]
+    pub(crate) output_index: u32,
+}
+
+/// An output and its owners.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Output {
+    pub(crate) amount: String,
+    pub(crate) public_keys: Vec<String>,
+    pub(crate) condition: Box<RawValue>,
+}
+
+/// BigchainDB accepts the index `-0`, which serde parses as a float.
+fn index<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
+    let text = Box::<RawValue>::deserialize(deserializer)?;
+    let digits = text.get().strip_prefix("-0").map_or(text.get(), |_| "0");
+    digits.parse().map_err(serde::de::Error::custom)
+}
+
+impl StoredTransaction {
+    /// Parses the bytes of the transaction at `place`.
+    pub(crate) fn of(bytes: &[u8], place: Place) -> Result<Self, StoreError> {
+        serde_json::from_slice(bytes).map_err(|error| unreadable(place, error))
+    }
+
+    /// Parses the transaction at `place`. Reads it from the store unless `body` has it.
+    pub(crate) fn at(
+        query: &Query,
+        place: Place,
+        body: Option<&Arc<[u8]>>,
+    ) -> Result<(Self, Arc<[u8]>), StoreError> {
+        let bytes = body.map_or_else(|| query.body_of(place), |body| Ok(Arc::clone(body)))?;
+        Ok((Self::of(&bytes, place)?, bytes))
+    }
+
+    /// The id of the asset that it creates or transfers.
+    pub(crate) fn asset(&self) -> TransactionId {
+        self.asset.id.unwrap_or(self.id)
+    }
+
+    /// The data of the asset that it creates.
+    pub(crate) fn data(self) -> Raw {
+        self.asset.data
+    }
+
+    /// The public keys that signed its inputs, each once, in order.
+    pub(crate) fn signers(&self) -> Vec<String> {
+        let mut keys: Vec<String> = Vec::new();
+        for key in self.inputs.iter().flat_map(|input| &input.owners_before) {
+            if !keys.contains(key) {
+                keys.push(key.clone());
+            }
+        }
+        keys
+    }
+
+    /// The total amount of its outputs.
+    pub(crate) fn amount(&self) -> u128 {
+        self.outputs.iter().map(Output::amount).sum()
+    }
+
+    /// References to its outputs.
+    pub(crate) fn references(&self) -> Vec<OutputReference> {
+        let indexes = (0..).take(self.outputs.len());
+        indexes.map(|index| OutputReference { transaction: self.id, index }).collect()
+    }
+}
+
+impl Output {
+    /// Whose signatures it needs.
+    pub(crate) fn owners(&self) -> Owners {
+        #[derive(Deserialize)]
+        struct Condition {
+            details: Owners,
+        }
+        let condition = serde_json::from_str::<Condition>(self.condition.get());
+        condition.map_or_else(|_| Owners::all_of(&self.public_keys), |it| it.details.simplified())
+    }
+
+    pub(crate) fn amount(&self) -> u128 {
+        self.amount.parse().unwrap_or_default()
+    }
+}
+
+/// The place and time of a decision.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = Moment)]
+pub(crate) struct DecisionTime {
+    /// The block's height.
+    #[schema(value_type = u64)]
+    pub(crate) height: Height,
+    /// The index in the block, from 0.
+    pub(crate) index: u32,
+    /// The block's time: Unix milliseconds, by its proposer's clock.
+    pub(crate) time_ms: u64,
+}
+
+impl DecisionTime {
+    /// The place and time of the transaction at `place`.
+    pub(crate) fn of(query: &Query, place: Place) -> Result<Self, StoreError> {
+        let time_ms = query.time_of(place.height)?;
+        Ok(Self { height: place.height, index: place.index, time_ms })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn free_form_data_is_unchanged() {
+        let text = br#"{"asset":{"data":{"n":1.50,"big":123456789012345678901234567890, "s":"\ud800"}},
+            "id":"0000000000000000000000000000000000000000000000000000000000000001",
+            "inputs":[{"fulfillment":"x","fulfills":{"output_index":-0,"transaction_id":"0000000000000000000000000000000000000000000000000000000000000002"},"owners_before":["a","a"]}],
+            "metadata":{"k":1E3},"operation":"CREATE","version":"2.0",
+            "outputs":[{"amount":"9000000000000000000","condition":{"uri":"u"},"public_keys":["a"]}]}"#;
+        let place = Place { height: Height(3), index: 4 };
+        let stored = StoredTransaction::of(text, place).unwrap();
+        assert_eq!(stored.metadata.as_ref().unwrap().get(), r#"{"k":1E3}"#);
+        assert_eq!(stored.inputs[0].fulfills.as_ref().unwrap().output_index, 0);
+        assert_eq!((stored.signers().len(), stored.amount()), (1, 9_000_000_000_000_000_000));
+        assert_eq!(stored.asset(), stored.id);
+        let data = stored.data().unwrap();
+        assert_eq!(data.get(), r#"{"n":1.50,"big":123456789012345678901234567890, "s":"\ud800"}"#);
+        let damaged = StoredTransaction::of(b"{}", place).unwrap_err().to_string();
+        assert!(damaged.contains("transaction 4 of block 3"), "{damaged}");
+    }
+}

@@ -1,0 +1,463 @@
+//! Builds, checks and commits blocks: applies the ledger's rules to a slice of the log and a store.
+//! Uses no clock and no network; waits only for the store.
+//!
+//! The path of a slice: [`prepare`] checks the transactions, many at once; [`Executor::take`] keeps
+//! them in the order of the log; [`Executor::build_block`] creates the next header for them, or
+//! [`Executor::examine`] checks the header of another validator; [`Executor::commit`] stores the
+//! decided block. A block that was executed for a vote is not executed again when it is stored.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use cairn_ledger::{
+    block::{self, Block, Body, FederationLink, Header, HeaderFault, Tip},
+    election::Electorate,
+    execution::{self, Candidate, Execution, candidates},
+    federation::{FederationTip, is_named},
+    ids::{BlockId, Height, Position, TransactionId},
+    limits::{BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX},
+    recovery::is_recovery,
+    transaction::Admitted,
+    vote::Certificate,
+};
+
+mod recovery;
+
+use cairn_consensus::machine::Verdict;
+use cairn_mesh::Peer;
+use cairn_order::Ordered;
+use cairn_store::{Store, StoreError};
+
+/// The maximum number of executed blocks, and of fetched bodies, for one height. At most two
+/// proposals per round are accepted, and few rounds fail.
+const KEPT_MAX: usize = 8;
+
+/// The number of positions by which a proposal may be ahead of this validator's log. The log may be
+/// late here, but after a block whose `order_to` no log ever reaches, no other could follow.
+const AHEAD_MAX: u64 = 10_000_000;
+
+/// An entry of the log whose transactions were checked independently of the state. The result is
+/// the same on every validator. Only [`prepare`] creates it.
+#[derive(Clone, Debug)]
+pub struct Prepared {
+    position: Position,
+    candidates: Vec<Candidate>,
+    bytes: usize,
+}
+
+impl Prepared {
+    /// The position in the log.
+    pub fn position(&self) -> Position {
+        self.position
+    }
+
+    /// An empty entry: the log has no further batches up to `position`.
+    pub fn nothing(position: Position) -> Self {
+        Self { position, candidates: Vec::new(), bytes: 0 }
+    }
+
+    /// The total size of its transactions.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+/// Checks entries of the log: parses the transactions strictly, and verifies all signatures in a
+/// batch. `known` returns a transaction that was checked before, by its exact bytes.
+pub fn prepare(
+    entries: &[Ordered],
+    known: impl Fn(&[u8]) -> Option<Arc<Admitted>>,
+) -> Vec<Prepared> {
+    let bodies: Vec<_> = entries.iter().map(|entry| entry.batch.transactions.as_slice()).collect();
+    let mut candidates = candidates(&bodies.concat(), known).into_iter();
+    entries
+        .iter()
+        .map(|entry| {
+            let transactions = &entry.batch.transactions;
+            Prepared {
+                position: entry.position,
+                candidates: candidates.by_ref().take(transactions.len()).collect(),
+                bytes: transactions.iter().map(|bytes| bytes.len()).sum(),
+            }
+        })
+        .collect()
+}
+
+/// Why a decided block could not be stored.
+#[derive(Debug, thiserror::Error)]
+pub enum CommitError {
+    /// The store failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The body is not available yet. Fetch it and try again.
+    #[error("the body of block {0} is not here yet")]
+    BodyMissing(BlockId),
+    /// The result of executing a certified block differs from its header: the state or the program
+    /// of this validator differs from that of two thirds of the validators. It must stop.
+    #[error("STATE_DIVERGED: block {height} is certified, but {what}")]
+    Diverged {
+        /// The block.
+        height: Height,
+        /// The difference.
+        what: String,
+    },
+}
+
+/// A block that was just stored.
+#[derive(Clone, Debug)]
+pub struct Stored {
+    /// The block.
+    pub block: Arc<Block>,
+    /// The tip for the next block.
+    pub tip: Tip,
+    /// The ids of its transactions, as far as they are readable.
+    pub ids: Vec<Option<TransactionId>>,
+    /// The federation for the next block.
+    pub federation: FederationTip,
+}
+
+/// A block that was executed on the tip.
+#[derive(Debug)]
+struct Executed {
+    candidates: Vec<Candidate>,
+    execution: Execution,
+    /// The federation after the block, and what the header must say about it.
+    federation: FederationTip,
+    link: Option<FederationLink>,
+}
+
+impl Executed {
+    /// Whether the header says what executing the block gives.
+    fn matches(&self, header: &Header) -> Result<(), HeaderFault> {
+        block::matches(header, &self.candidates, &self.execution)?;
+        match is_named(header, self.link.as_ref()) {
+            true => Ok(()),
+            false => Err(HeaderFault::Outcome("federation")),
+        }
+    }
+}
+
+/// Executes blocks on the tip of a store.
+pub struct Executor {
+    store: Arc<dyn Store>,
+    federation: FederationTip,
+    electorate: Electorate,
+    me: Peer,
+    log: VecDeque<Prepared>,
+    /// Blocks executed on the tip, oldest first.
+    executed: VecDeque<(BlockId, Executed)>,
+    /// Bodies from peers, oldest first.
+    fetched: VecDeque<(BlockId, Body)>,
+    #[cfg(feature = "planted-bugs")]
+    plant: Option<ExecutorPlant>,
+}
+
+/// A rule that a test can break, to show that the simulation detects it.
+#[cfg(feature = "planted-bugs")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExecutorPlant {
+    /// Accepts headers with any state root.
+    StateRootAfterVote,
+    /// Does not compare the outcomes of the transactions with the header.
+    TrustOutcomes,
+    /// Accepts a recovery although the validators that keep their keys are a quorum.
+    RecoveryWithQuorum,
+}
+
+impl std::fmt::Debug for Executor {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Executor({} entries, {} executed)", self.log.len(), self.executed.len())
+    }
+}
+
+impl Executor {
+    /// An executor for the store of a chain. `federation` is that after the last block, `me` the
+    /// proposer in the headers that it creates.
+    pub fn new(store: Arc<dyn Store>, federation: FederationTip, me: Peer) -> Self {
+        Self {
+            store,
+            electorate: federation.electorate(),
+            federation,
+            me,
+            log: VecDeque::new(),
+            executed: VecDeque::new(),
+            fetched: VecDeque::new(),
+            #[cfg(feature = "planted-bugs")]
+            plant: None,
+        }
+    }
+
+    /// Breaks a rule.
+    #[cfg(feature = "planted-bugs")]
+    pub fn plant(&mut self, plant: ExecutorPlant) {
+        self.plant = Some(plant);
+    }
+
+    /// Adds the next entries of the log. Entries that are already here or in a block are ignored.
+    pub fn take(&mut self, entries: impl IntoIterator<Item = Prepared>) {
+        let tip = self.store.tip().0.order;
+        for entry in entries {
+            if entry.position > self.end().max(tip) {
+                self.log.push_back(entry);
+            }
+        }
+    }
+
+    /// The position up to which the log was taken.
+    pub fn end(&self) -> Position {
+        self.log.back().map_or_else(|| self.store.tip().0.order, Prepared::position)
+    }
+
+    /// The size of the transactions that are not in a block yet.
+    pub fn bytes(&self) -> usize {
+        self.log.iter().map(Prepared::bytes).sum()
+    }
+
+    /// The number of transactions that are not in a block yet.
+    pub fn waiting(&self) -> usize {
+        self.log.iter().map(|entry| entry.candidates.len()).sum()
+    }
+
+    /// Whether there are transactions for a block.
+    pub fn has_work(&self) -> bool {
+        self.log.iter().any(|entry| !entry.candidates.is_empty())
+    }
+
+    /// Creates the header for the next slice of the log: as many complete entries as fit in a block.
+    /// `None` without transactions. `now_ms` is the time for the block.
+    pub fn build_block(&mut self, now_ms: u64) -> Result<Option<Header>, StoreError> {
+        if !self.has_work() {
+            return Ok(None);
+        }
+        let (mut candidates, mut bytes, mut to) = (Vec::new(), 0, None);
+        for entry in &self.log {
+            let count = candidates.len() + entry.candidates.len();
+            bytes += entry.bytes;
+            if count > BLOCK_TRANSACTIONS_MAX || bytes > BLOCK_BYTES_MAX {
+                break;
+            }
+            candidates.extend_from_slice(&entry.candidates);
+            to = Some(entry.position);
+        }
+        let to = to.expect("limits let at least one entry fit in a block");
+        let (tip, _) = self.store.tip();
+        let executed = self.execute(candidates, None)?;
+        let executed_here = (&*executed.candidates, &executed.execution);
+        let link = executed.link.clone();
+        let header = block::seal_with(link, (&tip, to), executed_here, self.me, now_ms);
+        self.keep(header.id(), executed);
+        Ok(Some(header))
+    }
+
+    /// Checks a proposed header, first with the transactions of the log, then with a body from a
+    /// peer. `now_ms` is compared with the time in the header; pass that time to skip the check.
+    ///
+    /// If executing the log's slice does not give what the header says, the log itself may be wrong:
+    /// the verdict is [`Verdict::Missing`], so that the body is requested from the proposer.
+    pub fn examine(&mut self, header: &Header, now_ms: u64) -> Result<Verdict, StoreError> {
+        let id = header.id();
+        let (tip, _) = self.store.tip();
+        #[cfg(feature = "planted-bugs")]
+        let tip = match self.plant {
+            Some(ExecutorPlant::StateRootAfterVote) => Tip { state_root: header.state_root, ..tip },
+            _ => tip,
+        };
+        if let Err(fault) = block::follows(&tip, header, header.time_ms) {
+            return Ok(Verdict::Invalid(fault.to_string()));
+        }
+        if is_recovery(header) {
+            return Ok(Verdict::Invalid("members approve a recovery, by signing it".to_owned()));
+        }
+        if header.order_to.0 > self.end().0.saturating_add(AHEAD_MAX) {
+            return Ok(Verdict::Invalid(
+                "its order_to is far beyond the end of the log".to_owned(),
+            ));
+        }
+        if block::follows(&tip, header, now_ms).is_err() {
+            return Ok(Verdict::Untimely);
+        }
+        self.execute_as(id, header)
+    }
+
+    fn execute_as(&mut self, id: BlockId, header: &Header) -> Result<Verdict, StoreError> {
+        if let Some(at) = self.executed.iter().position(|(block, _)| *block == id) {
+            // Blocks that are examined repeatedly are kept longer than others.
+            let again = self.executed.remove(at).expect("it is there");
+            self.executed.push_back(again);
+            return Ok(Verdict::Valid);
+        }
+        if let Some(candidates) = self.slice(header) {
+            let executed = self.execute(candidates, Some(header))?;
+            if self.check(header, &executed).is_ok() {
+                self.keep(id, executed);
+                return Ok(Verdict::Valid);
+            }
+        }
+        let Some((_, body)) = self.fetched.iter().find(|(block, _)| *block == id) else {
+            return Ok(Verdict::Missing);
+        };
+        let executed = self.execute(candidates(&body.clone(), |_| None), Some(header))?;
+        match self.check(header, &executed) {
+            Ok(()) => {
+                self.keep(id, executed);
+                Ok(Verdict::Valid)
+            }
+            Err(fault) => {
+                // The body may be wrong, so it is dropped after this use.
+                self.fetched.retain(|(block, _)| *block != id);
+                Ok(Verdict::Invalid(fault.to_string()))
+            }
+        }
+    }
+
+    fn check(&self, header: &Header, executed: &Executed) -> Result<(), HeaderFault> {
+        #[cfg(feature = "planted-bugs")]
+        if self.plant == Some(ExecutorPlant::TrustOutcomes) {
+            return Ok(());
+        }
+        executed.matches(header)
+    }
+
+    /// The transactions between two positions, if the log has been taken that far.
+    fn slice(&self, header: &Header) -> Option<Vec<Candidate>> {
+        let inside = self.log.iter().take_while(|entry| entry.position <= header.order_to);
+        (self.end() >= header.order_to)
+            .then(|| inside.flat_map(|entry| entry.candidates.iter().cloned()).collect())
+    }
+
+    /// `header` is `None` for a block that this validator builds.
+    fn execute(
+        &self,
+        candidates: Vec<Candidate>,
+        header: Option<&Header>,
+    ) -> Result<Executed, StoreError> {
+        let execution = self.run(&candidates)?;
+        let height = self.store.tip().0.height.next();
+        let (federation, link) = match header {
+            Some(header) if self.federation.is_kept_by(header) => (self.federation.clone(), None),
+            _ => self
+                .federation
+                .after(height, execution::committed(&candidates, &execution.outcomes)),
+        };
+        Ok(Executed { candidates, execution, federation, link })
+    }
+
+    fn run(&self, candidates: &[Candidate]) -> Result<Execution, StoreError> {
+        let view = self.store.view(&execution::reads_of(candidates, &self.electorate))?;
+        let state = self.store.tip().1;
+        Ok(execution::execute(view, &state, &self.electorate, candidates))
+    }
+
+    fn keep(&mut self, id: BlockId, executed: Executed) {
+        if self.executed.len() == KEPT_MAX {
+            self.executed.pop_front();
+        }
+        self.executed.push_back((id, executed));
+    }
+
+    fn executed(&self, id: &BlockId) -> Option<&Executed> {
+        self.executed.iter().find(|(block, _)| block == id).map(|(_, executed)| executed)
+    }
+
+    /// Adds a body that a peer or the journal has for a block. It is verified when the block is
+    /// examined. A newer one replaces it.
+    pub fn offer_body(&mut self, id: BlockId, body: Body) {
+        self.fetched.retain(|(block, _)| *block != id);
+        if self.fetched.len() == KEPT_MAX {
+            self.fetched.pop_front();
+        }
+        self.fetched.push_back((id, body));
+    }
+
+    /// The body of a proposed block or of the tip, for a peer that lacks it.
+    pub fn body_of(&self, id: &BlockId) -> Result<Option<Body>, StoreError> {
+        if let Some(Executed { candidates, .. }) = self.executed(id) {
+            return Ok(Some(candidates.iter().map(|one| Arc::clone(one.bytes())).collect()));
+        }
+        let (tip, _) = self.store.tip();
+        if tip.block != *id {
+            return Ok(None);
+        }
+        Ok(self.store.block(tip.height)?.map(|block| block.body.clone()))
+    }
+
+    /// Stores the decided block as it was executed for the vote. After a restart, it may have to be
+    /// executed first, with the transactions of the log or a fetched body.
+    pub fn commit(
+        &mut self,
+        header: &Header,
+        certificate: Certificate,
+    ) -> Result<Stored, CommitError> {
+        let id = header.id();
+        match self.execute_as(id, header)? {
+            Verdict::Valid => {}
+            // A wrong body does not mean that the block is wrong. If the state of this validator is
+            // wrong, the certified block from a peer will show it.
+            Verdict::Missing | Verdict::Invalid(_) | Verdict::Untimely => {
+                return Err(CommitError::BodyMissing(id));
+            }
+        }
+        let at = self.executed.iter().position(|(block, _)| *block == id);
+        let (_, executed) =
+            at.and_then(|at| self.executed.remove(at)).expect("a valid block was executed");
+        self.store_block(header.clone(), certificate, executed)
+    }
+
+    /// Stores a block that others decided. Its encoding and certificate were verified. Its
+    /// transactions are nevertheless parsed, checked and executed here, because a certificate
+    /// proves the decision and not the state of this validator.
+    pub fn commit_synced(&mut self, synced: &Block) -> Result<Stored, CommitError> {
+        let header = &synced.header;
+        let store = Arc::clone(&self.store);
+        let diverged = |what: String| {
+            store.suspect();
+            CommitError::Diverged { height: header.height, what }
+        };
+        let (tip, _) = self.store.tip();
+        // The voters have accepted its time.
+        block::follows(&tip, header, header.time_ms)
+            .map_err(|fault| diverged(fault.to_string()))?;
+        let executed = match is_recovery(header) {
+            true => self.execute_recovery(&synced.body).map_err(diverged)?,
+            false => self.execute(candidates(&synced.body, |_| None), Some(header))?,
+        };
+        executed.matches(header).map_err(|fault| diverged(fault.to_string()))?;
+        self.store_block(header.clone(), synced.certificate.clone(), executed)
+    }
+
+    fn store_block(
+        &mut self,
+        header: Header,
+        certificate: Certificate,
+        executed: Executed,
+    ) -> Result<Stored, CommitError> {
+        let Executed { candidates, execution, federation, link: _ } = executed;
+        let federation = federation.decided(&header);
+        let Execution { outcomes, changes } = execution;
+        let body = candidates.iter().map(|one| Arc::clone(one.bytes())).collect();
+        let ids = candidates.iter().map(id_of).collect();
+        let block = Arc::new(Block { header, body, outcomes, certificate });
+        self.store.commit(&block, &changes)?;
+        self.executed.clear();
+        self.fetched.clear();
+        let decided = block.header.order_to;
+        while self.log.front().is_some_and(|entry| entry.position <= decided) {
+            self.log.pop_front();
+        }
+        let tip = Tip::after(&block.header, changes.state.root());
+        if !Arc::ptr_eq(federation.record(), self.federation.record()) {
+            self.electorate = federation.electorate();
+            self.federation = federation.clone();
+        }
+        Ok(Stored { block, tip, ids, federation })
+    }
+}
+
+fn id_of(candidate: &Candidate) -> Option<TransactionId> {
+    match candidate {
+        Candidate::Admitted(transaction) => Some(transaction.id()),
+        Candidate::Refused { claimed_id, .. } => *claimed_id,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,144 @@
+//! Blocks are built, examined and stored, by two validators with stores in memory.
+
+use cairn_ledger::{execution::Outcome, ids::PublicKey};
+
+use super::*;
+use cairn_order::Batch;
+use cairn_store::memory::MemoryStore;
+use cairn_store::testing::{Federation, Signed, create, key};
+
+fn entry(position: u64, transactions: &[&Signed]) -> Ordered {
+    let transactions = transactions.iter().map(|one| Arc::clone(&one.bytes)).collect();
+    Ordered { position: Position(position), batch: Batch { transactions } }
+}
+
+fn executor(federation: &Federation, me: Peer) -> Executor {
+    let store = Arc::new(MemoryStore::new(&federation.genesis));
+    Executor::new(store, FederationTip::founded(&federation.genesis), me)
+}
+
+fn asset(note: &str) -> Signed {
+    let owner: PublicKey = key(1).public();
+    create(&key(1), note, &[(&[owner], 1)])
+}
+
+#[test]
+fn validators_accept_and_store_the_same_block() {
+    let federation = Federation::new(4);
+    let (one, two) = (asset("one"), asset("two"));
+    let entries = [entry(3, &[&one]), entry(5, &[]), entry(7, &[&two, &one])];
+    let mut tips = Vec::new();
+    let mut builder = executor(&federation, 0);
+    builder.take(prepare(&entries, |_| None));
+    let header = builder.build_block(1000).unwrap().unwrap();
+    assert_eq!((header.order_to, header.transactions, header.committed), (Position(7), 3, 2));
+    for me in 1..4 {
+        let mut examiner = executor(&federation, me);
+        examiner.take(prepare(&entries, |_| None));
+        assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Valid);
+        let Stored { block, tip, .. } =
+            examiner.commit(&header, federation.certify(&header)).unwrap();
+        assert_eq!(block.body.len(), 3);
+        assert!(!examiner.has_work());
+        assert_eq!(examiner.end(), Position(7));
+        tips.push(tip);
+        // A validator that is behind receives the complete block.
+        let mut synced = executor(&federation, me);
+        assert_eq!(&synced.commit_synced(&block).unwrap().tip, tips.last().unwrap());
+    }
+    assert!(tips.iter().all(|tip| *tip == tips[0]));
+}
+
+#[test]
+fn validators_agree_on_votes_and_on_the_one_that_would_conclude() {
+    let federation = Federation::new(4);
+    let election = federation.election(2, "go on elsewhere");
+    let votes = [0, 1, 3].map(|voter| federation.vote(&election, voter, None));
+    let entries = [entry(1, &[&election, &votes[0]]), entry(2, &[&votes[1], &votes[2]])];
+    let mut builder = executor(&federation, 0);
+    builder.take(prepare(&entries, |_| None));
+    let header = builder.build_block(1000).unwrap().unwrap();
+    assert_eq!((header.transactions, header.committed), (4, 3));
+    let mut examiner = executor(&federation, 1);
+    examiner.take(prepare(&entries, |_| None));
+    assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Valid);
+    let stored = examiner.commit(&header, federation.certify(&header)).unwrap();
+    let Outcome::Refused(why) = &stored.block.outcomes[3] else { panic!("it concludes") };
+    assert_eq!(why.code(), "ELECTION_CONCLUSION_UNSUPPORTED");
+    let mut synced = executor(&federation, 2);
+    assert_eq!(synced.commit_synced(&stored.block).unwrap().tip, stored.tip);
+}
+
+#[test]
+fn a_lying_log_is_found_out_and_the_body_of_a_peer_is_taken() {
+    let federation = Federation::new(4);
+    let (one, two) = (asset("one"), asset("two"));
+    let mut builder = executor(&federation, 0);
+    builder.take(prepare(&[entry(1, &[&one])], |_| None));
+    let header = builder.build_block(1000).unwrap().unwrap();
+    let mut examiner = executor(&federation, 1);
+    assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "no log yet");
+    examiner.take(prepare(&[entry(1, &[&two])], |_| None));
+    assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "another log");
+    examiner.offer_body(header.id(), vec![Arc::clone(&two.bytes)]);
+    assert!(matches!(examiner.examine(&header, 1000).unwrap(), Verdict::Invalid(_)));
+    examiner.offer_body(header.id(), builder.body_of(&header.id()).unwrap().unwrap());
+    assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Valid);
+}
+
+#[test]
+fn headers_that_do_not_follow_are_not_voted_for() {
+    let federation = Federation::new(4);
+    let one = asset("one");
+    let mut builder = executor(&federation, 0);
+    builder.take(prepare(&[entry(1, &[&one])], |_| None));
+    let header = builder.build_block(1000).unwrap().unwrap();
+    let wrong = [
+        Header { state_root: cairn_ledger::ids::Hash([1; 32]), ..header.clone() },
+        Header { height: Height(2), ..header.clone() },
+        Header { time_ms: 0, ..header.clone() },
+        Header { order_to: Position(1 << 40), ..header.clone() },
+    ];
+    for wrong in wrong {
+        let body = builder.body_of(&header.id()).unwrap().unwrap();
+        builder.offer_body(wrong.id(), body);
+        assert!(matches!(builder.examine(&wrong, 1000).unwrap(), Verdict::Invalid(_)), "{wrong:?}");
+    }
+    let late = Header { time_ms: 1_000_000, ..header.clone() };
+    assert_eq!(builder.examine(&late, 1000).unwrap(), Verdict::Untimely);
+    assert_eq!(builder.examine(&late, 990_000).unwrap(), Verdict::Valid, "by another clock");
+    let wrong = Header { outcomes_root: cairn_ledger::ids::Hash([1; 32]), ..header };
+    assert_eq!(builder.examine(&wrong, 1000).unwrap(), Verdict::Missing);
+}
+
+#[test]
+fn nothing_to_cut_without_a_transaction() {
+    let federation = Federation::new(4);
+    let mut builder = executor(&federation, 0);
+    assert_eq!(builder.build_block(1).unwrap(), None);
+    builder.take(prepare(&[entry(4, &[])], |_| None));
+    assert_eq!(builder.build_block(1).unwrap(), None);
+    assert_eq!(builder.end(), Position(4));
+}
+
+#[test]
+fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
+    use cairn_ledger::upgrade::{Consent, Upgrade};
+    let federation = Federation::new(1);
+    let member = federation.member(0);
+    let consents = vec![Consent::new(federation.genesis.chain(), 2, true, &member)];
+    let body = vec![Upgrade { protocol: 2, consents }.transaction(Height(0), &member).into()];
+    let entries = [Ordered { position: Position(1), batch: Batch { transactions: body.clone() } }];
+    for protocol in [1, 2] {
+        let mut executor = executor(&federation, 0);
+        executor.take(prepare(&entries, |_| None));
+        let (tip, candidates) = (executor.store.tip().0, candidates(&body, |_| None));
+        let execution = executor.run(&candidates).unwrap();
+        let header = match protocol {
+            1 => block::seal(&tip, Position(1), &candidates, &execution, 0, 1000),
+            _ => executor.build_block(1000).unwrap().unwrap(),
+        };
+        let stored = executor.commit(&header, federation.certify(&header)).unwrap();
+        assert_eq!(stored.federation.protocol(), protocol);
+    }
+}

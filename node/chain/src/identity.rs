@@ -1,0 +1,51 @@
+//! One signer for each consensus key, although a data directory can be copied or restored.
+//!
+//! The [journal](super::journal) refuses a second signature of the same kind for a height and round, but
+//! only if it holds the first one. The journal of a copied or restored data directory ends before
+//! signatures that left since. Two rules close that gap.
+//!
+//! # 1. No signature before peers were asked
+//!
+//! After each start a validator follows the chain without signing, and asks all connected peers for the
+//! newest signature of its own key that they have seen ([`SignatureCheck`]). It waits until the peers that
+//! answered have, together with its own, more than two thirds of the voting power. If one of them has a
+//! signature that the journal does not hold, the journal is old: nothing is signed at the height of that
+//! signature or below it, also after another restart ([`Journal::learn`](super::journal::Journal::learn)).
+//!
+//! *Safety.* What a validator signs goes to every peer, and it signs a height only after the one before was
+//! decided. So the signatures that an old journal lacks are at heights that are closed now, or none of the
+//! peers that answered has received them. The latter takes a validator that was cut off from all of these
+//! peers when it signed, and then lost its journal. It counts as one of the faulty validators that the
+//! voting rules tolerate, and whoever sees both signatures keeps them as evidence.
+//!
+//! *Liars.* A peer proves its answer with the signature itself. A liar can withhold what it has seen, and
+//! cannot keep a validator from signing.
+//!
+//! *Liveness.* Without votes of that many peers nothing can be decided anyway. A validator answers before it
+//! may sign itself, so validators that start together answer each other. One that has more than two
+//! thirds of the voting power by itself asks nobody.
+//!
+//! # 2. Two processes at the same time
+//!
+//! Peers detect two processes with one consensus key, keep the connection of the earlier one, and send
+//! a notice to both (`cairn_mesh::duplicate`). So the newer process gets no answers to its question, and
+//! signs nothing. A process that peers with more than a third of the voting power have notified stops
+//! signing (`duplicate`): one of these peers is honest.
+//!
+//! When the notices have expired, the process begins its era again, with the journal read from the disk
+//! and with rule 1. That is as safe as a restart: a peer answers only the process that has its connection,
+//! and two quorums share an honest peer. For the same reason a new era need not know of earlier notices.
+
+mod ask;
+mod duplicate;
+mod newest;
+mod signature_check;
+#[cfg(test)]
+mod tests;
+
+pub use self::duplicate::is_more_than_a_third;
+pub(super) use self::{
+    ask::{answer, ask_peers},
+    duplicate::{await_duplicate, await_no_duplicate},
+};
+pub use self::{newest::NewestSignatures, signature_check::SignatureCheck};

@@ -1,0 +1,71 @@
+//! A header with its certificate: the answer with which a peer proves which branch it is on.
+
+use bytes::Bytes;
+use cairn_ledger::{
+    block::{Block, Header},
+    encoding::{Reader, Writer},
+    ids::Height,
+    limits::{FRAME_BYTES_MAX, VALIDATORS_MAX},
+    validator_set::ValidatorSet,
+    vote::Certificate,
+};
+use cairn_mesh::{FORMER_MEMBER, Peer};
+use cairn_store::Store;
+
+use cairn_history::History;
+
+/// A header, and a certificate that is not verified yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CertifiedHeader {
+    /// The header.
+    pub header: Header,
+    /// The certificate that a peer gave for it.
+    pub certificate: Certificate,
+}
+
+impl CertifiedHeader {
+    /// The header and the certificate of a block.
+    pub fn of(block: &Block) -> Self {
+        Self { header: block.header.clone(), certificate: block.certificate.clone() }
+    }
+
+    /// Whether the certificate is for this header, and valid. `set` votes at its height.
+    pub fn is_decided_by(&self, set: &ValidatorSet) -> bool {
+        let Self { header, certificate } = self;
+        (certificate.height, certificate.block) == (header.height, header.id())
+            && certificate.verify_header(header, set).is_ok()
+    }
+
+    /// The bytes that are sent to a peer.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        writer.bytes(&self.header.encode()).raw(&self.certificate.encode(VALIDATORS_MAX));
+        writer.finish()
+    }
+
+    /// `None` if the bytes are malformed.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new("certified header", bytes);
+        let header = Header::decode(reader.bytes(FRAME_BYTES_MAX).ok()?).ok()?;
+        Some(Self { header, certificate: Certificate::decode(reader.rest(), VALIDATORS_MAX).ok()? })
+    }
+}
+
+/// The certified header at a height, or the last one if that is lower; no bytes without blocks. A former
+/// member gets none after the last recovery.
+pub(super) fn answer(
+    store: &dyn Store,
+    history: &History,
+    from: Peer,
+    at_most: Height,
+) -> Result<Bytes, String> {
+    let last = match from {
+        FORMER_MEMBER => history.recoveries().last().copied().unwrap_or_default(),
+        _ => store.tip().0.height,
+    };
+    if at_most.min(last) == Height(0) {
+        return Ok(Bytes::new());
+    }
+    let block = store.block(at_most.min(last)).map_err(|error| error.to_string())?;
+    Ok(block.map(|block| CertifiedHeader::of(&block).encode().into()).unwrap_or_default())
+}

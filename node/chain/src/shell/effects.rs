@@ -1,0 +1,529 @@
+//! A turn of the chain: takes an event, passes the resulting inputs to the machine, and runs their
+//! effects in order. Syncs the journal before it sends a message.
+
+use cairn_ledger::{recovery::is_recovery, vote::VoteKind};
+
+use super::*;
+use crate::executor::{CommitError, Stored};
+use cairn_consensus::message::{Evidence, SignedVote};
+use cairn_telemetry::metrics::value_of;
+
+const LOG_TARGET: &str = "cairn_node::chain::shell::effects";
+
+impl<H: Host> Chain<H> {
+    /// Starts the machine.
+    ///
+    /// # Errors
+    /// As [`Chain::turn`].
+    pub fn start(&mut self) -> Result<(), Fatal> {
+        let journal = self.signing.take_replay();
+        self.queue_input(Input::Start { journal });
+        self.drain()
+    }
+
+    /// Handles an event, and then everything that is due.
+    ///
+    /// # Errors
+    /// When continuing could violate a guarantee. The chain must not be used again.
+    pub fn turn(&mut self, event: Option<Event>) -> Result<(), Fatal> {
+        if let Some(event) = event {
+            self.take(event)?;
+            self.drain()?;
+        }
+        self.fire_timers()?;
+        self.catch_up()?;
+        self.drain()
+    }
+
+    /// The time until the next turn is due without an event.
+    pub fn next_deadline(&self) -> Option<Duration> {
+        let (timer, log) = (self.timers.next(), self.proposals.next());
+        let turn = self.pace.turn.map(|(at, ..)| at);
+        let at = [timer, log, self.decided.retry_at, turn].into_iter().flatten().min()?;
+        Some(at.saturating_sub(self.timers.now()))
+    }
+
+    fn take(&mut self, event: Event) -> Result<(), Fatal> {
+        match event {
+            Event::Message { from, message } => {
+                if let Message::Status(status) = &message {
+                    self.reports.claimed(from, status.height);
+                }
+                self.reports.received(&message);
+                self.queue_input(Input::Received { from, message });
+                Ok(())
+            }
+            Event::Peer(event) => {
+                self.peer_changed(event);
+                Ok(())
+            }
+            Event::Prepared(prepared) => self.log_grew(prepared),
+            Event::Body { header, body } => {
+                if let Some(body) = body {
+                    self.proposals.fetched(header.id());
+                    self.executor.offer_body(header.id(), body);
+                }
+                self.examine(*header, true)
+            }
+            Event::Blocks { from, height, blocks } => self.blocks_came(from, height, blocks),
+            Event::SignaturesChecked(seen) => self.signatures_checked(seen),
+            Event::Duplicate(why) => {
+                self.found_duplicate(why);
+                Ok(())
+            }
+            Event::Abstention(request) => self.answer_abstention(request),
+            Event::Stop | Event::DuplicateGone => Ok(()),
+        }
+    }
+
+    /// Queues an input for the machine, to be handled after the current effects.
+    pub(super) fn queue_input(&mut self, input: Input) {
+        self.inputs.push_back(input);
+    }
+
+    /// Handles all queued inputs, with all effects of one before the next.
+    fn drain(&mut self) -> Result<(), Fatal> {
+        while let Some(input) = self.inputs.pop_front().filter(|_| !self.is_over) {
+            let effects = self.machine.step(input);
+            self.perform(effects)?;
+        }
+        Ok(())
+    }
+
+    fn perform(&mut self, effects: Vec<Effect>) -> Result<(), Fatal> {
+        for effect in effects {
+            match effect {
+                Effect::Journal(record) => self.append_to_journal(&record)?,
+                Effect::Broadcast(message) => {
+                    self.sync_before_sending()?;
+                    self.host.broadcast(&message);
+                    self.record_own_vote(&message);
+                }
+                Effect::Send { to, message } => {
+                    self.sync_before_sending()?;
+                    self.host.send(to, &message);
+                }
+                Effect::Schedule { timer, after } => self.timers.schedule(timer, after),
+                Effect::Cancel(timer) => self.timers.cancel(&timer),
+                Effect::CancelAll => self.timers.cancel_rounds(),
+                Effect::BuildBlock { height, round } => self.build_block(height, round)?,
+                Effect::Examine { header, timely } => {
+                    if timely {
+                        self.proposals.accept_time(header.id());
+                    }
+                    self.examine(header, false)?;
+                }
+                Effect::FetchBody { header, from } => self.host.fetch_body(from, header),
+                Effect::FetchBlocks { from, height } => self.fetch_blocks(from, height),
+                Effect::Commit { header, certificate } => {
+                    self.history.check_trusted(&header)?;
+                    self.decided.block = Some((header, certificate));
+                    self.times.decision.decided = Some(Stopwatch::start());
+                    self.commit()?;
+                }
+                Effect::CommitSynced { from: _, header, certificate: _ } => {
+                    self.history.check_trusted(&header)?;
+                    self.times.decision.decided = Some(Stopwatch::start());
+                    self.commit_synced(header.id())?;
+                }
+                Effect::Evidence(evidence) => self.store_evidence(&evidence),
+                Effect::Alarm(alarm) => tracing::error!(
+                    target: LOG_TARGET, alarm, "what must not be was seen"
+                ),
+                Effect::Halt(text) => return Err(Fatal::Safety(text)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Records own votes, and the time of the vote for a block.
+    fn record_own_vote(&mut self, message: &Message) {
+        let Message::Vote(vote @ SignedVote { kind, block, height, .. }) = message else { return };
+        self.signing.precommits.add(vote);
+        self.reports.voted(*height);
+        if block.is_some() {
+            self.missed.voted(*height);
+            let left = match kind {
+                VoteKind::Prevote => &mut self.times.decision.prevoted,
+                VoteKind::Precommit => &mut self.times.decision.precommitted,
+            };
+            *left = Some(Stopwatch::start());
+        }
+    }
+
+    /// Checks an own signature against all earlier ones, then writes the record. Only records of a
+    /// signing machine are replayed after a crash, so nothing is written without signing.
+    fn append_to_journal(&mut self, record: &Record) -> Result<(), Fatal> {
+        let Some(journal) = self.signing.active_journal() else { return Ok(()) };
+        let signature = record.signed_by(self.me).map(OwnSignature::from);
+        // If the journal refuses a signature, it must not be sent, and the machine must not
+        // continue.
+        let written = journal.append(&record.encode(), signature);
+        if written.is_err() {
+            self.metrics.double_sign_refusals.inc();
+        }
+        Ok(written?)
+    }
+
+    /// A signature leaves only when its record is durable.
+    fn sync_before_sending(&mut self) -> Result<(), Fatal> {
+        #[cfg(feature = "planted-bugs")]
+        if self.plant == Some(cairn_consensus::machine::Plant::NoSyncBeforeSend) {
+            return Ok(());
+        }
+        self.sync()
+    }
+
+    pub(super) fn sync(&mut self) -> Result<(), Fatal> {
+        let Some(journal) = &mut self.signing.journal else { return Ok(()) };
+        let watch = Stopwatch::start();
+        if journal.has_unsynced() {
+            journal.sync()?;
+            self.metrics.fsync.with_label_values(&["journal"]).observe(watch.seconds());
+        }
+        Ok(())
+    }
+
+    /// Builds the next block, or waits a little for more transactions.
+    fn build_block(&mut self, height: Height, round: u32) -> Result<(), Fatal> {
+        // Later rounds are already late.
+        if round == 0
+            && let Some(wait) = self.pace.wait(self.executor.waiting(), self.timers.now())
+        {
+            self.pace.turn = Some((self.timers.now() + wait, height, round));
+            return Ok(());
+        }
+        let header = self.executor.build_block(self.reports.block_time())?;
+        if let Some(header) = &header {
+            self.proposals.saw(header.id(), self.timers.now());
+            self.examined(header)?;
+        }
+        self.queue_input(Input::BlockBuilt { height, round, header });
+        Ok(())
+    }
+
+    /// Handles a valid block: peers may request its body, and if the log does not store the body on
+    /// this validator's disk, the journal does.
+    fn examined(&mut self, header: &Header) -> Result<(), Fatal> {
+        let id = header.id();
+        let Some(body) = self.executor.body_of(&id)? else { return Ok(()) };
+        if (self.proposals.take_fetched(&id) || !self.host.is_log_durable())
+            && let Some(journal) = &mut self.signing.journal
+        {
+            journal.append_body(id, &body);
+        }
+        self.host.serve_body(id, body);
+        Ok(())
+    }
+
+    /// Stores the decided block when its body is available. After a restart, the log may need a
+    /// moment to provide it, and peers may be faster.
+    fn commit(&mut self) -> Result<(), Fatal> {
+        let Some((header, certificate)) = self.decided.block.take() else { return Ok(()) };
+        let watch = Stopwatch::start();
+        match self.executor.commit(&header, certificate.clone()) {
+            Ok(stored) => {
+                self.metrics.fsync.with_label_values(&["blocks"]).observe(watch.seconds());
+                self.metrics.certificates.inc();
+                if let Some(seen) = self.proposals.seen(&header.id()) {
+                    self.metrics.decision.observe(seen.watch.seconds());
+                }
+                self.stored(&stored, true)
+            }
+            Err(CommitError::BodyMissing(_)) => {
+                if let Some(from) = self.decided.retry(self.timers.now(), &self.connected) {
+                    self.host.fetch_blocks(from, header.height);
+                }
+                self.decided.block = Some((header, certificate));
+                Ok(())
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Examines a proposed block. While the log may still provide its body, there is no response
+    /// yet.
+    fn examine(&mut self, header: Header, asked_a_peer: bool) -> Result<(), Fatal> {
+        let id = header.id();
+        self.proposals.saw(id, self.timers.now());
+        let is_timely = self.proposals.is_timely(&id);
+        let now_ms = if is_timely { header.time_ms } else { self.reports.voting_time() };
+        let verdict = self.executor.examine(&header, now_ms)?;
+        if verdict == Verdict::Missing && !asked_a_peer {
+            self.proposals.expect(header, self.timers.now() + LOG_GRACE);
+            return Ok(());
+        }
+        match &verdict {
+            Verdict::Valid => {
+                self.metrics.proposals.with_label_values(&["valid"]).inc();
+                self.examined(&header)?;
+            }
+            Verdict::Invalid(why) => {
+                self.metrics.proposals.with_label_values(&["invalid"]).inc();
+                let (height, proposer) = (header.height.0, self.name(header.proposer));
+                tracing::warn!(
+                    target: LOG_TARGET, block = %id, height, proposer, why,
+                    "a proposal was not voted for"
+                );
+            }
+            Verdict::Untimely => {
+                self.metrics.proposals.with_label_values(&["invalid"]).inc();
+                let (height, proposer) = (header.height.0, self.name(header.proposer));
+                let ahead_ms = header.time_ms.saturating_sub(now_ms);
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    height,
+                    proposer,
+                    ahead_ms,
+                    "a proposal's time is ahead of the clocks here; look whether the clocks of both machines are right"
+                );
+            }
+            Verdict::Missing => self.metrics.proposals.with_label_values(&["missing"]).inc(),
+        }
+        self.queue_input(Input::Examined { block: id, verdict });
+        Ok(())
+    }
+
+    fn log_grew(&mut self, prepared: Vec<Prepared>) -> Result<(), Fatal> {
+        self.executor.take(prepared);
+        // Proposals that wait for the log come first, because they are older.
+        let end = self.executor.end();
+        for header in self.proposals.take_expected(|header, _| header.order_to <= end) {
+            self.examine(header, true)?;
+        }
+        self.queue_log_end();
+        self.commit()
+    }
+
+    pub(super) fn queue_log_end(&mut self) {
+        let (end, has_work) = (self.executor.end(), self.executor.has_work());
+        self.queue_input(Input::Ordered { end, has_work });
+    }
+
+    /// Executes delayed work: building a block, looking for the body of a decided one, and
+    /// proposals whose body the log did not provide in time, which the machine requests from a
+    /// peer.
+    fn catch_up(&mut self) -> Result<(), Fatal> {
+        if self.is_over {
+            return Ok(());
+        }
+        let now = self.timers.now();
+        // It may be delayed again, because more transactions may have arrived.
+        if let Some((_, height, round)) = self.pace.turn.take() {
+            self.build_block(height, round)?;
+        }
+        if self.decided.retry_at.take_if(|at| *at <= now).is_some() {
+            self.commit()?;
+        }
+        for header in self.proposals.take_expected(|_, until| until <= now) {
+            self.examine(header, true)?;
+        }
+        Ok(())
+    }
+
+    /// Handles a stored block: cleans up, and notifies all receivers. `decided_here` is whether
+    /// this validator saw it decided by votes.
+    fn stored(&mut self, stored: &Stored, decided_here: bool) -> Result<(), Fatal> {
+        let tip = stored.tip.clone();
+        self.decided.block = None;
+        let height = tip.height;
+        let signers = stored.block.certificate.signatures.iter().map(|(signer, _)| *signer);
+        self.reports.signed(height, signers);
+        let is_level = self.best_height() <= height;
+        self.missed.stored(height, decided_here, is_level, self.timers.now());
+        if let Some(journal) = &mut self.signing.journal {
+            journal.reset(height.next())?;
+        }
+        let proposed = self.proposals.seen(&tip.block);
+        self.proposals.clear();
+        let (count, waiting) = (stored.block.body.len(), self.executor.waiting());
+        self.pace.stored(proposed.map(|seen| seen.at), self.timers.now(), count, waiting);
+        let proposed = proposed.map(|seen| seen.watch);
+        let times = DecisionTimes { proposed, ..std::mem::take(&mut self.times.decision) };
+        self.host.stored(stored, &times, self.executor.bytes());
+        self.count(&stored.block);
+        self.host.release_log(tip.order);
+        let federation = &stored.federation;
+        if federation.changed() == height {
+            self.history.keep(&stored.block, federation);
+            let members = Arc::clone(self.history.tip().record());
+            self.is_over =
+                is_recovery(&stored.block.header) || !federation.record().has_members_of(&members);
+        }
+        if self.is_over {
+            return Ok(());
+        }
+        if federation.changed() == height {
+            self.history.set_tip(federation.clone());
+            self.host.admit_guests(federation);
+        }
+        self.queue_input(Input::Committed(tip.clone()));
+        self.update_signer(tip);
+        self.queue_log_end();
+        Ok(())
+    }
+
+    fn count(&mut self, block: &Block) {
+        let metrics = &self.metrics;
+        let header = &block.header;
+        if let Some(last) = self.times.last_stored.replace(Stopwatch::start()) {
+            metrics.block_interval.observe(last.seconds());
+        }
+        metrics.height.set(value_of(header.height.0));
+        metrics.rounds.observe(f64::from(block.certificate.round) + 1.0);
+        metrics.block_transactions.observe(f64::from(header.transactions));
+        metrics.committed.inc_by(u64::from(header.committed));
+        for outcome in &block.outcomes {
+            if let cairn_ledger::execution::Outcome::Refused(recorded) = outcome {
+                metrics.refused.with_label_values(&[recorded.code()]).inc();
+            }
+        }
+        for (index, validator) in (0u16..).zip(self.set.validators()) {
+            if block.certificate.signatures.iter().all(|(signer, _)| *signer != index) {
+                metrics.votes_missing.with_label_values(&[&validator.name]).inc();
+            }
+        }
+        tracing::debug!(
+            target: LOG_TARGET,
+            height = header.height.0,
+            round = block.certificate.round,
+            transactions = header.transactions,
+            committed = header.committed,
+            "a block is stored"
+        );
+    }
+
+    fn peer_changed(&mut self, event: PeerEvent) {
+        match event {
+            PeerEvent::Connected(peer) => {
+                self.connected.insert(peer);
+                self.queue_input(Input::PeerConnected(peer));
+            }
+            PeerEvent::Disconnected(peer) => {
+                self.connected.remove(&peer);
+                self.reports.disconnected(peer);
+                self.queue_input(Input::PeerDisconnected(peer));
+            }
+        }
+        self.metrics.peers_connected.set(value_of(self.connected.len()));
+    }
+
+    fn fetch_blocks(&mut self, from: Peer, height: Height) {
+        // The last response may contain further blocks.
+        if self.offer_synced(height) {
+            return;
+        }
+        self.host.fetch_blocks(from, height);
+    }
+
+    fn blocks_came(&mut self, from: Peer, height: Height, blocks: Vec<Block>) -> Result<(), Fatal> {
+        // The machine has decided the block and lacks only its body.
+        if let Some((header, _)) = &self.decided.block {
+            let id = header.id();
+            let Some(block) = blocks.iter().find(|block| block.header.id() == id) else {
+                return Ok(());
+            };
+            if block.certificate.verify_by(&self.set).is_err() {
+                return Ok(());
+            }
+            let stored = self.executor.commit_synced(block)?;
+            return self.stored(&stored, true);
+        }
+        self.block_sync.receive(from, blocks, &self.set);
+        if !self.offer_synced(height) {
+            self.queue_input(Input::Unanswered { from });
+        }
+        Ok(())
+    }
+
+    /// Passes the block of a height to the machine, if the response of a peer contains it.
+    fn offer_synced(&mut self, height: Height) -> bool {
+        let next = self.block_sync.take(height);
+        let Some((from, block)) = next.filter(|(from, block)| self.may_offer(*from, block)) else {
+            self.block_sync.discard();
+            return false;
+        };
+        let (header, certificate) = (block.header.clone(), block.certificate.clone());
+        self.block_sync.offer(block);
+        self.queue_input(Input::Certified { from, header, certificate });
+        true
+    }
+
+    /// Applies the rules for recoveries, which the machine does not know.
+    fn may_offer(&self, from: Peer, block: &Block) -> bool {
+        let height = block.header.height;
+        if height != self.machine.tip().height.next() {
+            // A recovery counts against an ordinary block of its height.
+            return !self.history.recoveries().contains(&height);
+        }
+        // Its signatures alone do not make it valid, and a certified block that is not ends the
+        // process.
+        if is_recovery(&block.header)
+            && let Err(why) = self.executor.check_recovery(block)
+        {
+            let from = self.name(from);
+            tracing::warn!(
+                target: LOG_TARGET, height = height.0, from, why, "a recovery was refused"
+            );
+            return false;
+        }
+        true
+    }
+
+    fn commit_synced(&mut self, id: BlockId) -> Result<(), Fatal> {
+        let Some(block) = self.block_sync.take_offered(id) else {
+            return Err(Fatal::Bug(
+                "a decided block was never received, which is a bug".to_owned(),
+            ));
+        };
+        let stored = self.executor.commit_synced(&block)?;
+        self.metrics.sync_blocks.inc();
+        self.stored(&stored, false)
+    }
+
+    fn name(&self, validator: Peer) -> &str {
+        let known = self.set.validators().get(usize::from(validator));
+        known.map_or("nobody", |validator| &validator.name)
+    }
+
+    fn store_evidence(&mut self, evidence: &Evidence) {
+        let (kind, validator, height) = match evidence {
+            Evidence::Votes(two) => ("votes", two.0.validator, two.0.height),
+            Evidence::Proposals(two) => ("proposals", two.0.validator, two.0.header.height),
+        };
+        let validator = self.name(validator);
+        tracing::error!(
+            target: LOG_TARGET,
+            alarm = kind,
+            validator,
+            height = height.0,
+            "a validator signed two things"
+        );
+        self.metrics.evidence.with_label_values(&[kind]).inc();
+        if let Err(error) = self.host.keep_evidence(evidence) {
+            tracing::error!(target: LOG_TARGET, %error, "the evidence could not be kept");
+        }
+    }
+
+    fn fire_timers(&mut self) -> Result<(), Fatal> {
+        while let Some(timer) = self.timers.take_expired() {
+            self.queue_input(Input::TimerFired(timer));
+            self.drain()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn best_height(&self) -> Height {
+        self.reports.height().max(self.block_sync.certified())
+    }
+}
+
+pub(super) fn new_machine(
+    set: &Arc<ValidatorSet>,
+    me: Peer,
+    signer: Option<SigningKey>,
+    tip: Tip,
+) -> Machine {
+    let me = (usize::from(me) < set.validators().len()).then_some(me);
+    Machine::new(set.clone(), me, signer, tip, Timeouts::default())
+}

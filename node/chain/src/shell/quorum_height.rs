@@ -1,0 +1,195 @@
+//! The height of the chain according to a quorum: a validator has to know it before it answers that
+//! something is *not* in the ledger.
+//!
+//! A transaction is reported as committed once validators with more than two thirds of the voting power
+//! have precommitted its block. Any two such sets share an honest validator, which has stored the
+//! block or is deciding its height. So a validator that asks a quorum, and stores the highest block of
+//! the answers, has all transactions that were reported before it asked. (Raft's read index is the
+//! same idea: Ongaro's dissertation, 6.4.)
+//!
+//! Any quorum will do, so the one with the lowest answers counts. A liar that names too high a block
+//! gains no more than by silence.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use cairn_ledger::{
+    encoding::{DecodeError, Reader, Writer},
+    ids::Height,
+    validator_set::ValidatorSet,
+    vote::is_quorum,
+};
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use tokio::sync::{Mutex, watch};
+
+use super::{ChainStatus, peers::Request};
+use cairn_base::clock::Stopwatch;
+use cairn_mesh::{Channel, Mesh, Peer};
+
+/// The timeout of a request to a peer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
+/// Asks a quorum for the height of the chain. Concurrent callers share one request.
+pub struct QuorumHeightReader {
+    mesh: Arc<Mesh>,
+    set: Arc<ValidatorSet>,
+    me: Peer,
+    status: watch::Receiver<ChainStatus>,
+    since: Stopwatch,
+    last: Mutex<CachedHeight>,
+}
+
+/// The last response of a quorum.
+#[derive(Clone, Copy, Default)]
+struct CachedHeight {
+    /// The time of the request, by [`QuorumHeightReader::since`].
+    asked: Duration,
+    found: Option<Height>,
+}
+
+impl std::fmt::Debug for QuorumHeightReader {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "QuorumHeightReader(validator {})", self.me)
+    }
+}
+
+impl QuorumHeightReader {
+    /// The reader of validator `me`, whose own height is in `status`.
+    pub fn new(
+        mesh: Arc<Mesh>,
+        set: Arc<ValidatorSet>,
+        me: Peer,
+        status: watch::Receiver<ChainStatus>,
+    ) -> Self {
+        let (since, last) = (Stopwatch::start(), Mutex::default());
+        Self { mesh, set, me, status, since, last }
+    }
+
+    /// A height that is not below any block that was reported as committed before this call. `None`
+    /// when no quorum responds within a second.
+    pub async fn highest(&self) -> Option<Height> {
+        let came = self.since.elapsed();
+        let mut last = self.last.lock().await;
+        // A request that was sent before this call may not cover what the caller knows.
+        if last.asked <= came {
+            let asked = self.since.elapsed();
+            *last = CachedHeight { asked, found: self.ask().await };
+        }
+        last.found
+    }
+
+    async fn ask(&self) -> Option<Height> {
+        let request = Request::QuorumHeight.encode();
+        let peers = self.mesh.connected().into_iter();
+        let mut answers: FuturesUnordered<_> = peers
+            .map(|peer| {
+                let asked = self.mesh.ask(peer, Channel::Blocks, request.clone(), ANSWER_WITHIN);
+                async move { (peer, asked.await.ok().and_then(|bytes| decode(&bytes).ok())) }
+            })
+            .collect();
+        let mut status = self.status.clone();
+        let own = heard_of(&status.borrow());
+        let mut heard: Vec<_> = own.map(|height| (self.me, height)).into_iter().collect();
+        loop {
+            let found = highest_of_a_quorum(&self.set, &heard);
+            // Further answers matter only while the block is not stored here.
+            if found.is_some_and(|height| height <= status.borrow_and_update().tip.height) {
+                return found;
+            }
+            tokio::select! {
+                answer = answers.next() => match answer {
+                    Some((peer, height)) => heard.extend(height.map(|height| (peer, height))),
+                    None => return found,
+                },
+                Ok(()) = status.changed(), if found.is_some() => {}
+            }
+        }
+    }
+}
+
+/// The lowest height that no answer of some quorum exceeds.
+fn highest_of_a_quorum(set: &ValidatorSet, answers: &[(Peer, Height)]) -> Option<Height> {
+    let power = |peer: Peer| set.validators().get(usize::from(peer)).map_or(0, |it| it.power);
+    let mut answers = answers.to_vec();
+    answers.sort_unstable_by_key(|(_, height)| *height);
+    let mut heard = 0;
+    answers.into_iter().find_map(|(peer, height)| {
+        heard += power(peer);
+        is_quorum(heard, set.total_power()).then_some(height)
+    })
+}
+
+/// The highest block that this validator may have precommitted; `None` if it does not vote.
+fn heard_of(status: &ChainStatus) -> Option<Height> {
+    let tip = status.tip.height;
+    let highest = if status.round.is_some() { tip.next() } else { tip };
+    status.signing.then_some(highest)
+}
+
+/// The response of a validator.
+pub(super) fn answer(status: &ChainStatus) -> Result<Bytes, String> {
+    let height = heard_of(status).ok_or("this validator does not vote")?;
+    let mut writer = Writer::default();
+    writer.u64(height.0);
+    Ok(writer.finish().into())
+}
+
+fn decode(bytes: &[u8]) -> Result<Height, DecodeError> {
+    let mut reader = Reader::new("quorum_height", bytes);
+    let height = Height(reader.u64()?);
+    reader.finish()?;
+    Ok(height)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::{block::Tip, ids::ChainId};
+
+    use super::*;
+
+    #[test]
+    fn neither_one_validator_nor_a_guest_raises_the_height() {
+        let federation = cairn_store::testing::Federation::new(4);
+        #[rustfmt::skip]
+        let table = [
+            (&[(0, 5), (1, 5)][..],               None,     "two of four"),
+            (&[(0, 5), (1, 5), (4, 5)],           None,     "a guest has no power"),
+            (&[(0, 5), (1, 6), (2, 5)],           Some(6),  "one of three may be the only honest signer"),
+            (&[(0, 5), (1, 99), (2, 6), (3, 5)],  Some(6),  "the other three are a quorum"),
+            (&[(0, 5), (4, 99), (2, 5), (3, 5)],  Some(5),  "a guest lies"),
+        ];
+        for (answers, expected, why) in table {
+            let answers: Vec<_> = answers.iter().map(|(peer, it)| (*peer, Height(*it))).collect();
+            let found = highest_of_a_quorum(federation.genesis.set(), &answers);
+            assert_eq!(found, expected.map(Height), "{why}");
+        }
+    }
+
+    #[test]
+    fn a_validator_reports_the_height_it_may_have_precommitted() {
+        #[rustfmt::skip]
+        let table = [
+            // round, signing, response
+            (None,    true,  Some(Height(0))),
+            (Some(0), true,  Some(Height(1))),
+            (Some(3), true,  Some(Height(1))),
+            (None,    false, None),
+            (Some(0), false, None),
+        ];
+        for (round, signing, says) in table {
+            let tip = Tip::genesis(ChainId([7; 32]));
+            let status = ChainStatus {
+                tip,
+                round,
+                best_peer: Height(9),
+                signing,
+                not_signing_because: None,
+                signs_from: None,
+                takes_part: true,
+            };
+            let reported = answer(&status).ok().map(|bytes| decode(&bytes).unwrap());
+            assert_eq!(reported, says, "{round:?} {signing}");
+        }
+        assert!(decode(&[0; 7]).is_err() && decode(&[0; 9]).is_err());
+    }
+}

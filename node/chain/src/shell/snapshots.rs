@@ -1,0 +1,160 @@
+//! Answers a validator that joins from a snapshot. Its side is `node::join`.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_ledger::{
+    encoding::{DecodeError, Reader, Writer},
+    ids::Height,
+};
+use cairn_store::{Store, StoreError, embedded::IdRange};
+use sha2::{Digest, Sha256};
+use tokio::sync::Semaphore;
+
+use cairn_history::History;
+
+/// The number of answers that are computed at the same time, so that votes get a core, too.
+const ANSWERS_AT_ONCE: usize = 2;
+
+/// A request of a validator that joins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SnapshotRequest {
+    /// The [`Offer`] of the peer.
+    Offer,
+    /// The first block after this height that changed the federation.
+    ChangeAfter(Height),
+    /// The first block after this height that changed more than elections, or else the last change: the
+    /// open elections before it with their length, then the block. From protocol 3 on.
+    StepAfter(Height),
+    /// A chunk of the snapshot after a block; no bytes if it would be too large.
+    Chunk(Height, IdRange),
+    /// The SHA-256 of that.
+    ChunkHash(Height, IdRange),
+}
+
+impl SnapshotRequest {
+    pub(super) fn write(self, writer: &mut Writer) -> &mut Writer {
+        match self {
+            Self::Offer => writer.u8(0),
+            Self::ChangeAfter(height) => writer.u8(1).u64(height.0),
+            Self::StepAfter(height) => writer.u8(4).u64(height.0),
+            Self::Chunk(height, range) => range.write(writer.u8(2).u64(height.0)),
+            Self::ChunkHash(height, range) => range.write(writer.u8(3).u64(height.0)),
+        }
+    }
+
+    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(match reader.u8()? {
+            0 => Self::Offer,
+            1 => Self::ChangeAfter(Height(reader.u64()?)),
+            2 => Self::Chunk(Height(reader.u64()?), IdRange::read(reader)?),
+            3 => Self::ChunkHash(Height(reader.u64()?), IdRange::read(reader)?),
+            4 => Self::StepAfter(Height(reader.u64()?)),
+            _ => return Err(reader.malformed()),
+        })
+    }
+}
+
+/// What a peer that gives snapshots says about its ledger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Offer {
+    /// Its last block.
+    pub height: Height,
+    /// The last block that changed the federation.
+    pub changed: Height,
+    /// The approximate number of outputs, spent or not.
+    pub outputs: u64,
+}
+
+impl Offer {
+    fn encode(self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        writer.u64(self.height.0).u64(self.changed.0).u64(self.outputs);
+        writer.finish()
+    }
+
+    /// Reads the answer of a peer.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("offer of a snapshot", bytes);
+        let (height, changed) = (Height(reader.u64()?), Height(reader.u64()?));
+        Ok(Self { height, changed, outputs: reader.u64()? })
+    }
+}
+
+/// Serves snapshots of a store.
+pub(super) struct SnapshotServer {
+    store: Arc<dyn Store>,
+    history: Arc<History>,
+    permits: Arc<Semaphore>,
+}
+
+impl SnapshotServer {
+    pub(super) fn new(store: Arc<dyn Store>, history: Arc<History>) -> Self {
+        Self { store, history, permits: Arc::new(Semaphore::new(ANSWERS_AT_ONCE)) }
+    }
+
+    pub(super) async fn answer(&self, request: SnapshotRequest) -> Result<Bytes, String> {
+        // The catch-up of a peer waits for an offer, which takes no time.
+        let permit = match request {
+            SnapshotRequest::Offer => None,
+            _ => Arc::clone(&self.permits).acquire_owned().await.ok(),
+        };
+        let (store, history) = (Arc::clone(&self.store), Arc::clone(&self.history));
+        let answer = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            answer(&*store, &history, request)
+        });
+        let answer = answer.await.map_err(|_| "reading the store failed".to_owned())?;
+        answer.map(Bytes::from).map_err(|error| error.to_string())
+    }
+}
+
+fn answer(
+    store: &dyn Store,
+    history: &History,
+    request: SnapshotRequest,
+) -> Result<Vec<u8>, StoreError> {
+    let store = store.embedded();
+    let store =
+        store.ok_or_else(|| StoreError::Foreign("its store has no snapshots".to_owned()))?;
+    let chunk = |height, range| store.chunk(height, range).map(Option::unwrap_or_default);
+    let (changed, founders) = (history.tip().changed(), history.era().set.founders());
+    let block = |height| -> Result<_, StoreError> {
+        Ok(store.block(height)?.map(|block| block.encode(founders)).unwrap_or_default())
+    };
+    match request {
+        SnapshotRequest::Offer => {
+            let (height, outputs) = (store.tip().0.height, store.output_count());
+            Ok(Offer { height, changed, outputs }.encode())
+        }
+        SnapshotRequest::ChangeAfter(after) => block(first_change(store, after, changed)?),
+        SnapshotRequest::StepAfter(after) => {
+            let Some((height, elections)) = history.step_after(after) else {
+                return Ok(Vec::new());
+            };
+            let mut writer = Writer::default();
+            writer.bytes(&elections).raw(&block(height)?);
+            Ok(writer.finish())
+        }
+        SnapshotRequest::Chunk(height, range) => chunk(height, range),
+        SnapshotRequest::ChunkHash(height, range) => {
+            Ok(Sha256::digest(chunk(height, range)?).to_vec())
+        }
+    }
+}
+
+/// The first block after a height that changed the federation, by bisection. `last` is the last one.
+fn first_change(store: &dyn Store, after: Height, last: Height) -> Result<Height, StoreError> {
+    // No change lies after `after` and up to `unchanged`.
+    let (mut unchanged, mut first) = (after, last);
+    while unchanged.0.saturating_add(1) < first.0 {
+        let middle = Height(unchanged.0.midpoint(first.0));
+        // Each header names the change before it.
+        let changed = store.header(middle)?.and_then(|header| header.last_change());
+        match changed.filter(|changed| *changed > after) {
+            Some(changed) => first = changed,
+            None => unchanged = middle,
+        }
+    }
+    Ok(first)
+}

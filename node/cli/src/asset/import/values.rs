@@ -1,0 +1,420 @@
+//! Decides what the values of a column are. A spreadsheet does not say it: `1,234` is a thousand in one
+//! country and a little more than one in another. What is ambiguous is a doubt, never a guess.
+
+use std::{
+    collections::{HashMap, HashSet},
+    ops::Range,
+};
+
+use super::{
+    cells::{Cell, Origin},
+    days::{DateOrder, date, fraction},
+    names::Meaning,
+    numbers::{Decimal, is_number, is_shortened, rare_number, stated_number},
+};
+use crate::json::Json;
+
+/// What spreadsheets of several languages save in place of a result.
+const ERRORS: &str = "#N/A #DIV/0! #REF! #VALUE! #NAME? #NUM! #NULL! #SPILL! #CALC! #ERROR! #NV #WERT! \
+    #BEZUG! #ZAHL! #VALEUR! #NOM? #NOMBRE! #N/D #¡VALOR! #¡REF! #¡DIV/0! #¿NOMBRE? #VALOR! #VALORE! #RIF! \
+    #N/B #WAARDE! #Н/Д #ЗНАЧ! #ДЕЛ/0! #ССЫЛКА!";
+
+/// What people write for a number that is missing.
+const MISSING: [&str; 12] =
+    ["\\N", "-", "–", "n/a", "na", "nan", "null", "none", "nil", "unknown", "tbd", "k.a."];
+
+/// The numbers of spreadsheets for the days from 1990 to 2040.
+const RECENT_DAYS: Range<u32> = 32_874..51_136;
+
+/// What the values of a column become.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Text,
+    /// Of each value its own, which a workbook has.
+    Own,
+    Number(Decimal),
+    Date(DateOrder),
+    Boolean,
+}
+
+/// What decides where the values do not.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Hints {
+    pub(super) decimal: Option<Decimal>,
+    pub(super) date: Option<DateOrder>,
+    /// Whether timestamps such as `2026-12-31 18:30:00` stay texts under another order. They do where the
+    /// released `--date` has made assets with such texts.
+    pub(super) keeps_timestamps: bool,
+    pub(super) meaning: Meaning,
+    /// Whether `--number` names the column.
+    pub(super) is_number: bool,
+    /// Whether `--date` names the column.
+    pub(super) is_date: bool,
+}
+
+/// Why a column has no kind. `--text` decides every doubt.
+#[derive(Debug)]
+pub(super) struct Doubt {
+    pub(super) why: String,
+    /// Whether `--number` decides it too.
+    pub(super) may_be_number: bool,
+    /// Whether `--empty` removes the doubtful value.
+    pub(super) may_be_empty: bool,
+    /// The values of `--date` that decide it.
+    pub(super) orders: Vec<DateOrder>,
+}
+
+/// A text, and the number of its row.
+type Text<'a> = (u64, &'a str);
+
+impl Kind {
+    /// The value; `None` for an empty cell.
+    pub(super) fn json(self, cell: &Cell) -> Option<Json> {
+        let text = cell.shown();
+        let typed = match (self, cell) {
+            (_, Cell::Empty) => return None,
+            (Self::Text, _) => None,
+            (_, Cell::Typed(value)) => Some(value.clone()),
+            (Self::Own, _) => None,
+            (Self::Boolean, _) => Some(Json::Bool(text.eq_ignore_ascii_case("true"))),
+            (Self::Number(decimal), _) => stated_number(text, decimal).map(Json::Number),
+            (Self::Date(order), _) => date(text, order).map(Json::String),
+        };
+        Some(typed.unwrap_or_else(|| text.into()))
+    }
+}
+
+impl Doubt {
+    fn of((row, value): Text<'_>, what: &str) -> Self {
+        let why = format!("row {row}: {value:?} {what}");
+        Self { why, may_be_number: false, may_be_empty: is_missing(value), orders: Vec::new() }
+    }
+
+    fn or_date(text: Text<'_>, what: &str, orders: &[DateOrder]) -> Self {
+        Self { orders: orders.to_vec(), ..Self::of(text, what) }
+    }
+
+    fn or_number(text: Text<'_>, what: &str) -> Self {
+        Self { may_be_number: true, ..Self::of(text, what) }
+    }
+}
+
+/// The kind of the filled cells of a column together, each with the number of its row.
+pub(super) fn kind_of(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
+    let kind = kind_of_all(cells, hints)?;
+    if kind != Kind::Text {
+        return Ok(kind);
+    }
+    // A row that turns earlier values into texts would change the assets of a shorter version of the file.
+    let first = |is_it: fn(&Cell) -> bool| cells.iter().position(|(_, cell)| is_it(cell));
+    let text = first(|cell| matches!(cell, Cell::Text(..))).unwrap_or(0);
+    let formatted = first(|cell| matches!(cell, Cell::Text(_, Origin::Formatted)));
+    let other = first(|cell| !is_boolean(cell.shown()));
+    let ends = [formatted, other, Some(text), Some(text + 1), Some(1)];
+    for end in ends.into_iter().flatten().filter(|end| (1..cells.len()).contains(end)) {
+        let Ok(earlier) = kind_of_all(&cells[..end], hints) else { continue };
+        if cells[..end].iter().any(|(_, cell)| earlier.json(cell) != kind.json(cell)) {
+            let mut doubt = Doubt::of(
+                (cells[end].0, cells[end].1.shown()),
+                "is a text, and the values above it are not",
+            );
+            doubt.may_be_number = cells.iter().all(|(_, cell)| is_stated_number(cell.shown()));
+            if let Kind::Date(order) = earlier
+                && cells.iter().all(|(_, cell)| date(cell.shown(), order).is_some())
+            {
+                doubt.orders.push(order);
+            }
+            return Err(doubt);
+        }
+    }
+    Ok(kind)
+}
+
+/// Whether only `--date` shows that these texts are dates and no codes.
+pub(super) fn may_be_codes(texts: &[Text<'_>], meaning: Meaning) -> bool {
+    matches!(orders_of(texts)[..], [order] if versions(texts, order, meaning).is_some())
+}
+
+/// The orders in which all texts are dates.
+pub(super) fn orders_of(texts: &[Text<'_>]) -> Vec<DateOrder> {
+    let of_all = |order: &DateOrder| texts.iter().all(|(_, text)| date(text, *order).is_some());
+    DateOrder::ALL.into_iter().filter(|order| !texts.is_empty() && of_all(order)).collect()
+}
+
+pub(super) fn is_missing(text: &str) -> bool {
+    MISSING.iter().any(|it| it.eq_ignore_ascii_case(text))
+}
+
+fn is_boolean(text: &str) -> bool {
+    ["true", "false"].iter().any(|it| it.eq_ignore_ascii_case(text))
+}
+
+/// Whether a text is like `01067`.
+fn is_padded(text: &str) -> bool {
+    text.len() > 1 && text.starts_with('0') && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn kind_of_all(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
+    let select = |is_wanted: fn(&Cell) -> bool| -> Vec<Text<'_>> {
+        let wanted = cells.iter().filter(|(_, cell)| is_wanted(cell));
+        wanted.map(|(row, cell)| (*row, cell.shown())).collect()
+    };
+    let texts = select(|cell| matches!(cell, Cell::Text(..)));
+    let numbers = select(|cell| matches!(cell, Cell::Typed(Json::Number(_))));
+    let times = select(|cell| matches!(cell, Cell::Typed(Json::String(_))));
+    let formatted = select(|cell| matches!(cell, Cell::Text(_, Origin::Formatted)));
+    if hints.is_number {
+        return if texts.is_empty() { Ok(Kind::Own) } else { stated_numbers(&texts, hints) };
+    }
+    if let (Some(number), false) = (numbers.first(), times.is_empty()) {
+        return Err(Doubt::or_number(*number, "is a number, and others are dates or times"));
+    }
+    let is_serial = |(_, cell): &(u64, &Cell)| {
+        let days = cell.shown().split(['.', ',']).next().and_then(|days| days.parse().ok());
+        days.is_some_and(|days| RECENT_DAYS.contains(&days))
+    };
+    if let [(row, first), ..] = cells
+        && hints.meaning == Meaning::Date
+        && formatted.is_empty()
+        && cells.iter().all(is_serial)
+    {
+        let what =
+            "may be a date as a spreadsheet counts it: format the column as dates, and save again";
+        return Err(Doubt::or_number((*row, first.shown()), what));
+    }
+    match (&texts[..], &formatted[..], &numbers[..]) {
+        ([], ..) => return Ok(Kind::Own),
+        (_, [_, ..], []) if !hints.is_date => return Ok(Kind::Text),
+        _ => {}
+    }
+    if let Some(error) = texts.iter().find(|(_, text)| is_error(text)) {
+        return Err(Doubt::of(*error, "is an error of a spreadsheet: correct it"));
+    }
+    let kind = kind_of_texts(&texts, hints, begins_as_text(cells, hints))?;
+    let is_marked = |cell: &Cell| matches!(cell, Cell::Text(_, Origin::Quoted | Origin::Stored));
+    match (kind, formatted.first()) {
+        (Kind::Number(_), Some(text)) => {
+            Err(Doubt::or_number(*text, "is formatted as text, and others are numbers"))
+        }
+        (Kind::Number(_), None)
+            if hints.meaning != Meaning::Quantity && cells.iter().all(|it| is_marked(it.1)) =>
+        {
+            Err(Doubt::or_number(texts[0], "looks like a number, and the file has it as a text"))
+        }
+        (Kind::Number(_), None) => Ok(kind),
+        _ if numbers.is_empty() || begins_as_text(cells, hints) => Ok(kind),
+        _ => Err(no_number(&texts, hints)),
+    }
+}
+
+fn kind_of_texts(texts: &[Text<'_>], hints: Hints, is_text: bool) -> Result<Kind, Doubt> {
+    if texts.iter().all(|(_, text)| is_boolean(text)) {
+        return Ok(Kind::Boolean);
+    }
+    if let Some(kind) = dates(texts, hints)? {
+        return Ok(kind);
+    }
+    if let Some(text) = texts.iter().find(|(_, text)| is_shortened(text)) {
+        let what = "is how a spreadsheet shortens long numbers: format the column as text or without an \
+                    exponent, and save again";
+        return Err(Doubt {
+            may_be_number: no_number(texts, hints).may_be_number,
+            ..Doubt::of(*text, what)
+        });
+    }
+    let is_rare = |text: &str| Decimal::ALL.iter().any(|it| rare_number(text, *it).is_some());
+    match (texts.iter().any(|it| is_number(it.1)), texts.iter().all(|it| is_rare(it.1))) {
+        (true, true) => {
+            let decimal = decimal_of(texts, hints, rare_number)?;
+            identifiers(texts, decimal, hints).map_or(Ok(Kind::Number(decimal)), Err)
+        }
+        (false, true) => Err(Doubt::or_number(texts[0], "may be a number or a code")),
+        // A column of numbers that gets one text would change all assets that were made from it before.
+        (true, false) if !is_text => Err(no_number(texts, hints)),
+        (_, false) => Ok(Kind::Text),
+    }
+}
+
+/// Whether the first value is a code such as `01067`, or it and most others are words, as in a list of titles
+/// that has `1984`. No shorter version of such a file had a column of numbers.
+fn begins_as_text(cells: &[(u64, &Cell)], hints: Hints) -> bool {
+    let is_word = |(_, cell): &(u64, &Cell)| matches!(cell, Cell::Text(text, _) if text.starts_with(char::is_alphabetic) && !is_missing(text));
+    let Some(first) = cells.first() else { return false };
+    (is_padded(first.1.shown()) && hints.meaning != Meaning::Quantity)
+        || (is_word(first) && 2 * cells.iter().filter(|cell| is_word(cell)).count() > cells.len())
+}
+
+fn is_error(text: &str) -> bool {
+    let is_too_narrow = text.len() > 3 && text.bytes().all(|byte| byte == b'#');
+    text.starts_with('#') && (is_too_narrow || ERRORS.split_whitespace().any(|it| it == text))
+}
+
+fn is_stated_number(text: &str) -> bool {
+    Decimal::ALL.iter().any(|decimal| stated_number(text, *decimal).is_some())
+}
+
+fn no_number(texts: &[Text<'_>], hints: Hints) -> Doubt {
+    let other = texts.iter().find(|(_, text)| !is_number(text)).unwrap_or(&texts[0]);
+    if is_padded(other.1) && hints.meaning != Meaning::Quantity {
+        return Doubt::of(*other, "is a code, and the values above it would be numbers without it");
+    }
+    let may_be_number = texts.iter().all(|(_, text)| is_stated_number(text));
+    Doubt { may_be_number, ..Doubt::of(*other, "is no number, and others are") }
+}
+
+fn stated_numbers(texts: &[Text<'_>], hints: Hints) -> Result<Kind, Doubt> {
+    match texts.iter().find(|(_, text)| !is_stated_number(text)) {
+        Some(other) => Err(Doubt::of(*other, "is no number, which --number asks for")),
+        None => decimal_of(texts, hints, stated_number).map(Kind::Number),
+    }
+}
+
+/// The decimal mark with which `parse` reads all texts.
+fn decimal_of(
+    texts: &[Text<'_>],
+    hints: Hints,
+    parse: fn(&str, Decimal) -> Option<String>,
+) -> Result<Decimal, Doubt> {
+    let misfit = |decimal| texts.iter().find(|(_, text)| parse(text, decimal).is_none());
+    let differs =
+        |(_, text): &&Text<'_>| parse(text, Decimal::Point) != parse(text, Decimal::Comma);
+    let twofold = texts
+        .iter()
+        .filter(differs)
+        .find(|it| Decimal::ALL.iter().all(|mark| parse(it.1, *mark).is_some()));
+    // The flag decides only a column with a value that can mean two numbers.
+    if let (Some(stated), Some(_)) = (hints.decimal, twofold) {
+        let what = "does not have the decimal mark of --decimal";
+        return misfit(stated).map_or(Ok(stated), |text| Err(Doubt::of(*text, what)));
+    }
+    match (misfit(Decimal::Point), misfit(Decimal::Comma), twofold) {
+        (Some(text), Some(_), _) => {
+            Err(Doubt::of(*text, "does not have the same decimal mark as others"))
+        }
+        (Some(_), None, _) => Ok(Decimal::Comma),
+        (None, None, Some(text)) => {
+            let what = "can mean two numbers: --decimal point or --decimal comma says which";
+            Err(Doubt::of(*text, what))
+        }
+        (None, ..) => Ok(Decimal::Point),
+    }
+}
+
+/// The doubt about numbers that may be identifiers, which would lose a part of their spelling.
+fn identifiers(texts: &[Text<'_>], decimal: Decimal, hints: Hints) -> Option<Doubt> {
+    let find = |is_it: &dyn Fn(&str) -> bool| texts.iter().find(|(_, text)| is_it(text)).copied();
+    let doubt = |text| Some(Doubt::or_number(text, "may be an identifier"));
+    let has_fractions = find(&|text| text.contains(decimal.char())).is_some();
+    let is_address = |text: &str| text.parse::<std::net::Ipv4Addr>().is_ok();
+    match hints.meaning {
+        _ if !has_fractions && find(&is_address).is_some() => return doubt(find(&is_address)?),
+        Meaning::Quantity => return None,
+        Meaning::Identifier => return doubt(find(&|text| text.parse::<i64>().is_err())?),
+        Meaning::Date | Meaning::Unknown => {}
+    }
+    if has_fractions {
+        return equal_numbers(texts, decimal);
+    }
+    // Identifiers have about one length, and quantities do not.
+    let lengths: HashSet<usize> = texts.iter().map(|(_, text)| text.len()).collect();
+    let is_varied = lengths.len() > 1 && lengths.iter().any(|length| *length <= "999 999".len());
+    if is_varied && find(&|text| text.contains('.')).is_none() {
+        return None;
+    }
+    // Only groups of three digits suggest thousands. Phones, parts and lists have them too.
+    let is_list = |text: &str| text.split(',').all(|group| group.len() == 3) && text.contains(',');
+    let is_doubtful = |text: &str| match hints.decimal {
+        Some(_) => text.contains(' '),
+        None => {
+            text.contains([' ', '.'])
+                || (is_list(text) && texts.iter().all(|it| it.1.len() % 4 == 3))
+        }
+    };
+    doubt(find(&is_doubtful)?)
+}
+
+/// The doubt about two texts that are one number, as `1998.1` and `1998.10` are.
+fn equal_numbers(texts: &[Text<'_>], decimal: Decimal) -> Option<Doubt> {
+    let mut spellings = HashMap::new();
+    texts.iter().find_map(|(row, text)| {
+        let shortest = match text.contains(decimal.char()) {
+            true => text.trim_end_matches('0').trim_end_matches(decimal.char()),
+            false => *text,
+        };
+        let other = *spellings.entry(shortest).or_insert(*text);
+        let what = || format!("and {other:?} would be the same number");
+        (other != *text).then(|| Doubt::or_number((*row, text), &what()))
+    })
+}
+
+/// The kind of a column of dates; `None` for others.
+fn dates(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Doubt> {
+    let is_rewritten =
+        |text: &str| DateOrder::ALL.iter().any(|it| date(text, *it).is_some_and(|it| it != text));
+    // Times with fractions of a second stay texts, unless dates above them are rewritten.
+    let first = texts.iter().find(|(_, text)| !fraction(text).is_empty() || is_rewritten(text));
+    if first.is_some_and(|(_, text)| !fraction(text).is_empty()) && !hints.is_date {
+        return Ok(None);
+    }
+    let possible = orders_of(texts);
+    match (hints.date, &possible[..], first) {
+        (Some(stated), ..) if possible.contains(&stated) => return Ok(Some(Kind::Date(stated))),
+        (Some(_), [DateOrder::YearMonthDay], _)
+            if hints.keeps_timestamps && texts.iter().all(|it| it.1.get(4..5) == Some("-")) =>
+        {
+            return Ok(None);
+        }
+        (Some(_), [_, ..], Some(text)) => {
+            return Err(Doubt::or_date(
+                *text,
+                "is a date in another order than that of --date",
+                &possible,
+            ));
+        }
+        (_, [order, others @ ..], _) => {
+            let differs =
+                |text: &str| others.iter().any(|it| date(text, *it) != date(text, *order));
+            if let Some(text) = texts.iter().find(|(_, text)| differs(text)) {
+                return Err(Doubt::or_date(*text, "can mean two days", &possible));
+            }
+            return versions(texts, *order, hints.meaning)
+                .map_or(Ok(Some(Kind::Date(*order))), Err);
+        }
+        (_, [], _) => {}
+    }
+    let orders =
+        DateOrder::ALL.into_iter().filter(|it| hints.date.is_none_or(|stated| stated == *it));
+    // One text among dates would change all assets that were made from the column before.
+    let changes = |text: &str| orders.clone().any(|it| date(text, it).is_some_and(|it| it != text));
+    let is_date = |text: &str| orders.clone().any(|it| date(text, it).is_some());
+    if !texts.iter().any(|(_, text)| changes(text)) {
+        return Ok(None);
+    }
+    Err(match texts.iter().find(|(_, text)| !is_date(text)) {
+        Some(text) => Doubt::of(*text, "is no date, and others are"),
+        None => Doubt::of(texts[0], "has its day, month and year in another order than others"),
+    })
+}
+
+/// The doubt about dates that may be identifiers, as `10.2.2019` is under the name `firmware`.
+fn versions(texts: &[Text<'_>], order: DateOrder, meaning: Meaning) -> Option<Doubt> {
+    let has_part = |text: &str, is_it: fn(&str) -> bool| text.split('.').any(is_it);
+    let is_only_date =
+        |text: &str| text.contains(':') || has_part(text, |part| part.starts_with('0'));
+    // The versions of a list share their first parts, and days spread over the month.
+    let days: HashSet<u8> =
+        texts.iter().filter_map(|it| it.1.split('.').next()?.parse().ok()).collect();
+    let is_spread = days.len() > 2 && days.iter().any(|day| *day > 12);
+    let mut rewritten = texts.iter().filter(|it| date(it.1, order).as_deref() != Some(it.1));
+    // Shelves and files are numbered like `12-3-2019`.
+    let is_code =
+        |(_, text): &&Text<'_>| !text.contains(':') && text.split('-').any(|part| part.len() == 1);
+    let doubtful = match meaning {
+        Meaning::Date => None,
+        Meaning::Identifier => rewritten.next(),
+        _ if texts.iter().any(|it| is_code(&it)) => texts.iter().find(is_code),
+        _ if is_spread || texts.iter().any(|(_, text)| is_only_date(text)) => None,
+        _ => texts.iter().find(|(_, text)| has_part(text, |part| part.len() == 1)),
+    };
+    Some(Doubt::or_date(*doubtful?, "may be a version or a code", &[order]))
+}

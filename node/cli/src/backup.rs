@@ -1,0 +1,138 @@
+//! `cairn backup`: copies the blocks of a running validator to a directory or a bucket, and makes a data
+//! directory from them.
+//!
+//! A backup has `genesis.json`, compressed files of blocks with their certificates, and `manifest.json`, which
+//! lists them and is written last. A file is written again only if it is damaged. It has no keys and no signing state.
+
+mod certified;
+mod copy;
+mod create;
+mod credentials;
+mod damage;
+mod delete;
+mod findings;
+mod list;
+mod manifest;
+mod manifest_file;
+mod place;
+mod reader;
+mod rebuild;
+mod restore;
+mod source;
+mod survey;
+mod upstream;
+mod verify;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use self::{manifest::Manifest, place::Place, source::Source};
+use super::{Context, ledger::was_imported, print::Printed};
+use cairn_base::exit::Failure;
+
+const PLACES: &str = "\
+PLACE is a directory or a URL: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX. Credentials\n\
+come from the environment, as for the tools of the clouds: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_ENDPOINT_URL,\n\
+GOOGLE_APPLICATION_CREDENTIALS, AZURE_STORAGE_ACCOUNT_NAME and so on, or those of the machine or pod.";
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Copy what is new to a backup, from a running validator
+    #[command(after_help = format!("\
+        Each file is read back, and its hashes and certificates are checked. Earlier files that are missing,\n\
+        have another size or have failed a verification are written again. After a stop the same command\n\
+        continues. Several validators may write to one place. Run it every hour, by cron for instance.\n\n{PLACES}\n\n\
+        Examples:\n  \
+        cairn backup create --to /mnt/backup/bikes\n  \
+        cairn backup create --to s3://backups/bikes --admin demo-alice:9986,demo-bob:9986 --rate 20"))]
+    Create(create::Arguments),
+    /// Show what a backup has, and which of its files are missing or damaged
+    #[command(
+        after_help = "The exit code is 1 if a file is damaged.\n\nExample:\n  cairn backup list s3://backups/bikes"
+    )]
+    List {
+        /// The backup
+        #[arg(value_name = "PLACE")]
+        from: PathBuf,
+    },
+    /// Read a backup whole, and verify every certificate, signature and rule
+    #[command(
+        after_help = "The backup then says up to which block that was done, or which file is damaged.\n\n\
+        Example:\n  cairn backup verify s3://backups/bikes --genesis genesis.json"
+    )]
+    Verify {
+        #[command(flatten)]
+        source: Source,
+        #[command(flatten)]
+        report: ResultFile,
+    },
+    /// Create a validator's data directory from a backup
+    #[command(after_help = "\
+        Everything is verified as it is read. A failed restore leaves no files. A validator that starts on the\n\
+        directory fetches later blocks from its peers.\n\n\
+        Examples:\n  \
+        cairn backup restore s3://backups/bikes --genesis genesis.json --data ./data\n  \
+        cairn backup restore /mnt/backup/bikes --to-time 2026-12-20T18:00+01:00 --data ./data")]
+    Restore {
+        #[command(flatten)]
+        source: Source,
+        /// The data directory to create; it must be missing or empty
+        #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
+        data: PathBuf,
+        /// Do nothing if the data directory was restored before, from the same chain
+        #[arg(long)]
+        unless_exists: bool,
+    },
+    /// Send the transactions of a backup to another federation, to test with them
+    #[command(after_help = "\
+        Ids, signatures and owners stay as they are. The chain id is that of the other federation, so that no one\n\
+        mistakes it for the original.\n\n\
+        Example:\n  \
+        cairn dev --data ./test --base-port 20000 &\n  \
+        cairn backup copy s3://backups/bikes --url http://127.0.0.1:20000")]
+    Copy(copy::Arguments),
+    /// Write a lost or damaged manifest again from the files, without a validator
+    #[command(after_help = "\
+        Every hash and certificate is checked, and no file is removed. The command stops if files disagree or\n\
+        blocks are missing, and names the files that it leaves out.\n\n\
+        Example:\n  cairn backup rebuild s3://backups/bikes --genesis genesis.json")]
+    Rebuild(rebuild::Arguments),
+    /// Remove a backup with all its files, or its newest blocks
+    #[command(after_help = "Stop the backups to the place first: they write the blocks again.\n\n\
+        Example:\n  cairn backup delete s3://backups/old --yes")]
+    Delete(delete::Arguments),
+}
+
+/// Where programs find the result.
+#[derive(Debug, Args)]
+pub(super) struct ResultFile {
+    /// Write the result to this file, too, as JSON
+    #[arg(long, value_name = "FILE")]
+    result: Option<PathBuf>,
+}
+
+impl ResultFile {
+    fn write(&self, manifest: &Manifest, place: &Place) -> Result<(), Failure> {
+        let Some(path) = &self.result else { return Ok(()) };
+        let text = format!("{}\n", manifest.json(place));
+        std::fs::write(path, text).map_err(|error| {
+            Failure::general(format!("{} cannot be written: {error}", path.display()))
+        })
+    }
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Create(arguments) => create::run(arguments, context),
+        Command::List { from } => list::run(from, context),
+        Command::Verify { source, report } => verify::run(source, report),
+        Command::Restore { source, data, unless_exists: true } if was_imported(data) => {
+            restore::keep(source, data)
+        }
+        Command::Restore { source, data, unless_exists: _ } => restore::run(source, data),
+        Command::Copy(arguments) => copy::run(arguments, context),
+        Command::Rebuild(arguments) => rebuild::run(arguments),
+        Command::Delete(arguments) => delete::run(arguments),
+    }
+}

@@ -1,0 +1,99 @@
+//! `cairn backup copy`: sends the transactions of a backup to another federation, for tests.
+
+use std::sync::Arc;
+
+use cairn_ledger::{
+    execution::Outcome,
+    transaction::{Operation, operation_of},
+};
+use clap::Args;
+use serde_json::json;
+
+use super::source::Source;
+use crate::{
+    Context,
+    bulk::{Bulk, Counts, Item},
+    client::{Client, text},
+    dates,
+    interrupt::Interrupt,
+    ledger::walk,
+    print::Printed,
+    profile::Connection,
+    progress::Progress,
+};
+use cairn_base::exit::Failure;
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    source: Source,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let client = Client::new(&arguments.connection, context)?;
+    let (place, manifest) = arguments.source.locate()?;
+    let mut opened = arguments.source.open(&place, &manifest)?;
+    let genesis = Arc::clone(opened.trusted.genesis());
+    let status = client.get("/api/v2/status")?.success()?.json()?;
+    let chain = text(&status["chain_id"]);
+    if chain == genesis.chain().to_string() {
+        return Err(Failure::general(format!(
+            "the federation at --url runs chain {chain}, of which this is the backup: name another one, such as that of cairn dev"
+        )));
+    }
+    let interrupt = Interrupt::listen_while_sending()?;
+    let progress = Progress::bytes("copying", opened.reader.size()).alone();
+    let (mut bulk, mut elections) = (Bulk::new(&client, None)?, 0_u64);
+    let audit = walk(&mut opened.reader, &opened.trusted, &interrupt, &progress, |block, _| {
+        let mut items = Vec::new();
+        for (bytes, outcome) in block.body.iter().zip(&block.outcomes) {
+            match operation_of(bytes) {
+                _ if *outcome != Outcome::Committed => {}
+                Some(Operation::Create | Operation::Transfer) => {
+                    items.push(Item { from: block.header.height.0, line: bytes.to_vec() });
+                }
+                _ => elections += 1,
+            }
+        }
+        bulk.send(&items, |_, _| {})
+    });
+    let audit = audit.map_err(|error| opened.report(error))?;
+    progress.done();
+    let counts = &bulk.counts;
+    let fields = [
+        (
+            "copied",
+            format!("{} transactions of {} to chain {chain}", counts.committed, genesis.name()),
+        ),
+        ("last block", dates::block_time(audit.tip())),
+        ("there before", counts.known.to_string()),
+        ("refused", counts.reasons()),
+        ("left out", format!("{elections} elections and votes")),
+    ];
+    let json = json!({
+        "committed": counts.committed, "known": counts.known, "refused": counts.refused,
+        "elections": elections, "chain_id": chain, "time_ms": audit.tip().time_ms,
+    });
+    let mut printed = Printed::fields(&fields, json);
+    arguments.source.warn_past_end(&opened, &audit, &mut printed);
+    match counts.refused() {
+        0 => Ok(printed),
+        _ => {
+            let hint = protocol_hint(counts, &status["protocol"].to_string());
+            Err(Failure::general(format!("not everything was taken:\n{}{hint}", printed.table)))
+        }
+    }
+}
+
+/// The only key name that one chain commits and another one refuses is that of idempotency keys.
+fn protocol_hint(counts: &Counts, protocol: &str) -> String {
+    if !counts.refused.contains_key("KEY_NAME") || !["1", "2"].contains(&protocol) {
+        return String::new();
+    }
+    format!(
+        "transactions with idempotency keys need protocol 3, and the federation at --url has protocol \
+         {protocol}: upgrade it, and copy again"
+    )
+}

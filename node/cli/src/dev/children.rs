@@ -1,0 +1,264 @@
+//! Starts the validator processes of `cairn dev`, waits until they are ready, and stops them.
+
+use std::{
+    fs::{self, File},
+    io,
+    os::unix::process::CommandExt,
+    process::{Child, Command, ExitStatus, Stdio},
+    time::Duration,
+};
+
+use cairn_ledger::quorum::is_quorum;
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    signal::unix::{SignalKind, signal},
+    time::{sleep, timeout},
+};
+
+use super::layout::ValidatorHome;
+use cairn_base::clock::Stopwatch;
+use cairn_base::exit::Failure;
+
+/// Interval at which the processes are polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Timeout of a readiness request.
+const READY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Time that processes have to exit after SIGTERM, before SIGKILL.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+struct RunningValidator<'a> {
+    home: &'a ValidatorHome,
+    child: Child,
+    ready: bool,
+    ended: bool,
+}
+
+/// Runs the validators until SIGINT or SIGTERM. Calls `ready` once, when all running validators are
+/// ready.
+///
+/// # Errors
+/// If a process cannot be started, too few start for a quorum, or all of them have exited.
+pub(super) fn supervise(homes: &[ValidatorHome], ready: impl FnOnce()) -> Result<(), Failure> {
+    // A single thread: the children get a signal when the thread that started them ends.
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(Failure::general)?;
+    runtime.block_on(async {
+        let mut children = Vec::with_capacity(homes.len());
+        let watched = async {
+            let mut stop = StopSignals::new()?;
+            for home in homes {
+                children.push(start(home)?);
+            }
+            watch(&mut children, &mut stop, ready).await
+        }
+        .await;
+        end(&mut children).await;
+        watched
+    })
+}
+
+/// SIGINT and SIGTERM.
+struct StopSignals {
+    interrupt: tokio::signal::unix::Signal,
+    terminate: tokio::signal::unix::Signal,
+}
+
+impl StopSignals {
+    fn new() -> Result<Self, Failure> {
+        let hear = |kind| signal(kind).map_err(Failure::general);
+        Ok(Self {
+            interrupt: hear(SignalKind::interrupt())?,
+            terminate: hear(SignalKind::terminate())?,
+        })
+    }
+
+    async fn received(&mut self) {
+        tokio::select! {
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+        }
+    }
+}
+
+/// Whether the validators inherit this environment variable.
+fn is_for_all(variable: &str) -> bool {
+    let inherited = ["CAIRN_LOG", "CAIRN_TRACES_"];
+    !variable.starts_with("CAIRN_") || inherited.iter().any(|begins| variable.starts_with(begins))
+}
+
+fn start(home: &ValidatorHome) -> Result<RunningValidator<'_>, Failure> {
+    let launch = || -> io::Result<Child> {
+        let log =
+            File::options().append(true).create(true).open(home.directory.join("node.log"))?;
+        let child = Command::new(std::env::current_exe()?)
+            .args(["node", "--end-with-parent", &std::process::id().to_string(), "--config"])
+            .arg(home.config_file())
+            // Variables that override settings are meant for a single validator and are removed.
+            // Those that configure traces apply to all.
+            .env_clear()
+            .envs(std::env::vars_os().filter(|(name, _)| is_for_all(&name.to_string_lossy())))
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            // A process group of its own: Ctrl-C reaches only this process, which then stops the
+            // validators.
+            .process_group(0)
+            .spawn()?;
+        Ok(child)
+    };
+    let child = launch()
+        .map_err(|error| Failure::general(format!("cannot start {}: {error}", home.name)))?;
+    Ok(RunningValidator { home, child, ready: false, ended: false })
+}
+
+async fn watch(
+    children: &mut [RunningValidator<'_>],
+    stop: &mut StopSignals,
+    ready: impl FnOnce(),
+) -> Result<(), Failure> {
+    let mut ready = Some(ready);
+    loop {
+        report_ended(children);
+        if children.iter().all(|running| running.ended) {
+            return Err(Failure::general(
+                "no validator runs any more; DIR/NAME/node.log has the reason",
+            ));
+        }
+        if ready.is_some() {
+            let settled = async {
+                for running in children.iter_mut().filter(|r| !r.ready && !r.ended) {
+                    running.ready = is_ready(running.home.ports()[2].1).await;
+                    if running.ready {
+                        note!("{} is ready", running.home.name);
+                    }
+                }
+                children.iter().all(|running| running.ready || running.ended)
+            };
+            let settled = tokio::select! {
+                settled = settled => settled,
+                () = stop.received() => return Ok(()),
+            };
+            if settled && let Some(ready) = ready.take() {
+                let (running, all) =
+                    (children.iter().filter(|it| !it.ended).count(), children.len());
+                if !is_quorum(running as u64, all as u64) {
+                    return Err(Failure::general(format!(
+                        "only {running} of {all} validators have started, which is no quorum; \
+                         DIR/NAME/node.log has the reason"
+                    )));
+                }
+                ready();
+            }
+        }
+        tokio::select! {
+            () = sleep(POLL_INTERVAL) => {}
+            () = stop.received() => return Ok(()),
+        }
+    }
+}
+
+/// Reports processes that have exited; the others continue.
+fn report_ended(children: &mut [RunningValidator<'_>]) {
+    for running in children.iter_mut().filter(|running| !running.ended) {
+        if let Ok(Some(status)) = running.child.try_wait() {
+            running.ended = true;
+            let log = running.home.directory.join("node.log");
+            note!("{} ended with {status}{}", running.home.name, last_log_line(&log, status));
+        }
+    }
+}
+
+/// The last line in the log of a failed process.
+fn last_log_line(log: &std::path::Path, status: ExitStatus) -> String {
+    if status.code().is_none_or(|code| code == 0) {
+        return String::new();
+    }
+    let text = fs::read(log).unwrap_or_default();
+    let tail = String::from_utf8_lossy(&text[text.len().saturating_sub(2048)..]).into_owned();
+    let line = tail.lines().rev().find(|line| !line.trim().is_empty()).map(str::trim);
+    line.map_or_else(String::new, |line| format!(": {line}"))
+}
+
+async fn is_ready(port: u16) -> bool {
+    let ask = async {
+        let mut stream = TcpStream::connect(("127.0.0.1", port)).await?;
+        let request = "GET /readyz HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n\r\n";
+        stream.write_all(request.as_bytes()).await?;
+        let mut status = [0; 12];
+        stream.read_exact(&mut status).await?;
+        io::Result::Ok(&status == b"HTTP/1.1 200")
+    };
+    matches!(timeout(READY_TIMEOUT, ask).await, Ok(Ok(true)))
+}
+
+/// Sends SIGTERM to all, waits, and sends SIGKILL to those that still run.
+async fn end(children: &mut [RunningValidator<'_>]) {
+    let signal_all = |children: &mut [RunningValidator<'_>], signal: Signal| {
+        for running in children.iter_mut().filter(|running| !running.ended) {
+            // The process was not waited for yet, so its id cannot have been reused.
+            let id = i32::try_from(running.child.id()).ok().and_then(Pid::from_raw);
+            let _ = id.map(|id| kill_process(id, signal));
+        }
+    };
+    report_ended(children);
+    signal_all(children, Signal::TERM);
+    let waited = Stopwatch::start();
+    while children.iter().any(|running| !running.ended) && waited.elapsed() < STOP_TIMEOUT {
+        sleep(POLL_INTERVAL / 4).await;
+        collect(children);
+    }
+    if children.iter().any(|running| !running.ended) {
+        signal_all(children, Signal::KILL);
+        for running in children.iter_mut().filter(|running| !running.ended) {
+            note!(
+                "{} did not end within {} s and was killed",
+                running.home.name,
+                STOP_TIMEOUT.as_secs()
+            );
+            running.ended = running.child.wait().is_ok();
+        }
+    }
+    // A validator removes its pid file, unless it was killed. If another process was started since,
+    // the file is that one's and stays.
+    for running in children {
+        let pid = running.home.directory.join("pid");
+        let own = running.child.id().to_string();
+        if fs::read_to_string(&pid).is_ok_and(|text| text.trim() == own) {
+            let _ = fs::remove_file(pid);
+        }
+    }
+}
+
+fn collect(children: &mut [RunningValidator<'_>]) {
+    for running in children.iter_mut().filter(|running| !running.ended) {
+        running.ended = matches!(running.child.try_wait(), Ok(Some(_)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_for_all;
+
+    #[test]
+    fn validators_inherit_only_variables_that_apply_to_all() {
+        #[rustfmt::skip]
+        let table = [
+            ("PATH",                   true,  "anything of the machine's"),
+            ("CAIRN_LOG",              true,  "what is told"),
+            ("CAIRN_LOG_FORMAT",       true,  "and how"),
+            ("CAIRN_TRACES_ENDPOINT",  true,  "and to whom"),
+            ("CAIRN_API",              false, "all would listen there"),
+            ("CAIRN_DATA",             false, "all would write there"),
+            ("CAIRN_URL",              false, "for clients"),
+        ];
+        for (variable, expected, why) in table {
+            assert_eq!(is_for_all(variable), expected, "{variable}: {why}");
+        }
+    }
+}

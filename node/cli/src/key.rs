@@ -1,0 +1,106 @@
+//! `cairn key`: generates and shows keys.
+
+use std::path::PathBuf;
+
+use cairn_ledger::signature::SigningKey;
+use clap::Subcommand;
+use serde_json::json;
+
+use super::print::Printed;
+use cairn_api::access;
+use cairn_base::exit::Failure;
+use cairn_keys as keys;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Generate a key pair; without --out, both keys are printed and nothing is stored
+    #[command(after_help = "Example:\n  cairn key new --out alice.key")]
+    New {
+        /// File to write, readable only by its owner; an existing file is not overwritten
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+    },
+    /// Show the public key
+    #[command(after_help = "Example:\n  cairn key show alice.key")]
+    Show {
+        /// Key file
+        file: PathBuf,
+        /// Show the private key too
+        #[arg(long)]
+        private: bool,
+    },
+    /// Generate an API key: the key for the client, and the line for the server's file of keys
+    #[command(after_help = "Example:\n  cairn key api --name alice --output json")]
+    Api {
+        /// Name of the client: letters, digits, - and _
+        #[arg(long)]
+        name: String,
+    },
+}
+
+pub(super) fn run(command: Command) -> Result<Printed, Failure> {
+    match command {
+        Command::New { out: None } => Ok(printed(&keys::generate(), true)),
+        Command::New { out: Some(file) } => {
+            let key = keys::generate();
+            keys::write_new(&file, &key)?;
+            let public = key.public().to_string();
+            let file = file.display().to_string();
+            Ok(Printed::fields(
+                &[("public key", public.clone()), ("file", file.clone())],
+                json!({ "public_key": public, "file": file }),
+            ))
+        }
+        Command::Api { name } => api(&name),
+        Command::Show { file, private } => Ok(printed(&keys::read(&file)?, private)),
+    }
+}
+
+fn api(name: &str) -> Result<Printed, Failure> {
+    if !access::is_name(name) {
+        return Err(Failure::general(format!(
+            "{name:?} is not a valid name: it must be 1 to 64 letters, digits, - and _"
+        )));
+    }
+    let (key, line) = access::generate(name);
+    let json = json!({ "key": key, "line": line });
+    Ok(Printed::fields(&[("key", key), ("line for the file of api.keys", line)], json))
+}
+
+fn printed(key: &SigningKey, private: bool) -> Printed {
+    let public = key.public().to_string();
+    if !private {
+        let json = json!({ "public_key": public });
+        return Printed::fields(&[("public key", public)], json);
+    }
+    let secret = keys::private_text(key);
+    let json = json!({ "public_key": public, "private_key": secret });
+    Printed::fields(&[("public key", public), ("private key", secret)], json)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_api_key_matches_its_line_in_the_file_of_keys() {
+        let printed = api("alice").unwrap().json.unwrap();
+        let (key, line) = (printed["key"].as_str().unwrap(), printed["line"].as_str().unwrap());
+        assert!(key.starts_with("cairn_") && line.starts_with("alice = "), "{printed}");
+        assert!(!line.contains(key), "the file tells no key");
+        for name in ["", "a b", "a\n", "é", &"a".repeat(65)] {
+            assert!(api(name).is_err(), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_private_key_is_shown_only_on_request() {
+        let key = SigningKey::from_seed([7; 32]);
+        let secret = keys::private_text(&key);
+        for (private, shown) in [(false, false), (true, true)] {
+            let printed = printed(&key, private);
+            assert_eq!(printed.table.contains(&secret), shown);
+            assert_eq!(printed.json.unwrap().to_string().contains(&secret), shown);
+        }
+    }
+}

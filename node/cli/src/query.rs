@@ -1,0 +1,321 @@
+//! `cairn query`: finds assets and outputs by fields or words, and prints them page by page.
+
+use cairn_ledger::ids::{PublicKey, TransactionId};
+use clap::{Args, Subcommand, ValueEnum};
+
+use super::{
+    Context,
+    asset::required_signers,
+    client::{Client, query, text},
+    dates::{self, Moment},
+    json::Json,
+    names, number,
+    pages::Pages,
+    pasted::pasted,
+    print::{Printed, Row, Rows, cell, harmless},
+    profile::Connection,
+};
+use cairn_base::exit::Failure;
+
+const FILTERS: &str = "\
+Filters compare fields of the asset's data (asset.…) and of the metadata (metadata.…):
+  =  !=  <  <=  >  >=  ^= (begins with)  exists PATH    joined by and, or, not, ( )
+Put strings in double quotes, and the whole filter in single quotes.";
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Find assets by their fields
+    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
+        cairn query assets --filter 'asset.kind = \"car\" and metadata.km < 1000' --sort -asset.price\n  \
+        cairn query assets --all --output json > assets.ndjson\n  \
+        cairn query assets --since 2026-12-01    created in December or later\n  \
+        cairn query assets --as-of 1042          the state at this height"))]
+    Assets(Assets),
+    /// Find outputs by their fields, owner or asset
+    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
+        cairn query outputs --public-key PUBLICKEY --unspent\n  \
+        cairn query outputs --asset ID --unspent --all --output json | jq -r .amount"))]
+    Outputs(Outputs),
+    /// Find assets or metadata by words, best matches first
+    #[command(after_help = "Words match in any inflected form, regardless of case and accents; \
+        results contain every \"quoted phrase\" and no -word.\n\nExamples:\n  \
+        cairn query text assets 'red bicycle'\n  \
+        cairn query text metadata '\"spare part\" -used' --limit 5")]
+    Text(TextQuery),
+}
+
+/// Which rows to print, and how many.
+#[derive(Debug, Args)]
+pub(super) struct Selection {
+    /// Only rows that match this expression
+    #[arg(long, value_name = "EXPR")]
+    filter: Option<String>,
+    /// Sort by this field, or by height; a - before it reverses the order
+    #[arg(long, value_name = "FIELD", allow_hyphen_values = true)]
+    sort: Option<String>,
+    /// Most rows
+    #[arg(long, default_value_t = 100, value_parser = number::within(1, u64::MAX))]
+    limit: u64,
+    /// All rows
+    #[arg(long, conflicts_with = "limit")]
+    all: bool,
+    /// The state at this height
+    #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX))]
+    as_of: Option<u64>,
+    /// Only what was created on this day or later, newest first
+    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with_all = ["sort", "cursor"])]
+    since: Option<Moment>,
+    /// The state at the end of this day, or at this time
+    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "as_of")]
+    until: Option<Moment>,
+    /// Continue after the last page of another query with the same options
+    #[arg(long, value_name = "CURSOR")]
+    cursor: Option<String>,
+    /// Print on stderr which index served the query
+    #[arg(long)]
+    explain: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Assets {
+    #[command(flatten)]
+    selection: Selection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Outputs {
+    /// Only outputs that list this key among their owners
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    public_key: Option<PublicKey>,
+    /// Only outputs of this asset
+    #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>)]
+    asset: Option<TransactionId>,
+    /// Only spent outputs
+    #[arg(long, conflicts_with = "unspent")]
+    spent: bool,
+    /// Only unspent outputs
+    #[arg(long)]
+    unspent: bool,
+    #[command(flatten)]
+    selection: Selection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct TextQuery {
+    /// What to search
+    #[arg(value_enum)]
+    collection: TextCollection,
+    /// The words to search for
+    words: String,
+    /// Most results
+    #[arg(long, value_parser = number::within(1, u64::MAX))]
+    limit: Option<u64>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// Data that has a text index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum TextCollection {
+    /// The data of assets.
+    Assets,
+    /// The metadata of transactions.
+    Metadata,
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Assets(Assets { selection }) => {
+            let rows = Rows::new(context.output, &["height", "asset", "amount", "data"]);
+            select("/api/v2/assets", Vec::new(), selection, context, (rows, asset))
+        }
+        Command::Outputs(outputs) => {
+            let Outputs { public_key, asset, spent, unspent, selection } = outputs;
+            let mut pairs = Vec::new();
+            pairs.extend(public_key.map(|key| ("public_key", key.to_string())));
+            pairs.extend(asset.map(|id| ("asset_id", id.to_string())));
+            if *spent || *unspent {
+                pairs.push(("spent", spent.to_string()));
+            }
+            let head = ["height", "output", "asset", "amount", "owners", "spent by"];
+            let rows = Rows::new(context.output, &head);
+            select("/api/v2/outputs", pairs, selection, context, (rows, output))
+        }
+        Command::Text(words) => find(words, context),
+    }
+}
+
+/// Formats an item as lines of a table.
+type RowFormat = fn(&Json) -> Vec<Vec<String>>;
+
+/// Most rows of one page; a limit of the API.
+const PAGE_MAX: u64 = 1000;
+
+fn select(
+    path: &str,
+    mut pairs: Vec<(&'static str, String)>,
+    selection: &Selection,
+    context: &Context,
+    (mut rows, show): (Rows, RowFormat),
+) -> Result<Printed, Failure> {
+    let client = Client::new(&selection.connection, context)?;
+    let Selection { filter, sort, limit, all, as_of, since, until, cursor, explain, connection: _ } =
+        selection;
+    since.inspect(|time| time.note_zone("--since"));
+    until.inspect(|time| time.note_zone("--until"));
+    let as_of = until.map(|until| until.height_until(&client)).transpose()?.or(*as_of);
+    let since = since.map(|since| since.height_before(&client)).transpose()?;
+    let sort = sort.clone().or_else(|| since.map(|_| "-height".to_owned()));
+    let mut left = if *all { u64::MAX } else { *limit };
+    let of_asset = pairs.iter().find(|(name, _)| *name == "asset_id").map(|(_, id)| id.parse());
+    let mut is_empty = true;
+    pairs.extend(filter.clone().map(|filter| ("filter", filter)));
+    pairs.extend(sort.map(|sort| ("sort", sort)));
+    pairs.extend(as_of.map(|height| ("as_of", height.to_string())));
+    pairs.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
+    pairs.extend(explain.then(|| ("explain", "true".to_owned())));
+    let mut pages = Pages::new(&client, path, pairs);
+    loop {
+        pages.set("limit", left.min(PAGE_MAX).to_string());
+        let Some(mut page) = pages.next()? else { break };
+        is_empty &= page.items.is_empty();
+        let is_old = |item: &Json| item["created"]["height"].as_u64() <= since;
+        if let Some(end) = since.and_then(|_| page.position(is_old)) {
+            page.items.truncate(end);
+            rows.print(page.rows(show))?;
+            break;
+        }
+        if let Some(explain) = &page.explain {
+            note!("{}", explained(&Json::parse(explain.get().as_bytes()).unwrap_or_default()));
+        }
+        left = left.saturating_sub(page.items.len() as u64);
+        if !rows.print(page.rows(show))? {
+            break;
+        }
+        if left == 0 {
+            if let Some(cursor) = page.next {
+                note!("there are more: --all shows all, --cursor {} goes on", harmless(&cursor));
+            }
+            break;
+        }
+    }
+    if let Some(Ok(asset)) = of_asset.filter(|_| is_empty)
+        && let Err(why) = client.check_asset(&asset)
+    {
+        note!("{why}");
+    }
+    Ok(Printed::nothing())
+}
+
+fn asset(item: &Json) -> Vec<Vec<String>> {
+    let height = &item["created"]["height"];
+    vec![vec![cell(height), text(&item["id"]), cell(&item["amount"]), free(&item["data"])]]
+}
+
+fn output(item: &Json) -> Vec<Vec<String>> {
+    let cells = vec![
+        cell(&item["created"]["height"]),
+        format!("{}:{}", text(&item["transaction_id"]), item["output_index"]),
+        text(&item["asset_id"]),
+        cell(&item["amount"]),
+        required_signers(&item["condition"]["details"]),
+        cell(&item["spent_by"]),
+    ];
+    vec![cells]
+}
+
+/// Free-form data as JSON, so that quotes distinguish a string from a number.
+fn free(value: &Json) -> String {
+    super::print::clip(&value.to_string())
+}
+
+/// The index that served a page, in one line.
+fn explained(explain: &Json) -> String {
+    let steps = explain["steps"].elements().iter().filter_map(Json::as_str);
+    let steps: Vec<&str> = steps.collect();
+    let said = format!(
+        "explain: index {}, {} rows examined: {}",
+        cell(&explain["index"]),
+        cell(&explain["examined"]),
+        steps.join("; ")
+    );
+    harmless(&said)
+}
+
+fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
+    let client = Client::new(&words.connection, context)?;
+    let (path, field) = match words.collection {
+        TextCollection::Assets => ("/api/v1/assets", "data"),
+        TextCollection::Metadata => ("/api/v1/metadata", "metadata"),
+    };
+    let mut pairs = vec![("search", words.words.clone())];
+    // One more shows whether there are more.
+    pairs.extend(words.limit.map(|limit| ("limit", (limit.min(1 << 32) + 1).to_string())));
+    let answer = client.get(&format!("{path}{}", query(pairs)))?;
+    let found = answer.json()?;
+    let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&item[field])], item);
+    let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+    let rows = found.elements().iter().take(most).map(row).collect();
+    if Rows::new(context.output, &["transaction", field]).print(rows)? {
+        check_end(found.elements().len(), most, answer.is_incomplete)?;
+    }
+    Ok(Printed::nothing())
+}
+
+/// Fails if the server ended a search with fewer results than were wanted.
+fn check_end(found: usize, wanted: usize, is_incomplete: bool) -> Result<(), Failure> {
+    if found > wanted {
+        note!("there are more: a greater --limit shows them");
+    } else if is_incomplete {
+        let why = format!(
+            "the search ended at its limit after {found} results, and there may be more: use rarer words, or \
+             cairn query assets --filter EXPR --all"
+        );
+        if found < wanted {
+            return Err(Failure::general(why));
+        }
+        note!("{why}");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_search_fails_if_the_server_cut_what_was_wanted() {
+        #[rustfmt::skip]
+        let table = [
+            (10_000, usize::MAX, true,  false, "all were wanted"),
+            (10_000, 20_000,     true,  false, "more were wanted"),
+            (3,      5,          true,  false, "a phrase of frequent words"),
+            (10_000, 10_000,     true,  true,  "as many as were wanted"),
+            (6,      5,          true,  true,  "the user's own limit"),
+            (10_000, usize::MAX, false, true,  "there are no more"),
+        ];
+        for (found, wanted, is_incomplete, succeeds, why) in table {
+            assert_eq!(check_end(found, wanted, is_incomplete).is_ok(), succeeds, "{why}");
+        }
+    }
+
+    #[test]
+    fn rows_show_the_main_fields_of_an_item() {
+        let shown = output(&Json::from(json!({
+            "transaction_id": "t", "output_index": 1, "asset_id": "a", "amount": "5",
+            "condition": { "details": { "threshold": 1, "subconditions": [{ "public_key": "X" }, { "public_key": "Y" }] } },
+            "spent_by": null, "created": { "height": 7 },
+        })));
+        assert_eq!(shown, [["7", "t:1", "a", "5", "1 of 2: X, Y", "-"]]);
+        let shown = asset(&Json::from(json!({
+            "id": "a", "data": { "k": "v" }, "amount": "5", "created": { "height": 7 },
+        })));
+        assert_eq!(shown, [["7", "a", "5", "{\"k\":\"v\"}"]]);
+        let explain = json!({ "index": "fields", "steps": ["one", "two"], "examined": 3 });
+        assert_eq!(explained(&explain.into()), "explain: index fields, 3 rows examined: one; two");
+    }
+}

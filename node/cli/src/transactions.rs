@@ -1,0 +1,257 @@
+//! `cairn tx`: sends signed transactions and shows their state.
+
+mod cosign;
+pub(super) mod items;
+mod send;
+
+use std::path::PathBuf;
+
+use cairn_ledger::ids::TransactionId;
+use clap::{Args, Subcommand, ValueEnum};
+
+use super::{
+    Context, Output,
+    asset::{self, ReceiptArguments},
+    client::{Client, query, text},
+    json::Json,
+    pasted::pasted,
+    print::{Printed, Row, Rows, cell, table},
+    profile::Connection,
+};
+use cairn_base::exit::Failure;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Show the state and content of a transaction
+    #[command(after_help = "Examples:\n  \
+        cairn tx show ID\n  \
+        cairn tx show ID --raw > transaction.json      byte for byte as it was sent")]
+    Show(Show),
+    /// Send signed transactions in batches; sending one twice is harmless
+    #[command(
+        after_help = "Prints one result a line, in the order sent. The exit code is 1 if any transaction was refused.\n\n\
+        Examples:\n  \
+        cairn tx send signed.json                        a file with one or several\n  \
+        generate | cairn tx send - --wait accepted       any number, in batches of 1000\n  \
+        cairn tx send many.ndjson --output json | jq -r 'select(.status == \"refused\") | .id'"
+    )]
+    Send(send::Arguments),
+    /// Prepare a transfer that its owners sign on different machines
+    #[command(after_help = "Examples:\n  \
+        cairn tx prepare --owner ALICE --owner BOB --asset ID --to CAROL > transfer.json\n  \
+        cairn tx sign transfer.json --key alice.key > alice.json         Alice, on her machine\n  \
+        cairn tx sign transfer.json --key bob.key > bob.json             Bob, on his\n  \
+        cairn tx combine alice.json bob.json > signed.json\n  \
+        cairn tx send signed.json")]
+    Prepare(cosign::Prepare),
+    /// Sign a prepared transaction, offline; the last signature makes it ready to send
+    #[command(after_help = "Example:\n  cairn tx sign transfer.json --key alice.key > alice.json")]
+    Sign(cosign::Sign),
+    /// Combine the signatures of several people for one transaction
+    #[command(after_help = "Example:\n  cairn tx combine alice.json bob.json > signed.json")]
+    Combine {
+        /// What each of them has signed
+        #[arg(required = true)]
+        files: Vec<PathBuf>,
+    },
+    /// Fetch the receipt of a transaction, which proves the federation's decision to anyone
+    #[command(after_help = "Example:\n  \
+        cairn tx receipt ID > receipt.json\n  \
+        cairn verify receipt receipt.json --genesis genesis.json")]
+    Receipt(ReceiptArguments),
+    /// List the transactions of an asset, oldest first
+    #[command(after_help = "Examples:\n  \
+        cairn tx list --asset ID\n  \
+        cairn tx list --asset ID --operation transfer --last")]
+    List(List),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Show {
+    /// The transaction's id
+    #[arg(value_parser = pasted::<TransactionId>)]
+    id: TransactionId,
+    /// Print only the transaction, byte for byte as it was sent
+    #[arg(long)]
+    raw: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct List {
+    /// The asset's id
+    #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>)]
+    asset: TransactionId,
+    /// Only transactions with this operation
+    #[arg(long, value_enum, ignore_case = true)]
+    operation: Option<Operation>,
+    /// Only the newest transaction
+    #[arg(long)]
+    last: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The operation of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Operation {
+    Create,
+    Transfer,
+}
+
+impl Operation {
+    /// The value of the API's `operation` parameter.
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::Create => "CREATE",
+            Self::Transfer => "TRANSFER",
+        }
+    }
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Show(arguments) => show(arguments, context),
+        Command::Send(arguments) => send::run(arguments, context),
+        Command::Prepare(arguments) => cosign::prepare(arguments, context),
+        Command::Sign(arguments) => cosign::sign(arguments, context),
+        Command::Combine { files } => cosign::combine(files),
+        Command::Receipt(arguments) => asset::receipt(arguments, context),
+        Command::List(arguments) => list(arguments, context),
+    }
+}
+
+fn show(arguments: &Show, context: &Context) -> Result<Printed, Failure> {
+    let Show { id, raw, connection } = arguments;
+    let client = Client::new(connection, context)?;
+    if *raw {
+        let transaction = client.transaction(id)?;
+        let text = String::from_utf8_lossy(transaction.bytes());
+        return Ok(Printed { table: format!("{text}\n"), json: None });
+    }
+    let answer = client.find(&format!("/api/v2/transactions/{id}"))?;
+    let answer = answer.ok_or_else(|| {
+        let url = client.url();
+        Failure::general(format!(
+            "{url} has no transaction {id}: it was never sent, or has expired"
+        ))
+    })?;
+    let mut report = answer.json()?;
+    if report["status"] == "committed" && report["transaction"].is_null() {
+        let transaction = client.get(&format!("/api/v1/transactions/{id}"))?.json()?;
+        report.set("transaction", transaction);
+    }
+    if context.output == Output::Json {
+        return Ok(Printed { table: String::new(), json: Some(report) });
+    }
+    Ok(Printed { table: described(&report), json: None })
+}
+
+fn described(report: &Json) -> String {
+    let mut fields =
+        vec![("transaction", text(&report["id"])), ("status", cell(&report["status"]))];
+    if !report["height"].is_null() {
+        let place = format!("block {}, index {}", report["height"], report["index"]);
+        fields.push(("decided in", place));
+    }
+    if let Some(why) = report["reason"]["message"].as_str() {
+        fields.push(("reason", format!("{}: {why}", text(&report["reason"]["code"]))));
+    }
+    fields.extend(content(&report["transaction"]));
+    let rows: Vec<Vec<String>> =
+        fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
+    table(&rows)
+}
+
+/// What a transaction says.
+fn content(transaction: &Json) -> Vec<(&'static str, String)> {
+    let mut fields = Vec::new();
+    if !transaction.is_null() {
+        fields.push(("operation", cell(&transaction["operation"])));
+        fields.push(("asset", asset::asset_of(transaction).unwrap_or("-").to_owned()));
+        if !transaction["asset"]["data"].is_null() {
+            fields.push(("data", transaction["asset"]["data"].to_string()));
+        }
+        fields.push(("metadata", transaction["metadata"].to_string()));
+    }
+    for input in transaction["inputs"].elements() {
+        let fulfills = &input["fulfills"];
+        // How many of them have to sign stands in the output that is spent.
+        let from = asset::owners(&input["owners_before"]).replace(" and ", ", ");
+        let spends = match fulfills["transaction_id"].as_str() {
+            Some(id) => format!("{from}, spends {id}:{}", fulfills["output_index"]),
+            None => from,
+        };
+        fields.push(("from", spends));
+    }
+    for output in transaction["outputs"].elements() {
+        let amount = text(&output["amount"]);
+        let to = asset::required_signers(&output["condition"]["details"]);
+        fields.push(("to", format!("{to}, amount {amount}")));
+    }
+    fields
+}
+
+fn list(arguments: &List, context: &Context) -> Result<Printed, Failure> {
+    let List { asset, operation, last, connection } = arguments;
+    let client = Client::new(connection, context)?;
+    let mut pairs = vec![("asset_id", asset.to_string())];
+    pairs.extend(operation.map(|operation| ("operation", operation.word().to_owned())));
+    pairs.extend(last.then(|| ("last_tx", "true".to_owned())));
+    let all = client.get(&format!("/api/v1/transactions{}", query(pairs)))?.json()?;
+    let head = ["operation", "transaction", "outputs", "metadata"];
+    let rows = all.elements().iter().map(|transaction| {
+        let outputs = transaction["outputs"].elements().len();
+        let cells = vec![
+            cell(&transaction["operation"]),
+            text(&transaction["id"]),
+            outputs.to_string(),
+            cell(&transaction["metadata"]),
+        ];
+        Row::line(cells, transaction)
+    });
+    let _ = Rows::new(context.output, &head).print(rows.collect())?;
+    // A transfer is listed under its own id too.
+    if let Some(other) = all.elements().first().and_then(asset::asset_of)
+        && other != asset.to_string()
+    {
+        note!("{asset} is a transfer: cairn tx list --asset {other} lists all of its asset");
+    }
+    Ok(Printed::nothing())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_report_is_described_with_the_fields_that_it_has() {
+        let refused = json!({
+            "id": "a", "status": "refused", "height": 3, "index": 0,
+            "reason": { "code": "DOUBLE_SPEND", "message": "spent" },
+        });
+        let text = described(&refused.into());
+        assert!(
+            text.contains("block 3, index 0") && text.contains("DOUBLE_SPEND: spent"),
+            "{text}"
+        );
+        let committed = json!({
+            "id": "b", "status": "committed", "height": 4, "index": 1,
+            "transaction": {
+                "id": "b", "operation": "TRANSFER", "asset": { "id": "a" }, "metadata": { "km": 1 },
+                "inputs": [{ "owners_before": ["X"],
+                    "fulfills": { "transaction_id": "a", "output_index": 2 } }],
+                "outputs": [{ "amount": "5", "condition": { "details": {
+                    "type": "threshold-sha-256", "threshold": 1,
+                    "subconditions": [{ "public_key": "Y" }, { "public_key": "Z" }] } } }],
+            },
+        });
+        let text = described(&committed.into());
+        for said in ["X, spends a:2", "1 of 2: Y, Z, amount 5", "{\"km\":1}", "asset        a"] {
+            assert!(text.contains(said), "{said}: {text}");
+        }
+    }
+}

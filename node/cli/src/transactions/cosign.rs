@@ -1,0 +1,111 @@
+//! `cairn tx prepare`, `sign` and `combine`: one transaction, signed by several people.
+
+use std::{
+    io::Read,
+    path::{Path, PathBuf},
+};
+
+use cairn_base::text;
+use cairn_ledger::{
+    ids::PublicKey, limits::TRANSACTION_BYTES_MAX, transaction::prepared::Prepared,
+};
+use clap::Args;
+
+use super::content;
+use crate::{
+    Context,
+    asset::{signers, transfer},
+    client::Client,
+    json::Json,
+    names,
+    print::{Printed, table},
+    profile::{Connection, Signer},
+};
+use cairn_base::exit::Failure;
+
+#[derive(Debug, Args)]
+pub(crate) struct Prepare {
+    /// Public key of an owner who will sign; repeat it for each
+    #[arg(long = "owner", value_name = "KEY", required = true, value_parser = names::key)]
+    owners: Vec<PublicKey>,
+    #[command(flatten)]
+    change: transfer::Change,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Sign {
+    /// The prepared transaction; - is stdin
+    file: PathBuf,
+    #[command(flatten)]
+    signer: Signer,
+}
+
+pub(super) fn prepare(arguments: &Prepare, context: &Context) -> Result<Printed, Failure> {
+    let Prepare { owners, change, connection } = arguments;
+    let client = Client::new(connection, context)?;
+    Ok(printed(&transfer::prepare(&client, owners, change)?))
+}
+
+/// Shows on stderr what is signed.
+pub(super) fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failure> {
+    let Sign { file, signer } = arguments;
+    let (text, mut prepared) = read(file)?;
+    let keys = signers(signer, context)?;
+    let transaction = Json::parse(&text).map_err(Failure::general)?;
+    let rows = content(&transaction).into_iter().map(|(name, value)| vec![name.to_owned(), value]);
+    eprint!("{}", table(&rows.collect::<Vec<_>>()));
+    if prepared.sign(&keys.iter().collect::<Vec<_>>()) == 0 {
+        let keys = keys.iter().map(|key| key.public().to_string()).collect::<Vec<_>>().join(", ");
+        return Err(Failure::general(format!(
+            "{}: it needs no signature by {keys}, or has it already",
+            file.display()
+        )));
+    }
+    Ok(printed(&prepared))
+}
+
+pub(super) fn combine(files: &[PathBuf]) -> Result<Printed, Failure> {
+    let mut combined: Option<Prepared> = None;
+    for file in files {
+        let (_, read) = read(file)?;
+        match &mut combined {
+            None => combined = Some(read),
+            Some(combined) => combined
+                .combine(read)
+                .map_err(|error| Failure::general(format!("{}: {error}", file.display())))?,
+        }
+    }
+    let combined = combined.ok_or_else(|| Failure::general("there is no file to combine"))?;
+    Ok(printed(&combined))
+}
+
+fn read(file: &Path) -> Result<(Vec<u8>, Prepared), Failure> {
+    let fail = |why: &dyn std::fmt::Display| Failure::general(format!("{}: {why}", file.display()));
+    let mut bytes = Vec::new();
+    let source: Box<dyn Read> = if file == Path::new("-") {
+        Box::new(std::io::stdin())
+    } else {
+        Box::new(std::fs::File::open(file).map_err(|error| fail(&error))?)
+    };
+    // Each character takes two bytes or more in UTF-16.
+    let most = 4 * TRANSACTION_BYTES_MAX as u64;
+    source.take(most + 1).read_to_end(&mut bytes).map_err(|error| fail(&error))?;
+    let bytes = text::without_mark(bytes);
+    let prepared = Prepared::read(&bytes).map_err(|error| fail(&error))?;
+    Ok((bytes, prepared))
+}
+
+/// The signed transaction, or the prepared one and on stderr what it lacks.
+fn printed(prepared: &Prepared) -> Printed {
+    let text = prepared.signed().unwrap_or_else(|| prepared.to_json());
+    match prepared.missing() {
+        None => note!("all signatures are there: cairn tx send sends it"),
+        Some((missing, keys)) => {
+            let keys = keys.iter().map(PublicKey::to_string).collect::<Vec<_>>().join(", ");
+            note!("signatures still needed: {missing}, by {keys}");
+        }
+    }
+    Printed { table: format!("{}\n", String::from_utf8_lossy(&text)), json: None }
+}

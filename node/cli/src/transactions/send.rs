@@ -1,0 +1,232 @@
+//! `cairn tx send`: posts batches to `/api/v2/transactions` and prints one result a line.
+
+use std::{
+    fs::File,
+    io::{self, BufRead, BufReader},
+    path::{Path, PathBuf},
+};
+
+use cairn_base::text::without_mark;
+use cairn_ledger::transaction::claimed_id;
+use clap::Args;
+use flate2::bufread::MultiGzDecoder;
+
+use super::items::Items;
+use crate::{
+    Context,
+    asset::Wait,
+    client::{ApiResponse, BodyKind, Client, text},
+    interrupt,
+    json::Json,
+    number,
+    print::{Printed, Row, Rows, cell},
+    profile::Connection,
+    progress::Progress,
+};
+use cairn_base::exit::Failure;
+
+/// Most transactions of one request; a limit of the API.
+const BATCH_MAX: u64 = 1000;
+
+/// Largest request body, in bytes; below the limit of the API.
+const BATCH_BYTES_MAX: usize = 3 << 20;
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// A file with one signed transaction, an array, or one a line; - is stdin
+    file: PathBuf,
+    /// State to wait for
+    #[arg(long, value_enum, ignore_case = true, default_value_t = Wait::Committed)]
+    wait: Wait,
+    /// Most transactions of one request
+    #[arg(long, default_value_t = BATCH_MAX, value_parser = number::within(1, BATCH_MAX))]
+    batch: u64,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let client = Client::new(&arguments.connection, context)?;
+    let named = |why: String| Failure::general(format!("{}: {why}", arguments.file.display()));
+    let (reader, size) =
+        open(&arguments.file).map_err(|error| named(format!("cannot be read: {error}")))?;
+    let mut items = Items::new(reader);
+    let progress = Progress::bytes("sending", size);
+    let path = format!("/api/v2/transactions?wait={}", arguments.wait.word());
+    let mut rows = Rows::new(context.output, &["transaction", "status", "block", "reason"]);
+    let (mut sent, mut bad, mut unknown, mut unsigned) = (0, 0, 0, 0);
+    loop {
+        let (batch, end) = gather(&mut items, arguments.batch);
+        if !batch.is_empty() {
+            let note = format!(
+                "{sent} transactions were answered before; those of this batch may still be \
+                 committed, and sending all again does no harm: {}",
+                ids(&batch)
+            );
+            let post = || client.post(&path, BodyKind::Lines, &batch);
+            let answer = interrupt::explained(note, post).and_then(ApiResponse::success);
+            let answer = answer.map_err(|failure| Failure {
+                message: format!(
+                    "{failure} ({sent} were answered before; sending all again does no harm)"
+                ),
+                ..failure
+            })?;
+            let Json::Array(reports) = answer.json()? else {
+                return Err(Failure::general(format!("{} returned no list", answer.url)));
+            };
+            sent += reports.len();
+            bad += reports.iter().filter(|report| !is_taken(report)).count();
+            unknown += reports.iter().filter(|report| report["status"] == "unknown").count();
+            let refused = lines(&batch).zip(&reports).filter(|(_, report)| !is_taken(report));
+            unsigned += refused.filter(|(line, _)| lacks_signatures(line)).count();
+            progress.at(items.bytes);
+            if !rows.print(reports.iter().map(row).collect())? {
+                break;
+            }
+        }
+        match end {
+            Ok(true) => break,
+            Ok(false) => {}
+            Err(error) => return Err(named(error.to_string())),
+        }
+    }
+    progress.done();
+    if sent == 0 {
+        return Err(named("it has no transactions".to_owned()));
+    }
+    if bad == 0 {
+        return Ok(Printed::nothing());
+    }
+    if unknown == bad {
+        return Err(Failure::general(format!("{bad} of {sent} transactions are not decided yet")));
+    }
+    let advice = match unsigned {
+        0 => "",
+        _ => ": one without an id lacks signatures, which cairn tx sign and cairn tx combine add",
+    };
+    Err(Failure::general(format!("{bad} of {sent} transactions were not accepted{advice}")))
+}
+
+/// The ids of a batch, as far as they fit in a message.
+fn ids(batch: &[u8]) -> String {
+    const SHOWN: usize = 5;
+    let id = |line| claimed_id(line).map_or_else(|| "no id".to_owned(), |id| id.to_string());
+    let mut text = lines(batch).take(SHOWN).map(id).collect::<Vec<_>>().join(", ");
+    let rest = lines(batch).count().saturating_sub(SHOWN);
+    if rest > 0 {
+        text.push_str(&format!(", and {rest} more"));
+    }
+    text
+}
+
+fn lines(batch: &[u8]) -> impl Iterator<Item = &[u8]> {
+    batch.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
+}
+
+/// Whether it is a prepared transaction, which gets its id with the last signature.
+fn lacks_signatures(transaction: &[u8]) -> bool {
+    Json::parse(transaction).is_ok_and(|it| it["id"].is_null() && !it["inputs"].is_null())
+}
+
+fn open(file: &Path) -> io::Result<(Box<dyn BufRead>, Option<u64>)> {
+    if file == Path::new("-") {
+        return Ok((plain(Box::new(io::stdin().lock()))?, None));
+    }
+    let file = File::open(file)?;
+    let size = file.metadata()?.len();
+    let reader = plain(Box::new(BufReader::new(file)))?;
+    Ok((reader, Some(size)))
+}
+
+/// The text of a file: decompressed if it is gzip data, and in UTF-8 without a byte-order mark.
+fn plain(mut reader: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
+    const GZIP: &[u8] = b"\x1f\x8b";
+    const UTF_16: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
+    const UTF_8: &[u8] = b"\xef\xbb\xbf";
+    let begin = reader.fill_buf()?;
+    if begin.starts_with(GZIP) {
+        return plain(Box::new(BufReader::new(MultiGzDecoder::new(reader))));
+    }
+    if UTF_16.iter().any(|mark| begin.starts_with(mark)) {
+        let mut bytes = Vec::new();
+        reader.read_to_end(&mut bytes)?;
+        return Ok(Box::new(io::Cursor::new(without_mark(bytes))));
+    }
+    if begin.starts_with(UTF_8) {
+        reader.consume(UTF_8.len());
+    }
+    Ok(reader)
+}
+
+/// The next batch, and whether it is the last. Items before an invalid one are sent.
+fn gather<R: BufRead>(
+    items: &mut Items<R>,
+    most: u64,
+) -> (Vec<u8>, Result<bool, super::items::ItemError>) {
+    let mut batch = Vec::new();
+    let end = items.found + most;
+    while items.found < end && batch.len() < BATCH_BYTES_MAX {
+        match items.next() {
+            Ok(Some(item)) => {
+                batch.extend_from_slice(&item);
+                batch.push(b'\n');
+            }
+            Ok(None) => return (batch, Ok(true)),
+            Err(error) => return (batch, Err(error)),
+        }
+    }
+    (batch, Ok(false))
+}
+
+fn is_taken(report: &Json) -> bool {
+    matches!(report["status"].as_str(), Some("committed" | "pending"))
+}
+
+fn row(report: &Json) -> Row {
+    let reason = match report["reason"]["message"].as_str() {
+        Some(why) => format!("{}: {why}", text(&report["reason"]["code"])),
+        None => String::new(),
+    };
+    let status = match report["resubmitted"] == true && report["status"] == "committed" {
+        true => "was there already".to_owned(),
+        false => cell(&report["status"]),
+    };
+    let cells = vec![text(&report["id"]), status, cell(&report["height"]), reason];
+    Row::line(cells, report)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use flate2::{Compression, write::GzEncoder};
+
+    use super::*;
+
+    #[test]
+    fn files_are_read_in_the_form_in_which_they_are_saved() {
+        let text = "{\"a\":\"ü\"}\r\n{}";
+        let marked = format!("\u{feff}{text}").into_bytes();
+        let wide: Vec<u8> =
+            format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
+        gzip.write_all(&marked).unwrap();
+        for bytes in [text.as_bytes().to_vec(), marked, wide, gzip.finish().unwrap()] {
+            let mut found = String::new();
+            plain(Box::new(io::Cursor::new(bytes))).unwrap().read_to_string(&mut found).unwrap();
+            assert_eq!(found, text);
+        }
+    }
+
+    #[test]
+    fn items_before_an_invalid_one_are_sent_in_full_batches() {
+        let mut items = Items::new(&b"{}{}{}{}{} x"[..]);
+        let (batch, end) = gather(&mut items, 2);
+        assert_eq!((&batch[..], end.unwrap()), (&b"{}\n{}\n"[..], false));
+        let (batch, end) = gather(&mut items, 2);
+        assert_eq!((&batch[..], end.unwrap()), (&b"{}\n{}\n"[..], false));
+        let (batch, end) = gather(&mut items, 2);
+        assert_eq!(&batch[..], b"{}\n");
+        assert!(end.unwrap_err().to_string().contains("after 5"));
+    }
+}

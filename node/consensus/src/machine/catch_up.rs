@@ -1,0 +1,165 @@
+//! Catches up with the others: fetches certified blocks, one after the other, from a peer that
+//! reports to have them. Certificates are verified; peers are not trusted.
+
+use cairn_ledger::{
+    block::{Header, follows},
+    ids::Height,
+    recovery::is_recovery,
+    vote::{Certificate, CertificateError},
+};
+
+use super::{Effect, Machine, Phase, Timer};
+use crate::message::ROUND_MAX;
+use cairn_ledger::ids::Peer;
+
+/// The number of statuses for which a peer is not asked after it sent an invalid block.
+const DISTRUST_FALSE: u32 = 120;
+/// The same after it had no block or did not respond.
+const DISTRUST_SILENT: u32 = 4;
+
+/// A requested block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Fetch {
+    from: Peer,
+}
+
+impl Machine {
+    /// Requests the next block from a peer that is ahead. Only one request is active.
+    pub(super) fn catch_up(&mut self, effects: &mut Vec<Effect>) {
+        if self.fetch.is_some() || !matches!(self.phase, Phase::Idle | Phase::Deciding) {
+            return;
+        }
+        let tip = self.tip.height;
+        let ahead = self.peers.iter().filter(|(_, view)| view.height > Some(tip));
+        // The most trusted peer first, then the one with the greatest height.
+        let best = ahead.min_by_key(|(_, view)| (view.distrust, std::cmp::Reverse(view.height)));
+        let Some((&from, view)) = best else { return };
+        if view.distrust > 0 {
+            return;
+        }
+        let height = tip.next();
+        self.fetch = Some(Fetch { from });
+        effects.push(Effect::FetchBlocks { from, height });
+        let (timer, after) = (Timer::Blocks(height), self.timeouts.fetch);
+        effects.push(Effect::Schedule { timer, after });
+    }
+
+    /// The request timed out.
+    pub(super) fn blocks_timer(&mut self, height: Height, effects: &mut Vec<Effect>) {
+        if height != self.tip.height.next() {
+            return;
+        }
+        if let Some(Fetch { from }) = self.fetch {
+            self.ask_another(from, DISTRUST_SILENT, effects);
+        }
+    }
+
+    pub(super) fn unanswered(&mut self, from: Peer, effects: &mut Vec<Effect>) {
+        if self.fetch == Some(Fetch { from }) {
+            effects.push(Effect::Cancel(Timer::Blocks(self.tip.height.next())));
+            self.ask_another(from, DISTRUST_SILENT, effects);
+        }
+    }
+
+    fn ask_another(&mut self, not: Peer, distrust: u32, effects: &mut Vec<Effect>) {
+        self.fetch = None;
+        if let Some(view) = self.peers.get_mut(&not) {
+            view.distrust = distrust;
+        }
+        self.catch_up(effects);
+    }
+
+    /// Handles a decided block from a peer.
+    pub(super) fn certified(
+        &mut self,
+        from: Peer,
+        header: Header,
+        certificate: Certificate,
+        effects: &mut Vec<Effect>,
+    ) {
+        if header.height == self.tip.height {
+            return self.check_fork(from, &header, &certificate, effects);
+        }
+        let deciding = matches!(self.phase, Phase::Idle | Phase::Deciding);
+        if !deciding || header.height != self.tip.height.next() {
+            // The height was decided here in the meantime.
+            return;
+        }
+        if self.fetch.take().is_some() {
+            effects.push(Effect::Cancel(Timer::Blocks(header.height)));
+        }
+        if let Err(why) = self.proves(&header, &certificate) {
+            let height = header.height;
+            effects.push(Effect::Alarm(format!(
+                "validator {from} sent a block for height {height} that does not hold: {why}"
+            )));
+            return self.ask_another(from, DISTRUST_FALSE, effects);
+        }
+        self.stop_deciding(effects);
+        effects.push(Effect::CommitSynced { from, header, certificate });
+    }
+
+    /// Whether the certificate is valid for the block, and the block follows the tip.
+    fn proves(&self, header: &Header, certificate: &Certificate) -> Result<(), String> {
+        if certificate.height != header.height || certificate.block != header.id() {
+            return Err("its certificate is for another block".to_owned());
+        }
+        if certificate.round > ROUND_MAX {
+            return Err(format!(
+                "it is of round {}, at most {ROUND_MAX} is read",
+                certificate.round
+            ));
+        }
+        self.verify(header, certificate).map_err(|error| error.to_string())?;
+        // A quorum has accepted its time, so only the order is checked.
+        follows(&self.tip, header, header.time_ms).map_err(|fault| fault.to_string())
+    }
+
+    fn verify(&self, header: &Header, certificate: &Certificate) -> Result<(), CertificateError> {
+        let verdict = certificate.verify_header(header, &self.set);
+        #[cfg(feature = "planted-bugs")]
+        let verdict = self.plant_skip_last(certificate, verdict);
+        verdict
+    }
+
+    /// Two certificates for different blocks of one height mean that more than a third of the power
+    /// signed twice. The validator stops. Recoveries, and heights below the tip, need the validators of
+    /// earlier heights: `node::branch_check` compares them.
+    fn check_fork(
+        &mut self,
+        from: Peer,
+        header: &Header,
+        certificate: &Certificate,
+        effects: &mut Vec<Effect>,
+    ) {
+        let block = header.id();
+        if block == self.tip.block
+            || is_recovery(header)
+            || certificate.height != header.height
+            || certificate.block != block
+            || self.verify(header, certificate).is_err()
+        {
+            return;
+        }
+        let (height, ours) = (header.height, self.tip.block);
+        let signers: Vec<_> = certificate.signatures.iter().map(|(index, _)| *index).collect();
+        self.halt(
+            format!(
+                "height {height} is decided twice: block {ours} here, block {block} by validators {signers:?}, received from {from}"
+            ),
+            effects,
+        );
+    }
+
+    /// A block was stored: requests the next one, or informs the others that this validator has
+    /// caught up.
+    pub(super) fn caught_up_one(&mut self, effects: &mut Vec<Effect>) {
+        if self.fetch.take().is_some() {
+            effects.push(Effect::Cancel(Timer::Blocks(self.tip.height)));
+        }
+        let tip = self.tip.height;
+        if self.peers.values().any(|view| view.height > Some(tip.next())) {
+            self.catch_up(effects);
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Messages between validators about the height in progress: signed proposals and votes, certificates
+//! of votes, and the status of a validator.
+//!
+//! Messages are small (bodies are sent on another channel) and binary. Their size is checked against
+//! the number of validators before memory is allocated.
+
+mod codec;
+mod edge;
+#[cfg(test)]
+mod tests;
+
+use cairn_ledger::{
+    block::Header,
+    ids::{BlockId, Height},
+    vote::VoteKind,
+};
+pub(crate) use codec::{
+    put_polka, put_proposal, put_round_option, put_vote, take_flag, take_polka, take_proposal,
+    take_round_number, take_round_option, take_validator, take_vote,
+};
+pub use edge::verify;
+
+use cairn_ledger::ids::Peer;
+
+/// The vote of a validator in a round, for a block or nil.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SignedVote {
+    /// Prevote or precommit.
+    pub kind: VoteKind,
+    /// The height.
+    pub height: Height,
+    /// The round.
+    pub round: u32,
+    /// The block; `None` for nil.
+    pub block: Option<BlockId>,
+    /// The signer's index in the validator set.
+    pub validator: Peer,
+    /// The signature of [`cairn_ledger::vote::vote_sign_bytes`].
+    pub signature: [u8; 64],
+}
+
+/// The proposal of a round.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SignedProposal {
+    /// The proposed header. Its height is that of the proposal.
+    pub header: Header,
+    /// The round.
+    pub round: u32,
+    /// The round in which the proposer saw prevotes of two thirds for it, if it is proposed again.
+    pub valid_round: Option<u32>,
+    /// The signer: the proposer of this round. The header contains the first proposer.
+    pub validator: Peer,
+    /// The signature of [`cairn_ledger::vote::proposal_sign_bytes`].
+    pub signature: [u8; 64],
+}
+
+/// Prevotes of more than two thirds of the power for one block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PolkaCertificate {
+    /// The height.
+    pub height: Height,
+    /// The round.
+    pub round: u32,
+    /// The block.
+    pub block: BlockId,
+    /// The signers and the signatures of their prevotes, in ascending order.
+    pub signatures: Vec<(Peer, [u8; 64])>,
+}
+
+/// What a round certificate proves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RoundCertificateKind {
+    /// More than two thirds precommitted something, so the round may end.
+    Precommit,
+    /// More than one third voted in the round, so others may skip to it.
+    Skip,
+}
+
+/// A signature of a round certificate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoundSignature {
+    /// The signer.
+    pub validator: Peer,
+    /// Prevote or precommit.
+    pub kind: VoteKind,
+    /// The block, or nil.
+    pub block: Option<BlockId>,
+    /// The signature of the vote.
+    pub signature: [u8; 64],
+}
+
+/// Votes that allow a validator to enter or leave a round.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoundCertificate {
+    /// The height.
+    pub height: Height,
+    /// The round.
+    pub round: u32,
+    /// What it proves.
+    pub kind: RoundCertificateKind,
+    /// The votes, in ascending order of validators.
+    pub signatures: Vec<RoundSignature>,
+}
+
+/// The messages of a round that a validator has. Bit `i` stands for validator `i`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SeenVotes {
+    /// The round.
+    pub round: u32,
+    /// Whether it has the proposal.
+    pub proposal: bool,
+    /// The validators whose prevotes it has.
+    pub prevotes: u128,
+    /// The validators whose precommits it has.
+    pub precommits: u128,
+}
+
+/// The height of a validator and the votes that it has. It is sent repeatedly, so that lost
+/// messages are detected and sent again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Status {
+    /// The height of its last block.
+    pub height: Height,
+    /// The id of that block.
+    pub block: BlockId,
+    /// Its round at the following height; `None` before that height begins.
+    pub round: Option<u32>,
+    /// The messages that it has for the following height: the latest rounds in ascending order, at
+    /// most [`STATUS_ROUNDS_MAX`].
+    pub seen: Vec<SeenVotes>,
+}
+
+/// The highest valid round number. With the longest timeouts, a height would reach it after about a
+/// year.
+pub const ROUND_MAX: u32 = 1_000_000;
+
+/// The maximum number of rounds in a status.
+pub const STATUS_ROUNDS_MAX: usize = 8;
+
+/// One message between validators.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Message {
+    /// A proposal.
+    Proposal(Box<SignedProposal>),
+    /// A vote.
+    Vote(SignedVote),
+    /// Prevotes of two thirds in one message.
+    PolkaCertificate(PolkaCertificate),
+    /// Votes that end or skip a round, in one message.
+    RoundCertificate(RoundCertificate),
+    /// The status of the sender.
+    Status(Status),
+}
+
+impl Message {
+    /// The height of the message; for a status, the height that its sender decides.
+    pub fn height(&self) -> Height {
+        match self {
+            Self::Proposal(proposal) => proposal.header.height,
+            Self::Vote(vote) => vote.height,
+            Self::PolkaCertificate(certificate) => certificate.height,
+            Self::RoundCertificate(certificate) => certificate.height,
+            Self::Status(status) => status.height,
+        }
+    }
+}
+
+/// Two messages of one validator, of which a correct one signs at most one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Evidence {
+    /// Two votes of the same kind for one height and round.
+    Votes(Box<(SignedVote, SignedVote)>),
+    /// Two proposals for one height and round.
+    Proposals(Box<(SignedProposal, SignedProposal)>),
+}

@@ -1,0 +1,194 @@
+//! The records of the write-ahead log for the height in progress, and which of them are this
+//! validator's own signatures.
+
+use cairn_ledger::{
+    block::Header,
+    encoding::{DecodeError, Reader, Writer},
+    ids::{BlockId, Height},
+    vote::VoteKind,
+};
+
+use super::message::{
+    PolkaCertificate, SignedProposal, SignedVote, put_polka, put_proposal, put_round_option,
+    put_vote, take_flag, take_polka, take_proposal, take_round_number, take_round_option,
+    take_validator, take_vote,
+};
+use cairn_ledger::ids::Peer;
+
+/// A record of the write-ahead log: an input of the voting rules. Replaying the records in order
+/// restores the state, and needs no new signatures.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Record {
+    /// A vote of any validator.
+    Vote(SignedVote),
+    /// A proposal of any validator.
+    Proposal(Box<SignedProposal>),
+    /// The result of examining a block.
+    ProposedValue {
+        /// The round in which it was proposed.
+        round: u32,
+        /// The block's header.
+        header: Box<Header>,
+        /// The proposer in that round.
+        proposer: Peer,
+        /// The proof-of-lock round, if it was proposed again.
+        valid_round: Option<u32>,
+        /// Whether the block is valid.
+        valid: bool,
+    },
+    /// A timer of the voting rules expired.
+    TimeoutElapsed {
+        /// The height.
+        height: Height,
+        /// The round.
+        round: u32,
+        /// The step.
+        step: RoundStep,
+    },
+    /// Prevotes of two thirds in one message.
+    PolkaCertificate(PolkaCertificate),
+}
+
+/// The step that a timer belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum RoundStep {
+    /// The proposal.
+    Propose,
+    /// More prevotes, after two thirds voted for anything.
+    Prevote,
+    /// More precommits, after two thirds voted for anything.
+    Precommit,
+}
+
+/// A signature and everything that it covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Signed {
+    /// The kind of the message.
+    pub kind: SignedKind,
+    /// The height.
+    pub height: Height,
+    /// The round.
+    pub round: u32,
+    /// The block; `None` for nil.
+    pub block: Option<BlockId>,
+    /// The proof-of-lock round of a proposal.
+    pub valid_round: Option<u32>,
+    /// The signature.
+    pub signature: [u8; 64],
+}
+
+/// The kinds of signatures. A validator signs each at most once per height and round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum SignedKind {
+    /// A proposal.
+    Proposal,
+    /// A prevote.
+    Prevote,
+    /// A precommit.
+    Precommit,
+}
+
+impl From<VoteKind> for SignedKind {
+    fn from(kind: VoteKind) -> Self {
+        match kind {
+            VoteKind::Prevote => Self::Prevote,
+            VoteKind::Precommit => Self::Precommit,
+        }
+    }
+}
+
+impl Record {
+    /// The height of the record.
+    pub fn height(&self) -> Height {
+        match self {
+            Self::Vote(vote) => vote.height,
+            Self::Proposal(proposal) => proposal.header.height,
+            Self::ProposedValue { header, .. } => header.height,
+            Self::TimeoutElapsed { height, .. } => *height,
+            Self::PolkaCertificate(certificate) => certificate.height,
+        }
+    }
+
+    /// The signature of validator `me` in this record, if there is one.
+    pub fn signed_by(&self, me: Peer) -> Option<Signed> {
+        match self {
+            Self::Vote(vote) if vote.validator == me => Some(Signed {
+                kind: vote.kind.into(),
+                height: vote.height,
+                round: vote.round,
+                block: vote.block,
+                valid_round: None,
+                signature: vote.signature,
+            }),
+            Self::Proposal(proposal) if proposal.validator == me => Some(Signed {
+                kind: SignedKind::Proposal,
+                height: proposal.header.height,
+                round: proposal.round,
+                block: Some(proposal.header.id()),
+                valid_round: proposal.valid_round,
+                signature: proposal.signature,
+            }),
+            Self::Vote(_)
+            | Self::Proposal(_)
+            | Self::ProposedValue { .. }
+            | Self::TimeoutElapsed { .. }
+            | Self::PolkaCertificate(_) => None,
+        }
+    }
+
+    /// Encodes the record.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        match self {
+            Self::Vote(vote) => put_vote(writer.u8(1), vote),
+            Self::Proposal(proposal) => put_proposal(writer.u8(2), proposal),
+            Self::ProposedValue { round, header, proposer, valid_round, valid } => {
+                writer.u8(3).u32(*round).raw(&header.encode()).u16(*proposer);
+                put_round_option(&mut writer, *valid_round);
+                writer.u8((*valid).into());
+            }
+            Self::TimeoutElapsed { height, round, step } => {
+                writer.u8(4).u64(height.0).u32(*round).u8(match step {
+                    RoundStep::Propose => 1,
+                    RoundStep::Prevote => 2,
+                    RoundStep::Precommit => 3,
+                });
+            }
+            Self::PolkaCertificate(certificate) => put_polka(writer.u8(5), certificate),
+        }
+        writer.finish()
+    }
+
+    /// Decodes a record within the limits.
+    ///
+    /// # Errors
+    /// When the bytes are not a valid encoding for this number of validators.
+    pub fn decode(bytes: &[u8], validators: usize) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("record", bytes);
+        let record = match reader.u8()? {
+            1 => Self::Vote(take_vote(&mut reader, validators)?),
+            2 => Self::Proposal(Box::new(take_proposal(&mut reader, validators)?)),
+            3 => Self::ProposedValue {
+                round: take_round_number(&mut reader)?,
+                header: Box::new(Header::read(&mut reader)?),
+                proposer: take_validator(&mut reader, validators)?,
+                valid_round: take_round_option(&mut reader)?,
+                valid: take_flag(&mut reader)?,
+            },
+            4 => Self::TimeoutElapsed {
+                height: Height(reader.u64()?),
+                round: take_round_number(&mut reader)?,
+                step: match reader.u8()? {
+                    1 => RoundStep::Propose,
+                    2 => RoundStep::Prevote,
+                    3 => RoundStep::Precommit,
+                    _ => return Err(reader.malformed()),
+                },
+            },
+            5 => Self::PolkaCertificate(take_polka(&mut reader, validators)?),
+            _ => return Err(reader.malformed()),
+        };
+        reader.finish()?;
+        Ok(record)
+    }
+}

@@ -1,0 +1,334 @@
+//! The time of the federation: the median of this validator's clock and those of its peers. The
+//! others correct one wrong clock, and a minority cannot move the median.
+//!
+//! Wrong clocks cannot stop the chain, however many there are. The time at which a validator judges
+//! proposals ([`Clocks::voting_time`]) is never before the one that it writes into its own
+//! ([`Clocks::block_time`]). So every validator accepts the proposal of the one that writes the
+//! earliest time, and each validator proposes in its turn.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use cairn_ledger::ids::Peer;
+use cairn_ledger::validator_set::ValidatorSet;
+
+/// The clock of a peer is ignored this long after its last response.
+const VALID_FOR: Duration = Duration::from_secs(30);
+
+/// An earlier, more precise reading is preferred for this time. Clocks drift by less than 0.1 ms
+/// per second.
+const KEPT_FOR: Duration = Duration::from_secs(60);
+
+/// The clocks of a federation, as seen by one validator.
+#[derive(Clone, Debug)]
+pub struct Clocks {
+    me: Peer,
+    powers: Vec<u64>,
+    peers: BTreeMap<Peer, PeerClock>,
+}
+
+/// What is known about the clock of a peer.
+#[derive(Clone, Copy, Debug)]
+struct PeerClock {
+    /// The time of its last response.
+    answered: Duration,
+    /// `None` if its program does not report the time.
+    reading: Option<Reading>,
+}
+
+/// The clock of a peer relative to this machine's monotonic clock, so that changes of this
+/// machine's clock have no effect.
+#[derive(Clone, Copy, Debug)]
+struct Reading {
+    read: Duration,
+    /// The Unix time of the peer at the start of the monotonic clock, in milliseconds.
+    zero_ms: i64,
+    /// Half of the response time, which is the maximum error.
+    error_ms: i64,
+}
+
+/// The offset of this validator's clock from the median of its peers' clocks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClockOffset {
+    /// Positive when it is ahead.
+    pub ms: i64,
+    /// The maximum error.
+    pub error_ms: i64,
+}
+
+impl ClockOffset {
+    /// Whether the offset certainly exceeds this number of milliseconds.
+    pub fn exceeds(&self, ms: u64) -> bool {
+        let certain = self.ms.saturating_abs().saturating_sub(self.error_ms);
+        u64::try_from(certain).is_ok_and(|certain| certain > ms)
+    }
+}
+
+impl Clocks {
+    /// The clocks as seen by validator `me`. At first, only its own is known.
+    pub fn new(set: &ValidatorSet, me: Peer) -> Self {
+        let powers = set.validators().iter().map(|validator| validator.power).collect();
+        Self { me, powers, peers: BTreeMap::new() }
+    }
+
+    /// Adds a reading: a peer reported `unix_ms` in a response received at `answered` to a request
+    /// sent at `asked`.
+    pub fn read(&mut self, peer: Peer, unix_ms: u64, asked: Duration, answered: Duration) {
+        let error = answered.saturating_sub(asked) / 2;
+        let new = Reading {
+            read: answered,
+            zero_ms: whole(unix_ms).saturating_sub(whole(asked.saturating_add(error).as_millis())),
+            error_ms: whole(error.as_millis()),
+        };
+        let old = self.peers.get(&peer).and_then(|known| known.reading);
+        // A reading with a shorter response time is more precise, unless the clock was set in
+        // between.
+        let old = old.filter(|old| {
+            let apart = old.zero_ms.saturating_sub(new.zero_ms).saturating_abs();
+            old.error_ms < new.error_ms
+                && apart <= old.error_ms.saturating_add(new.error_ms)
+                && answered.saturating_sub(old.read) < KEPT_FOR
+        });
+        self.peers.insert(peer, PeerClock { answered, reading: Some(old.unwrap_or(new)) });
+    }
+
+    /// Records that a peer does not report the time, like programs of version 0.1.0.
+    pub fn declined(&mut self, peer: Peer, answered: Duration) {
+        self.peers.insert(peer, PeerClock { answered, reading: None });
+    }
+
+    /// The time for a new block in Unix milliseconds. `own_ms` is the time of this machine's clock.
+    pub fn block_time(&self, own_ms: u64, now: Duration) -> u64 {
+        self.agreed(own_ms, now).unwrap_or(own_ms)
+    }
+
+    /// The time to compare a proposed block with. It is never earlier than this validator's own
+    /// clock, because the other clocks may be behind.
+    pub fn voting_time(&self, own_ms: u64, now: Duration) -> u64 {
+        self.agreed(own_ms, now).map_or(own_ms, |agreed| agreed.max(own_ms))
+    }
+
+    /// The offset of this validator's clock; `None` while no other clock is known.
+    pub fn offset(&self, own_ms: u64, now: Duration) -> Option<ClockOffset> {
+        let (median, error_ms) = median(self.readings(now))?;
+        Some(ClockOffset { ms: whole(own_ms).saturating_sub(median), error_ms })
+    }
+
+    /// The median of all known clocks. `None` while a peer does not report the time: it judges
+    /// proposals by its own clock, and so does this validator.
+    fn agreed(&self, own_ms: u64, now: Duration) -> Option<u64> {
+        if self.valid(now).any(|(_, clock)| clock.reading.is_none()) {
+            return None;
+        }
+        let own = (whole(own_ms), self.power(self.me), 0);
+        let (median, _) = median(self.readings(now).chain([own]))?;
+        u64::try_from(median).ok()
+    }
+
+    fn valid(&self, now: Duration) -> impl Iterator<Item = (Peer, &PeerClock)> {
+        let valid = move |clock: &&PeerClock| now.saturating_sub(clock.answered) < VALID_FOR;
+        self.peers.iter().map(|(peer, clock)| (*peer, clock)).filter(move |(_, clock)| valid(clock))
+    }
+
+    /// The current time of each peer's clock, the power of the peer, and the maximum error.
+    fn readings(&self, now: Duration) -> impl Iterator<Item = (i64, u64, i64)> {
+        let now_ms = whole(now.as_millis());
+        self.valid(now).filter_map(move |(peer, clock)| {
+            let Reading { zero_ms, error_ms, .. } = clock.reading?;
+            Some((zero_ms.saturating_add(now_ms), self.power(peer), error_ms))
+        })
+    }
+
+    fn power(&self, validator: Peer) -> u64 {
+        self.powers.get(usize::from(validator)).copied().unwrap_or(0)
+    }
+}
+
+/// The median of times, weighted by voting power, and its maximum error. Of two medians the earlier
+/// one is used, because later blocks cannot have an earlier time.
+fn median(times: impl Iterator<Item = (i64, u64, i64)>) -> Option<(i64, i64)> {
+    let mut times: Vec<_> = times.collect();
+    times.sort_unstable();
+    let total: u128 = times.iter().map(|(_, power, _)| u128::from(*power)).sum();
+    let mut passed = 0;
+    let middle = times.into_iter().find(|(_, power, _)| {
+        passed += u128::from(*power);
+        passed * 2 >= total
+    });
+    middle.map(|(time, _, error)| (time, error))
+}
+
+/// Converts a number from a peer, limited to the maximum.
+fn whole(number: impl TryInto<i64>) -> i64 {
+    number.try_into().unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::{
+        genesis::{Genesis, Validator},
+        signature::SigningKey,
+    };
+
+    use super::*;
+
+    const HOUR: i64 = 3_600_000;
+    /// The correct time in all tests.
+    const NOON: i64 = 1_700_000_000_000;
+
+    fn clocks(powers: &[u64], me: Peer) -> Clocks {
+        let validators = (0..).zip(powers).map(|(n, power)| Validator {
+            name: format!("v{n}"),
+            consensus_key: SigningKey::from_seed([n + 1; 32]).public(),
+            member_key: SigningKey::from_seed([n + 101; 32]).public(),
+            power: *power,
+        });
+        let genesis = Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap();
+        let set = genesis.set();
+        Clocks::new(set, me)
+    }
+
+    fn at(seconds: u64) -> Duration {
+        Duration::from_secs(seconds)
+    }
+
+    fn unix(offset: i64) -> u64 {
+        u64::try_from(NOON + offset).unwrap()
+    }
+
+    /// The clocks of each validator after they have exchanged the time, with these offsets.
+    fn federation(offsets: &[i64], silent: &[usize]) -> Vec<Clocks> {
+        let count = offsets.len();
+        let mut all: Vec<_> = (0..count).map(|me| clocks(&vec![1; count], me as Peer)).collect();
+        for (me, clocks) in all.iter_mut().enumerate() {
+            for (peer, offset) in offsets.iter().enumerate().filter(|(peer, _)| *peer != me) {
+                if silent.contains(&peer) {
+                    clocks.declined(peer as Peer, at(10));
+                } else {
+                    clocks.read(peer as Peer, unix(*offset), at(10), at(10));
+                }
+            }
+        }
+        all
+    }
+
+    #[test]
+    fn the_median_clock_determines_the_time() {
+        let h = HOUR;
+        #[rustfmt::skip]
+        let table = [
+            // offsets of the clocks, time in new blocks, requests
+            (vec![0, 0, 0, 0],          0,  "all are right"),
+            (vec![h, 0, 0, 0],          0,  "one is ahead"),
+            (vec![-h, 0, 0, 0],         0,  "one is behind"),
+            (vec![h, h, 0, 0],          0,  "half are ahead"),
+            (vec![-h, -h, 0, 0],        -h, "half are behind, or half are ahead"),
+            (vec![h, h, h, 0],          h,  "most are ahead"),
+            (vec![h, h, h, 0, 0, 0, 0], 0,  "a minority of seven"),
+            (vec![-h, -h, h, 0, 0, 0, 0], 0, "on both sides"),
+            (vec![0],                   0,  "alone"),
+        ];
+        for (offsets, writes, why) in table {
+            for (clocks, own) in federation(&offsets, &[]).iter().zip(&offsets) {
+                assert_eq!(clocks.block_time(unix(*own), at(10)), unix(writes), "{why}");
+            }
+        }
+    }
+
+    /// With any clocks and any connections, all validators accept the time of at least one
+    /// proposer.
+    #[test]
+    fn one_proposer_has_a_time_that_all_accept() {
+        let mut dice = 1_u64;
+        let mut below = |end: u64| {
+            dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (dice >> 33) % end
+        };
+        for _ in 0..2000 {
+            let count = below(7) as usize + 1;
+            let offsets: Vec<_> =
+                (0..count).map(|_| [0, 0, HOUR, -HOUR, 20_000][below(5) as usize]).collect();
+            let silent: Vec<_> = (0..count).filter(|_| below(4) == 0).collect();
+            let mut all = federation(&offsets, &silent);
+            for clocks in &mut all {
+                // Some validators are not connected.
+                let lost = below(count as u64 + 1) as Peer;
+                clocks.peers.remove(&lost);
+            }
+            let times = |time: fn(&Clocks, u64, Duration) -> u64| -> Vec<u64> {
+                let each = all.iter().zip(&offsets);
+                each.map(|(clocks, own)| time(clocks, unix(*own), at(10))).collect()
+            };
+            let (written, judged) = (times(Clocks::block_time), times(Clocks::voting_time));
+            let earliest = written.iter().min().unwrap();
+            assert!(
+                judged.iter().all(|time| time >= earliest),
+                "{offsets:?}: {written:?} {judged:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn with_an_old_peer_a_validator_uses_its_own_clock() {
+        let mut clocks = federation(&[HOUR, 0, 0, 0], &[3]).remove(0);
+        let own = unix(HOUR);
+        assert_eq!((clocks.block_time(own, at(10)), clocks.voting_time(own, at(10))), (own, own));
+        assert_eq!(clocks.offset(own, at(10)).unwrap().ms, HOUR, "it is warned all the same");
+        clocks.read(3, unix(0), at(12), at(12));
+        assert_eq!(clocks.block_time(own, at(10)), unix(0), "that program was replaced");
+    }
+
+    #[test]
+    fn setting_the_own_clock_does_not_change_readings() {
+        let clocks = federation(&[0, 0, 0, 0], &[]).remove(0);
+        // Two seconds later by the monotonic clock, and an hour later by the machine's clock.
+        assert_eq!(clocks.block_time(unix(HOUR + 2000), at(12)), unix(2000));
+        assert_eq!(clocks.voting_time(unix(HOUR + 2000), at(12)), unix(HOUR + 2000));
+        assert_eq!(clocks.voting_time(unix(2000 - HOUR), at(12)), unix(2000));
+        assert_eq!(clocks.offset(unix(HOUR + 2000), at(12)).unwrap().ms, HOUR);
+        assert_eq!(clocks.offset(unix(0), at(40)), None, "the last responses are too old");
+        assert_eq!(clocks.block_time(unix(HOUR), at(40)), unix(HOUR));
+    }
+
+    #[test]
+    fn quick_answers_are_preferred_until_a_clock_is_set() {
+        let mut clocks = clocks(&[1, 1], 0);
+        let mut read = |offset: i64, asked: u64, took: u64| {
+            let (asked, answered) = (at(asked), at(asked) + Duration::from_millis(took));
+            // The time of the peer's clock in the middle of the request, or slightly earlier or
+            // later.
+            let unix_ms = unix(offset + (asked.as_millis() as i64) + took as i64 / 2);
+            clocks.read(1, unix_ms, asked, answered);
+            clocks.offset(unix(answered.as_millis() as i64), answered).unwrap()
+        };
+        assert_eq!(read(0, 0, 10), ClockOffset { ms: 0, error_ms: 5 });
+        assert_eq!(read(700, 5, 1600), ClockOffset { ms: 0, error_ms: 5 }, "that was the way back");
+        assert_eq!(read(HOUR, 10, 1600), ClockOffset { ms: -HOUR, error_ms: 800 }, "it was set");
+        assert_eq!(read(HOUR, 15, 10).error_ms, 5);
+    }
+
+    #[test]
+    fn extreme_times_of_peers_are_handled() {
+        let mut clocks = clocks(&[1, 1, 1, 1], 0);
+        for (peer, unix_ms) in [(1, u64::MAX), (2, 0), (3, unix(0)), (900, 7)] {
+            clocks.read(peer, unix_ms, at(10), at(10));
+        }
+        assert_eq!(clocks.block_time(unix(0), at(10)), unix(0));
+        assert_eq!(clocks.offset(unix(0), at(10)).unwrap().ms, 0);
+    }
+
+    #[test]
+    fn power_counts_not_heads() {
+        let mut clocks = clocks(&[1, 5, 1, 1], 0);
+        for (peer, offset) in [(1, HOUR), (2, 0), (3, 0)] {
+            clocks.read(peer, unix(offset), at(10), at(10));
+        }
+        assert_eq!(clocks.block_time(unix(0), at(10)), unix(HOUR));
+    }
+
+    #[test]
+    fn a_warning_needs_more_than_a_slow_answer() {
+        let off = |ms, error_ms| ClockOffset { ms, error_ms }.exceeds(1000);
+        assert!(off(1001, 0) && off(-1001, 0) && off(i64::MIN, 0));
+        assert!(!off(1000, 0) && !off(1500, 600) && !off(0, 5000));
+    }
+}

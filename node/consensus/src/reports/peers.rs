@@ -1,0 +1,197 @@
+//! What a validator knows of its peers, from their reports and their votes.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use cairn_ledger::ids::Peer;
+use cairn_ledger::{
+    ids::{Height, PublicKey},
+    quorum::includes_correct,
+    validator_set::ValidatorSet,
+};
+
+use super::{Clocks, Report, votes::PeerVotes};
+use crate::message::Message;
+
+/// The response of a peer to a request for its report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReportResponse {
+    /// With a report.
+    Report(Report),
+    /// It does not support reports, like programs of version 0.1.0.
+    Declined,
+}
+
+/// The peers of a validator, as known from their reports and votes.
+#[derive(Clone, Debug)]
+pub struct ReportedPeers {
+    /// The voting power of each validator.
+    powers: Vec<u64>,
+    clocks: Clocks,
+    votes: PeerVotes,
+    /// The last report of each peer on its current connection.
+    reports: BTreeMap<Peer, Report>,
+    /// The height in the last status or report of each connected peer.
+    heights: BTreeMap<Peer, Height>,
+}
+
+impl ReportedPeers {
+    /// The peers of validator `me`, without any reports.
+    pub fn new(set: &ValidatorSet, me: Peer) -> Self {
+        Self {
+            powers: set.validators().iter().map(|validator| validator.power).collect(),
+            clocks: Clocks::new(set, me),
+            votes: PeerVotes::default(),
+            reports: BTreeMap::new(),
+            heights: BTreeMap::new(),
+        }
+    }
+
+    /// The clocks of the peers and this validator.
+    pub fn clocks(&self) -> &Clocks {
+        &self.clocks
+    }
+
+    /// Records a new connection to a peer, whose program may have changed.
+    pub fn connected(&mut self, peer: Peer) {
+        self.reports.remove(&peer);
+        self.votes.connected(peer);
+    }
+
+    /// Forgets the height of a peer that is gone.
+    pub fn disconnected(&mut self, peer: Peer) {
+        self.heights.remove(&peer);
+    }
+
+    /// Records the height in the status of a peer.
+    pub fn claimed(&mut self, peer: Peer, height: Height) {
+        self.heights.insert(peer, height);
+    }
+
+    /// Handles the response of a peer. The times are those of the monotonic clock, and `tip` is the
+    /// last block of this validator.
+    pub fn answered(
+        &mut self,
+        peer: Peer,
+        answer: ReportResponse,
+        (asked, answered): (Duration, Duration),
+        tip: Height,
+    ) {
+        match answer {
+            ReportResponse::Report(report) => {
+                self.clocks.read(peer, report.unix_ms, asked, answered);
+                self.votes.reported(peer, report.voted, tip);
+                self.reports.insert(peer, report);
+                // A status may have overtaken the report.
+                self.heights
+                    .entry(peer)
+                    .and_modify(|it| *it = report.height.max(*it))
+                    .or_insert(report.height);
+            }
+            // A peer that has reported before is only overloaded.
+            ReportResponse::Declined if self.reports.contains_key(&peer) => {}
+            ReportResponse::Declined => self.clocks.declined(peer, answered),
+        }
+    }
+
+    /// Records the voters in a message with verified signatures.
+    pub fn received(&mut self, message: &Message) {
+        match message {
+            Message::Vote(vote) => self.votes.seen(vote.validator, vote.height),
+            Message::PolkaCertificate(certificate) => {
+                self.signed(certificate.height, certificate.signatures.iter().map(|it| it.0));
+            }
+            Message::RoundCertificate(certificate) => {
+                let signers = certificate.signatures.iter().map(|signed| signed.validator);
+                self.signed(certificate.height, signers);
+            }
+            Message::Proposal(_) | Message::Status(_) => {}
+        }
+    }
+
+    /// Records votes of these validators from a certificate.
+    pub fn signed(&mut self, height: Height, validators: impl Iterator<Item = Peer>) {
+        for validator in validators {
+            self.votes.seen(validator, height);
+        }
+    }
+
+    /// Whether a connected peer votes, as far as is known: it does not deny it, and its votes
+    /// arrive.
+    pub fn votes(&self, peer: Peer) -> bool {
+        self.reports.get(&peer).is_none_or(|report| report.votes) && self.votes.arrive(peer)
+    }
+
+    /// The height that a connected peer has reported last.
+    pub fn height_of(&self, peer: Peer) -> Option<Height> {
+        self.reports.get(&peer).map(|report| report.height)
+    }
+
+    /// The consensus key that a connected peer has reported, if it is no validator.
+    pub fn key_of(&self, peer: Peer) -> Option<PublicKey> {
+        self.reports.get(&peer)?.key
+    }
+
+    /// The highest height that connected peers with more than a third of the voting power
+    /// claim to have. At least one of them is honest.
+    pub fn height(&self) -> Height {
+        let power = |peer: &Peer| self.powers.get(usize::from(*peer)).copied().unwrap_or(0);
+        let claims = self.heights.iter();
+        let mut heights: Vec<_> = claims.map(|(peer, height)| (*height, power(peer))).collect();
+        heights.sort_unstable_by(|a, b| b.cmp(a));
+        let total = self.powers.iter().sum();
+        let mut passed = 0;
+        let enough = heights.into_iter().find(|(_, power)| {
+            passed += power;
+            includes_correct(passed, total)
+        });
+        enough.map_or(Height(0), |(height, _)| height)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cairn_store::testing::Federation;
+
+    const NOW: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(1));
+
+    fn peers(reports: &[(Peer, u64)]) -> ReportedPeers {
+        let mut peers = ReportedPeers::new(Federation::new(4).genesis.set(), 0);
+        for (peer, height) in reports {
+            let report = Report { height: Height(*height), votes: true, ..Report::default() };
+            peers.answered(*peer, ReportResponse::Report(report), NOW, Height(0));
+        }
+        peers
+    }
+
+    #[test]
+    fn one_peer_cannot_determine_the_height() {
+        #[rustfmt::skip]
+        let table = [
+            (vec![],                             0, "no reports"),
+            (vec![(1, 7)],                       0, "one of four may lie"),
+            (vec![(1, u64::MAX), (2, 7)],        7, "one of two is honest"),
+            (vec![(1, u64::MAX), (2, 7), (3, 9)], 9, "one of three lies"),
+        ];
+        for (reports, height, why) in table {
+            assert_eq!(peers(&reports).height(), Height(height), "{why}");
+        }
+        let mut peers = peers(&[(1, 9), (2, 7)]);
+        (4..9).for_each(|guest| peers.claimed(guest, Height(99)));
+        assert_eq!(peers.height(), Height(7), "guests have no power");
+        peers.disconnected(2);
+        assert_eq!(peers.height(), Height(0), "a claim ends with its connection");
+    }
+
+    #[test]
+    fn a_peer_votes_unless_it_denies_it() {
+        let mut peers = peers(&[(1, 7)]);
+        peers.answered(2, ReportResponse::Report(Report::default()), NOW, Height(0));
+        peers.answered(3, ReportResponse::Declined, NOW, Height(0));
+        assert_eq!([1, 2, 3].map(|peer| peers.votes(peer)), [true, false, true]);
+        peers.answered(2, ReportResponse::Declined, NOW, Height(0));
+        assert!(!peers.votes(2), "it had too much to do");
+        peers.connected(2);
+        assert!(peers.votes(2), "another program may answer now");
+    }
+}

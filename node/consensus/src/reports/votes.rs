@@ -1,0 +1,176 @@
+//! Which peers' votes arrive, and whether this validator takes part itself.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use cairn_ledger::ids::Height;
+use cairn_ledger::ids::Peer;
+
+/// The number of reports about missing votes after which a peer's votes count as lost. A report may
+/// arrive before the votes that it mentions.
+const LOST_REPORTS: u32 = 3;
+
+/// A validator that missed this number of consecutive blocks does not vote.
+const MISSED_BLOCKS: u32 = 3;
+
+/// Blocks in quicker succession are ignored, because the votes of a distant validator arrive too
+/// late for them.
+const APART: Duration = Duration::from_secs(1);
+
+/// Detects lost votes. Missing votes in certificates do not show it: a certificate contains the
+/// first votes that arrived, and a distant validator may learn of the decision before it votes. So
+/// each peer reports the height of its last vote, which is compared with the highest height at
+/// which a vote of it was seen.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PeerVotes(BTreeMap<Peer, Seen>);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Seen {
+    /// The highest height at which a vote of the peer was seen.
+    seen: Height,
+    /// The height of its last vote according to its last report.
+    reported: Height,
+    /// The number of consecutive reports about votes that were not seen.
+    lost: u32,
+}
+
+impl PeerVotes {
+    /// Records a verified vote of a validator.
+    pub(super) fn seen(&mut self, validator: Peer, height: Height) {
+        let peer = self.0.entry(validator).or_default();
+        peer.seen = peer.seen.max(height);
+        if peer.seen >= peer.reported {
+            peer.lost = 0;
+        }
+    }
+
+    /// Records a report: the peer's last vote was at `voted`. `tip` is the last block of this
+    /// validator.
+    pub(super) fn reported(&mut self, peer: Peer, voted: Height, tip: Height) {
+        let peer = self.0.entry(peer).or_default();
+        if voted <= peer.seen {
+            peer.lost = 0;
+        } else if voted > peer.reported || voted > tip {
+            // Votes of decided heights are not sent again, so one report is enough.
+            peer.lost = peer.lost.saturating_add(1);
+        }
+        peer.reported = voted;
+    }
+
+    /// Resets the peer after a new connection.
+    pub(super) fn connected(&mut self, peer: Peer) {
+        if let Some(peer) = self.0.get_mut(&peer) {
+            (peer.reported, peer.lost) = (Height(0), 0);
+        }
+    }
+
+    /// Whether the votes of a peer arrive, as far as is known.
+    pub(super) fn arrive(&self, peer: Peer) -> bool {
+        self.0.get(&peer).is_none_or(|peer| peer.lost < LOST_REPORTS)
+    }
+}
+
+/// The number of consecutive blocks that were decided without this validator although it was up to
+/// date.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct MissedBlocks {
+    missed: u32,
+    /// The last height at which it voted for a block.
+    voted: Height,
+    stored: Option<Duration>,
+}
+
+impl MissedBlocks {
+    /// Records that this validator voted for a block.
+    pub fn voted(&mut self, height: Height) {
+        self.voted = self.voted.max(height);
+    }
+
+    /// Records a stored block. `decided_here` is whether this validator saw it decided by votes,
+    /// rather than receiving it from a peer; `level` is whether no peer is known to be ahead.
+    pub fn stored(&mut self, height: Height, decided_here: bool, level: bool, now: Duration) {
+        let apart = self.stored.is_none_or(|before| now.saturating_sub(before) >= APART);
+        self.stored = Some(now);
+        if decided_here || self.voted >= height {
+            self.missed = 0;
+        } else if level && apart {
+            self.missed = self.missed.saturating_add(1);
+        }
+    }
+
+    /// Whether this validator takes part in decisions.
+    pub fn takes_part(&self) -> bool {
+        self.missed < MISSED_BLOCKS
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An event of the votes of a peer, and whether they arrive in the end.
+    enum Step {
+        Seen(u64),
+        /// The height of the peer's last vote, and of the last block here.
+        Reported(u64, u64),
+        Connected,
+    }
+
+    #[test]
+    fn reported_votes_that_never_arrive_are_lost() {
+        use Step::{Connected, Reported, Seen};
+        #[rustfmt::skip]
+        let table = [
+            (vec![],                                                        true,  "nothing is known"),
+            (vec![Seen(5), Reported(5, 5), Reported(5, 5), Reported(5, 5)], true,  "idle"),
+            (vec![Reported(6, 5), Seen(6), Reported(9, 8), Seen(9), Reported(12, 11)], true, "reports overtake votes"),
+            (vec![Seen(2), Reported(4, 5), Reported(7, 8), Reported(9, 9)], false, "none has come since"),
+            (vec![Seen(2), Reported(4, 5), Reported(7, 8)],                 true,  "too early to say"),
+            (vec![Seen(2), Reported(4, 5), Reported(4, 5), Reported(4, 5)], true,  "the last one was lost, and nothing was decided since"),
+            (vec![Seen(5), Reported(6, 5), Reported(6, 5), Reported(6, 5)], false, "the height in progress lacks it"),
+            (vec![Seen(2), Reported(2, 50), Reported(2, 90), Reported(2, 130)], true, "it is overtaken, and signs nothing"),
+            (vec![Seen(2), Reported(4, 5), Reported(7, 8), Reported(9, 9), Seen(10)], true, "they come again"),
+            (vec![Seen(2), Reported(4, 5), Reported(7, 8), Reported(9, 9), Connected], true, "another connection"),
+            (vec![Reported(u64::MAX, 0), Reported(u64::MAX, 0), Reported(u64::MAX, 0)], false, "a lie"),
+        ];
+        for (steps, arrive, why) in table {
+            let mut votes = PeerVotes::default();
+            for step in steps {
+                match step {
+                    Seen(height) => votes.seen(1, Height(height)),
+                    Reported(voted, tip) => votes.reported(1, Height(voted), Height(tip)),
+                    Connected => votes.connected(1),
+                }
+            }
+            assert_eq!(votes.arrive(1), arrive, "{why}");
+        }
+    }
+
+    #[test]
+    fn blocks_that_others_decide_alone_are_counted() {
+        let (here, level) = (true, true);
+        #[rustfmt::skip]
+        let table = [
+            // for each block: seconds since the previous one, decided here, level, voted for it;
+            // takes part
+            (vec![(5, here, level, true); 4],    true,  "it votes"),
+            (vec![(5, here, level, false); 4],   true,  "it is overtaken by others' votes"),
+            (vec![(5, !here, level, true); 4],   true,  "it voted, and a peer was faster with the block"),
+            (vec![(5, !here, level, false); 2],  true,  "too early to say"),
+            (vec![(5, !here, level, false); 3],  false, "it signs nothing"),
+            (vec![(5, !here, !level, false); 4], true,  "it catches up"),
+            (vec![(0, !here, level, false); 40], true,  "it is far away from a busy federation"),
+            ([vec![(5, !here, level, false); 4], vec![(5, here, level, true)]].concat(), true, "it takes part again"),
+        ];
+        for (blocks, takes_part, why) in table {
+            let (mut record, mut now) = (MissedBlocks::default(), 0);
+            for (height, (seconds, decided_here, level, voted)) in (1..).zip(blocks) {
+                now += seconds;
+                if voted {
+                    record.voted(Height(height));
+                }
+                record.stored(Height(height), decided_here, level, Duration::from_secs(now));
+            }
+            assert_eq!(record.takes_part(), takes_part, "{why}");
+        }
+    }
+}

@@ -1,0 +1,407 @@
+//! Who votes at each height: the validators of the genesis, and those after each block that changed
+//! them.
+
+mod copies;
+mod receipts;
+mod steps;
+mod trust;
+
+use std::{path::Path, sync::Arc};
+
+use cairn_ledger::{
+    block::{Block, Header},
+    execution::Outcome,
+    federation::{Election, FederationTip},
+    genesis::Genesis,
+    ids::{Height, Position},
+    json::Strictness,
+    protocol::Protocol,
+    receipt::SetChange,
+    recovery::is_recovery,
+    transaction::{Parsed, parse_all},
+    trust::Trust,
+    validator_set::ValidatorSet,
+    vote::CertificateError,
+};
+
+use cairn_store::{Store, StoreError};
+use parking_lot::RwLock;
+
+use self::{
+    copies::{COPIES, Copies},
+    steps::{Checkpoint, Step, Steps},
+};
+
+/// Validators, and since when they vote. A recovery begins an era, also if it keeps them.
+#[derive(Clone, Debug)]
+pub struct Era {
+    /// The height of the block that made them validators; 0 for those of the genesis.
+    pub made: Height,
+    /// The last position of the ordered log in that block.
+    pub order_to: Position,
+    /// The validators.
+    pub set: Arc<ValidatorSet>,
+    /// The elections that concluded in that block.
+    elections: Vec<Election>,
+}
+
+/// The federation of a chain up to its last block.
+#[derive(Debug)]
+pub struct History {
+    /// Oldest first; at least one.
+    eras: Vec<Era>,
+    tip: RwLock<FederationTip>,
+    steps: RwLock<Steps>,
+    /// Copies of the steps: a damaged or absent block is fetched from a peer, and who the peers are
+    /// follows from these. `None` without a data directory.
+    copies: Option<Copies>,
+    /// The blocks with which the chain continued after the loss of a quorum.
+    recoveries: Vec<Height>,
+    /// The proof of each era after the first.
+    changes: Vec<SetChange>,
+    /// The trust file of this validator, if it has one.
+    trust: Option<Arc<Trust>>,
+}
+
+/// A part of the way from the genesis to the last block.
+enum Replay {
+    Block(Height),
+    Elections(Checkpoint),
+}
+
+impl History {
+    /// The history of a chain without blocks.
+    pub fn founded(genesis: &Genesis) -> Self {
+        let tip = FederationTip::founded(genesis);
+        let set = Arc::clone(tip.set());
+        let (made, order_to) = (Height(0), Position(0));
+        let eras = vec![Era { made, order_to, set, elections: Vec::new() }];
+        let (tip, steps) = (RwLock::new(tip), RwLock::default());
+        Self {
+            eras,
+            tip,
+            steps,
+            copies: None,
+            recoveries: Vec::new(),
+            changes: Vec::new(),
+            trust: None,
+        }
+    }
+
+    /// Whether a block has changed the federation of the chain in this data directory.
+    pub fn was_changed(data: &Path) -> bool {
+        data.join(COPIES).exists()
+    }
+
+    /// Reads the blocks that changed the federation, apart from those that a checkpoint replaces.
+    ///
+    /// # Errors
+    /// When one of them cannot be read, or does not lead to the next.
+    pub fn read(store: &dyn Store, genesis: &Genesis, data: &Path) -> Result<Self, StoreError> {
+        let copies = Copies::of(data, genesis.validators().len());
+        let founded = Self { copies: Some(copies.clone()), ..Self::founded(genesis) };
+        let last = store.tip().0.height;
+        if last == Height(0) {
+            return Ok(founded);
+        }
+        let last = match store.header(last) {
+            Err(StoreError::Damaged { .. })
+                if !genesis.rules().changes_validators() && !Self::was_changed(data) =>
+            {
+                return Ok(founded);
+            }
+            _ => founded.header(store, last)?,
+        };
+        // A checkpoint may be of other blocks than the store has now.
+        let replayed = founded.replay(store, &last, |height| copies.checkpoint(height));
+        replayed.or_else(|_| founded.replay(store, &last, |_| None))
+    }
+
+    /// Headers and checkpoints lead from the last block to the first change.
+    fn replay(
+        &self,
+        store: &dyn Store,
+        last: &Header,
+        checkpoint_at: impl Fn(Height) -> Option<Checkpoint>,
+    ) -> Result<Self, StoreError> {
+        let (mut way, mut next) = (Vec::new(), last.height);
+        while next > Height(0) {
+            if let Some(checkpoint) = checkpoint_at(next) {
+                next = checkpoint.base;
+                way.push(Replay::Elections(checkpoint));
+                continue;
+            }
+            let header = self.header(store, next)?;
+            let Some(link) = &header.federation else { break };
+            if header.changes_federation() {
+                way.push(Replay::Block(next));
+            }
+            next = link.changed;
+        }
+        let (mut history, mut blocks) = (self.fork(), 0);
+        for part in way.into_iter().rev() {
+            match part {
+                Replay::Block(height) => {
+                    history.take(store, height)?;
+                    blocks += 1;
+                }
+                Replay::Elections(it) => history.set_elections(&it.elections, it.height)?,
+            }
+        }
+        if let Some(link) = &last.federation {
+            if history.tip().record().hash() != link.next {
+                return Err(corrupt(last.height, "its header names another federation"));
+            }
+            history.check_last(store, last.height)?;
+        }
+        if blocks > 0 {
+            tracing::info!(target: "cairn_node::node", blocks, "read the changes of the federation");
+        }
+        Ok(history)
+    }
+
+    fn header(&self, store: &dyn Store, height: Height) -> Result<Header, StoreError> {
+        match store.header(height) {
+            Ok(header) => header.ok_or_else(|| corrupt(height, "it is not there")),
+            Err(error) => Ok(self.copy_instead(store, height, error)?.header.clone()),
+        }
+    }
+
+    /// Skips to the block at `changed`. The next header shows whether the elections are right.
+    fn set_elections(&mut self, elections: &[u8], changed: Height) -> Result<(), StoreError> {
+        let tip = self.tip.get_mut().with_elections(elections, changed);
+        *self.tip.get_mut() = tip.map_err(|error| corrupt(changed, &error.to_string()))?;
+        Ok(())
+    }
+
+    /// Takes a stored block that changed the federation.
+    fn take(&mut self, store: &dyn Store, height: Height) -> Result<(), StoreError> {
+        let block = match store.block(height) {
+            Ok(block) => block.ok_or_else(|| corrupt(height, "it is not there"))?,
+            Err(error) => self.copy_instead(store, height, error)?,
+        };
+        self.execute(&block).map(drop)
+    }
+
+    /// Executes the elections, votes and registrations of a block. Returns the step that it replaces.
+    fn execute(&mut self, block: &Block) -> Result<Option<Step>, StoreError> {
+        let Header { height, order_to, .. } = block.header;
+        let body = block.body.iter().zip(&block.outcomes);
+        let committed = body.filter(|(_, outcome)| **outcome == Outcome::Committed);
+        let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();
+        let parsed: Vec<Parsed> =
+            parse_all(&committed, Strictness::Strict).into_iter().flatten().collect();
+        let tip = self.tip.get_mut().follow(&block.header, &parsed);
+        let why = "its transactions lead to another federation";
+        let tip = tip.ok_or_else(|| corrupt(height, why))?;
+        if is_recovery(&block.header) {
+            self.recoveries.push(height);
+        }
+        if is_recovery(&block.header) || !tip.record().has_members_of(self.tip.get_mut().record()) {
+            self.changes.push(SetChange::of(block, &self.era().set, tip.record()));
+            let elections = self.tip.get_mut().record().concluded(height, &parsed);
+            let set = Arc::clone(tip.set());
+            self.eras.push(Era { made: height, order_to, set, elections });
+        }
+        let replaced = self.steps.get_mut().add(&block.header, self.tip.get_mut(), &tip);
+        *self.tip.get_mut() = tip;
+        Ok(replaced)
+    }
+
+    /// The history after one more block, which changed the validators.
+    ///
+    /// # Errors
+    /// As [`History::read`].
+    pub fn followed(&self, store: &dyn Store) -> Result<Self, StoreError> {
+        let mut next = self.fork();
+        next.take(store, store.tip().0.height)?;
+        Ok(next)
+    }
+
+    /// The height of the first step after a height, and the open elections before it. These are empty if
+    /// no other block lies between the steps.
+    pub fn step_after(&self, height: Height) -> Option<(Height, Vec<u8>)> {
+        let Step { height, before, .. } = self.steps.read().after(height)?.clone();
+        Some((height, before.map(|it| it.elections).unwrap_or_default()))
+    }
+
+    /// The history after a later block that changed the federation, which comes from a peer and is not in
+    /// the store. `elections` are those of [`Self::step_after`]. A copy of both is kept.
+    ///
+    /// # Errors
+    /// A sentence that says why it is not the next step.
+    pub fn skip_to(&self, change: &Block, elections: &[u8]) -> Result<Self, String> {
+        let (height, mut next) = (change.header.height, self.fork());
+        self.verify(change).map_err(|error| format!("block {height}: {error}"))?;
+        self.check_trusted(&change.header).map_err(|error| error.to_string())?;
+        let not_next = || format!("block {height} is not the next change of the federation");
+        let before = change.header.federation.as_ref().ok_or_else(not_next)?.changed;
+        if before > self.tip().changed() && self.rules().skips_ended_elections() {
+            next.set_elections(elections, before).map_err(|_| not_next())?;
+        }
+        // Its header names the federation before it, so nothing but elections can be left out.
+        let replaced = next.execute(change).map_err(|_| not_next())?;
+        if next.tip().changed() != height || height <= self.tip().changed() {
+            return Err(not_next());
+        }
+        let unkept = || format!("no copy of block {height} can be written");
+        next.write_last_step(change, replaced).then_some(next).ok_or_else(unkept)
+    }
+
+    fn fork(&self) -> Self {
+        let (eras, tip) = (self.eras.clone(), RwLock::new(self.tip()));
+        let steps = RwLock::new(self.steps.read().clone());
+        let (copies, recoveries) = (self.copies.clone(), self.recoveries.clone());
+        let (changes, trust) = (self.changes.clone(), self.trust.clone());
+        Self { eras, tip, steps, copies, recoveries, changes, trust }
+    }
+
+    /// Keeps a copy of the stored block that led from the tip to the federation `after`.
+    pub fn keep(&self, block: &Block, after: &FederationTip) {
+        let replaced = self.steps.write().add(&block.header, &self.tip(), after);
+        self.write_last_step(block, replaced);
+    }
+
+    /// Returns false if that fails.
+    fn write_last_step(&self, block: &Block, replaced: Option<Step>) -> bool {
+        let Some(copies) = &self.copies else { return true };
+        let before = self.steps.read().all().last().and_then(|step| step.before.clone());
+        let is_kept =
+            before.is_none_or(|it| copies.write_checkpoint(&it)) && copies.write_block(block);
+        replaced.iter().filter(|_| is_kept).for_each(|step| copies.remove(step));
+        is_kept
+    }
+
+    /// Keeps the copies that a crash or an import has left out, and removes those that are no steps. A
+    /// store that began with a snapshot gets the blocks of the copies, so that each exists twice.
+    pub fn keep_missing(&self, store: &dyn Store) {
+        let Some(copies) = &self.copies else { return };
+        if store.incomplete_because().is_some() {
+            let blocks = copies.heights().into_iter().filter_map(|height| copies.block(height));
+            for block in blocks.filter(|block| self.verify(block).is_ok()) {
+                // If it cannot be stored now, it comes from a peer like the others.
+                let _ = store.repair(&block);
+            }
+        }
+        let (steps, mut is_complete) = (self.steps.read().clone(), true);
+        for Step { height, before, .. } in steps.all() {
+            let lost = before.iter().find(|it| copies.checkpoint(it.height).as_ref() != Some(it));
+            is_complete &= lost.is_none_or(|it| copies.write_checkpoint(it));
+            if copies.block(*height).is_none()
+                && let Ok(Some(block)) = store.block(*height)
+            {
+                copies.write_block(&block);
+            }
+        }
+        if is_complete {
+            copies.retain(steps.all(), self.tip().changed());
+        }
+    }
+
+    /// The copy of a block that the store cannot read.
+    fn copy_instead(
+        &self,
+        store: &dyn Store,
+        height: Height,
+        error: StoreError,
+    ) -> Result<Arc<Block>, StoreError> {
+        let copy = self.copies.as_ref().and_then(|copies| copies.block(height));
+        copy.ok_or_else(|| match error {
+            StoreError::Unreachable(_) if store.incomplete_because().is_some() => {
+                let why =
+                    format!("{COPIES}/{height} is lost, and the validator joined from a snapshot");
+                corrupt(height, &format!("{why}: remove snapshot/, so that it joins again"))
+            }
+            other => other,
+        })
+    }
+
+    /// The store checks the certificate of its last block only in protocol 1.
+    fn check_last(&self, store: &dyn Store, last: Height) -> Result<(), StoreError> {
+        match store.block(last) {
+            Ok(Some(block)) if block.header.federation.is_some() => {
+                self.verify(&block).map_err(|error| corrupt(last, &error.to_string()))
+            }
+            // It is fetched from a peer.
+            Ok(_) | Err(StoreError::Damaged { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Verifies the certificate of a block by the validators that vote at its height.
+    ///
+    /// # Errors
+    /// The first check that fails.
+    pub fn verify(&self, block: &Block) -> Result<(), CertificateError> {
+        block.certificate.verify_header(&block.header, self.at(block.header.height))
+    }
+
+    /// The validators that vote on the block at a height.
+    pub fn at(&self, height: Height) -> &Arc<ValidatorSet> {
+        let era = self.eras.iter().rev().find(|era| era.made < height);
+        &era.unwrap_or(&self.eras[0]).set
+    }
+
+    /// The protocol of the next block.
+    pub fn protocol(&self) -> u16 {
+        self.tip.read().protocol()
+    }
+
+    /// The rules of the next block.
+    pub fn rules(&self) -> Protocol {
+        self.tip.read().rules()
+    }
+
+    /// The era of the next block.
+    pub fn era(&self) -> &Era {
+        self.eras.last().expect("there is at least one")
+    }
+
+    /// The elections that changed the validators, the newest first, each with the height of its last
+    /// vote.
+    pub fn concluded(&self) -> impl Iterator<Item = (Height, &Election)> {
+        let eras = self.eras.iter().rev();
+        eras.flat_map(|era| era.elections.iter().rev().map(|election| (era.made, election)))
+    }
+
+    /// The blocks with which the chain continued after the loss of a quorum.
+    pub fn recoveries(&self) -> &[Height] {
+        &self.recoveries
+    }
+
+    /// The federation after the last block.
+    pub fn tip(&self) -> FederationTip {
+        self.tip.read().clone()
+    }
+
+    /// A block changed the federation, but not its validators.
+    pub fn set_tip(&self, tip: FederationTip) {
+        *self.tip.write() = tip;
+    }
+}
+
+fn corrupt(height: Height, what: &str) -> StoreError {
+    StoreError::Corrupt {
+        path: "the blocks".to_owned(),
+        at: height.0,
+        what: format!("block {height}, which changed the federation: {what}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_store::memory::MemoryStore;
+
+    use super::*;
+    use cairn_store::testing::Federation;
+
+    #[test]
+    fn a_peer_cannot_pass_another_block_off_as_a_change() {
+        let federation = Federation::new(4);
+        let history = History::founded(&federation.genesis);
+        let mut block = (*federation.commit(&MemoryStore::new(&federation.genesis), &[])).clone();
+        assert!(history.skip_to(&block, &[]).unwrap_err().contains("not the next change"));
+        block.certificate.signatures.truncate(2);
+        assert!(history.skip_to(&block, &[]).unwrap_err().starts_with("block 1: "));
+    }
+}

@@ -1,0 +1,408 @@
+//! The mempool: holds admitted transactions until a block decides them, and returns the outcome to
+//! their submitters. Its size is bounded.
+//!
+//! `state` holds the pending transactions, the queue and the positions in the log, as plain data
+//! behind one lock that is never held across an await. This file contains the tasks that append
+//! batches to the ordered log and expire old transactions.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_ledger::{
+    block::{Block, Place},
+    ids::{OutputReference, TransactionId},
+    refusal::RecordedRefusal,
+    transaction::Admitted,
+};
+use parking_lot::Mutex;
+use tokio::{
+    sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot, watch},
+    time::{Instant, sleep, timeout},
+};
+
+use cairn_base::clock::Stopwatch;
+use cairn_order::{AppendError, Order};
+use cairn_telemetry::{
+    metrics::{Metrics, value_of},
+    traces::{DecisionTimes, TransactionTrace},
+};
+
+mod state;
+
+#[cfg(test)]
+mod tests;
+
+use state::{Insertion, MempoolState, TakenBatch};
+
+const LOG_TARGET: &str = "cairn_node::mempool";
+
+/// Maximum number of concurrent appends.
+const APPENDS_IN_FLIGHT: usize = 4;
+
+/// While an append is in progress, new transactions are collected until it ends or for this long.
+/// Every append costs all validators a message and a sync, and signatures are cheaper to check in
+/// large batches.
+const APPEND_DELAY_MAX: Duration = Duration::from_millis(50);
+
+/// First pause after a failed append; doubled up to [`PAUSE_MAX`].
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+
+/// Longest pause between two attempts.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Limits of the mempool.
+#[derive(Clone, Copy, Debug)]
+pub struct MempoolLimits {
+    /// Maximum number of pending transactions.
+    pub transactions: usize,
+    /// Maximum size of all pending transactions in bytes.
+    pub bytes: usize,
+    /// After this time without a decision a transaction is removed and its outcome is
+    /// [`SubmitOutcome::Unknown`]. Its id can be queried later.
+    pub patience: Duration,
+}
+
+impl Default for MempoolLimits {
+    fn default() -> Self {
+        Self { transactions: 50_000, bytes: 64 << 20, patience: Duration::from_secs(120) }
+    }
+}
+
+/// Whether the mempool accepts and appends transactions. Each that is appended takes space on the
+/// disks of all validators.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdmissionMode {
+    /// They are taken and appended.
+    Open,
+    /// No more are taken; those that are pending are appended.
+    Closed,
+    /// Those that are pending wait as well, and may expire.
+    Held,
+}
+
+/// The outcome of a submitted transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SubmitOutcome {
+    /// Committed at this place.
+    Committed(Place),
+    /// Refused by a block at this place, with the reason.
+    Refused(Place, RecordedRefusal),
+    /// There was no decision in time. The transaction may still be committed.
+    Unknown,
+}
+
+/// The mempool is full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{waiting} transactions wait for a decision, the most that fit; try again in {retry_after_s} s"
+)]
+pub struct Busy {
+    /// Number of pending transactions.
+    pub waiting: usize,
+    /// Seconds after which a retry can succeed.
+    pub retry_after_s: u64,
+}
+
+/// Returns where a transaction is committed, if the store has it. Called when a block refuses
+/// a copy of a pending transaction as a duplicate, because an earlier block has it.
+pub type Lookup = Box<dyn Fn(&TransactionId) -> Option<Place> + Send + Sync>;
+
+/// The mempool.
+pub struct Mempool {
+    state: Mutex<MempoolState>,
+    /// Notified when a transaction is queued.
+    queued: Notify,
+    appends: Arc<Semaphore>,
+    mode: watch::Sender<AdmissionMode>,
+    stopping: watch::Sender<bool>,
+    /// Nothing while the log is replaced.
+    order: watch::Sender<Option<Arc<dyn Order>>>,
+    lookup: Lookup,
+    metrics: Arc<Metrics>,
+}
+
+impl std::fmt::Debug for Mempool {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Mempool({} waiting)", self.waiting())
+    }
+}
+
+impl Mempool {
+    /// Starts the mempool. It appends batches to `order` until [`Mempool::stop`].
+    pub fn start(order: Arc<dyn Order>, limits: MempoolLimits) -> Arc<Self> {
+        Self::start_with(Some(order), limits, Arc::new(Metrics::new()), Box::new(|_| None))
+    }
+
+    /// Like [`Mempool::start`], with a log now or later, with metrics, and with `lookup` to find the first copy of a
+    /// duplicate. Must be called within a tokio runtime.
+    pub fn start_with(
+        order: Option<Arc<dyn Order>>,
+        limits: MempoolLimits,
+        metrics: Arc<Metrics>,
+        lookup: Lookup,
+    ) -> Arc<Self> {
+        metrics.pending_transactions_max.set(value_of(limits.transactions));
+        metrics.pending_bytes_max.set(value_of(limits.bytes));
+        let mempool = Arc::new(Self {
+            state: Mutex::new(MempoolState::new(limits)),
+            queued: Notify::new(),
+            appends: Arc::new(Semaphore::new(APPENDS_IN_FLIGHT)),
+            mode: watch::Sender::new(AdmissionMode::Open),
+            stopping: watch::Sender::new(false),
+            order: watch::Sender::new(order),
+            lookup,
+            metrics,
+        });
+        tokio::spawn(Self::flush(Arc::clone(&mempool)));
+        tokio::spawn(Self::expire(Arc::clone(&mempool), limits.patience));
+        mempool
+    }
+
+    /// Submits one transaction.
+    #[cfg(test)]
+    fn submit(
+        &self,
+        transaction: Arc<Admitted>,
+        trace: Option<Arc<TransactionTrace>>,
+    ) -> Result<oneshot::Receiver<SubmitOutcome>, Busy> {
+        let mut receivers = self.submit_each(vec![transaction], trace)?;
+        Ok(receivers.pop().expect("one transaction, one receiver"))
+    }
+
+    /// Submits transactions, all or none. Each receiver gets exactly one [`SubmitOutcome`], in the
+    /// order of the transactions. An id that is pending already is not appended again: all its
+    /// receivers get the same outcome. `trace` is the trace of the first transaction, if it has
+    /// one.
+    pub fn submit_each(
+        &self,
+        transactions: Vec<Arc<Admitted>>,
+        trace: Option<Arc<TransactionTrace>>,
+    ) -> Result<Vec<oneshot::Receiver<SubmitOutcome>>, Busy> {
+        let (senders, receivers): (Vec<_>, Vec<_>) =
+            transactions.iter().map(|_| oneshot::channel()).unzip();
+        self.enter(entries(transactions, senders.into_iter().map(Some), trace))?;
+        Ok(receivers)
+    }
+
+    /// Like [`Mempool::submit_each`], without outcomes.
+    pub fn submit_all(
+        &self,
+        transactions: Vec<Arc<Admitted>>,
+        trace: Option<Arc<TransactionTrace>>,
+    ) -> Result<(), Busy> {
+        self.enter(entries(transactions, std::iter::repeat_with(|| None), trace))
+    }
+
+    /// Whether the transaction is pending here.
+    pub fn is_pending(&self, id: &TransactionId) -> bool {
+        self.state.lock().is_pending(id)
+    }
+
+    /// The pending transaction with this id.
+    pub fn pending(&self, id: &TransactionId) -> Option<Arc<Admitted>> {
+        self.state.lock().pending(id)
+    }
+
+    /// Returns another pending transaction that spends an output that `transaction` spends, and
+    /// that output. If several spend it, the first that arrived is returned.
+    pub fn spender(&self, transaction: &Admitted) -> Option<(OutputReference, TransactionId)> {
+        self.state.lock().spender(transaction)
+    }
+
+    /// Returns an admitted transaction by its exact bytes, so that it is not verified again when it
+    /// is read from the log.
+    pub fn admitted(&self, bytes: &[u8]) -> Option<Arc<Admitted>> {
+        // The bytes are hashed and compared without the lock: two short locks cost less than a long
+        // one.
+        let fingerprint = self.state.lock().fingerprints().of(bytes);
+        let found = self.state.lock().by_fingerprint(fingerprint)?;
+        (**found.bytes() == *bytes).then_some(found)
+    }
+
+    /// Processes a stored block: sends the outcomes of its transactions. A pending transaction that
+    /// was appended at or before the block's `order_to` and is not in the block is appended again,
+    /// so a faulty log can only delay it. `seen` holds the times of the decision, for traces.
+    pub fn decided(&self, block: &Block, ids: &[Option<TransactionId>], seen: &DecisionTimes) {
+        let decided = self.state.lock().decided(block, ids, seen, Instant::now());
+        for (waited, _) in &decided.waited {
+            self.metrics.commit_latency.observe(waited.as_secs_f64());
+        }
+        if let Some((slowest, id)) = decided.waited.iter().max() {
+            self.metrics.commit_latency.name(slowest.as_secs_f64(), id.to_string());
+        }
+        for duplicate in decided.duplicates {
+            // Called without the lock, because the store may read from disk.
+            let outcome = match (self.lookup)(&duplicate.id) {
+                Some(place) => SubmitOutcome::Committed(place),
+                None => SubmitOutcome::Refused(duplicate.place, duplicate.refusal),
+            };
+            self.state.lock().resolve(&duplicate.id, &outcome);
+        }
+        if decided.queued_again > 0 {
+            self.metrics.appended_again.inc_by(decided.queued_again);
+            self.queued.notify_one();
+        }
+    }
+
+    /// Replaces the log; nothing is appended before there is one. Pending transactions that an
+    /// earlier log has are appended again, because no further block takes them from there.
+    pub fn set_order(&self, order: Option<Arc<dyn Order>>) {
+        self.order.send_replace(order);
+        self.append_all_again();
+    }
+
+    fn append_all_again(&self) {
+        let again = self.state.lock().log_replaced();
+        self.metrics.appended_again.inc_by(again);
+        self.queued.notify_one();
+    }
+
+    /// Whether transactions are admitted. Callers check this before they submit some.
+    pub fn set_admission_mode(&self, mode: AdmissionMode) {
+        self.mode.send_if_modified(|old| std::mem::replace(old, mode) != mode);
+    }
+
+    /// The current mode.
+    pub fn admission_mode(&self) -> AdmissionMode {
+        *self.mode.borrow()
+    }
+
+    /// Number of pending transactions.
+    pub fn waiting(&self) -> usize {
+        self.state.lock().waiting()
+    }
+
+    /// Size of all pending transactions in bytes.
+    pub fn waiting_bytes(&self) -> usize {
+        self.state.lock().bytes()
+    }
+
+    /// Resolves all pending transactions as [`SubmitOutcome::Unknown`] and stops.
+    pub async fn stop(&self) {
+        self.stopping.send_replace(true);
+        self.state.lock().close();
+        // All permits are free once every append has ended.
+        let all = u32::try_from(APPENDS_IN_FLIGHT).expect("a handful");
+        let _all = self.appends.acquire_many(all).await;
+    }
+
+    fn enter(&self, entries: Vec<Insertion>) -> Result<(), Busy> {
+        // Hashed without the lock, because a batch has up to a megabyte.
+        let fingerprints = self.state.lock().fingerprints();
+        let hashed =
+            entries.iter().map(|entry| fingerprints.of(entry.transaction.bytes())).collect();
+        self.state.lock().enter(entries, hashed, Instant::now())?;
+        self.queued.notify_one();
+        Ok(())
+    }
+
+    /// Appends queued transactions: immediately if no append is in progress, else in larger
+    /// batches.
+    async fn flush(self: Arc<Self>) {
+        let (mut mode, mut stopping) = (self.mode.subscribe(), self.stopping.subscribe());
+        loop {
+            let permit = Arc::clone(&self.appends).acquire_owned().await;
+            let permit = permit.expect("the semaphore is never closed");
+            let taken = loop {
+                if *stopping.borrow() {
+                    return;
+                }
+                if *mode.borrow_and_update() != AdmissionMode::Held {
+                    let taken = self.state.lock().take();
+                    if !taken.batch.transactions.is_empty() {
+                        break taken;
+                    }
+                }
+                tokio::select! {
+                    () = self.queued.notified() => {}
+                    _ = mode.changed() => {}
+                    _ = stopping.changed() => {}
+                }
+            };
+            let append = tokio::spawn(Self::append(Arc::clone(&self), taken, permit));
+            let _ = timeout(APPEND_DELAY_MAX, append).await;
+        }
+    }
+
+    /// Appends one batch; retries until the log accepts it or none of its transactions is pending.
+    async fn append(self: Arc<Self>, mut taken: TakenBatch, permit: OwnedSemaphorePermit) {
+        let (mut orders, mut stopping) = (self.order.subscribe(), self.stopping.subscribe());
+        let mut pause = PAUSE_MIN;
+        while !taken.batch.transactions.is_empty() && !*stopping.borrow() {
+            let order = orders.borrow_and_update().clone();
+            let Some(order) = order else {
+                tokio::select! {
+                    _ = orders.changed() => continue,
+                    _ = stopping.changed() => break,
+                }
+            };
+            let watch = Stopwatch::start();
+            let answer = tokio::select! {
+                answer = order.append(&taken.batch) => answer,
+                _ = orders.changed() => Err(AppendError::Unknown("the log was replaced".to_owned())),
+                _ = stopping.changed() => break,
+            };
+            self.metrics.append.observe(watch.seconds());
+            let outcome = match &answer {
+                Ok(_) => "done",
+                Err(AppendError::Unavailable(_)) => "unavailable",
+                Err(AppendError::Unknown(_)) => "unknown",
+                Err(AppendError::TooLarge { .. }) => "too_large",
+            };
+            self.metrics.appends.with_label_values(&[outcome]).inc();
+            match answer {
+                Ok(position) => {
+                    let bytes = taken.batch.transactions.iter().map(|bytes| bytes.len() as u64);
+                    self.metrics.appended_bytes.inc_by(bytes.sum());
+                    let again = self.state.lock().appended(&taken, position);
+                    if again > 0 {
+                        self.metrics.appended_again.inc_by(again);
+                        self.queued.notify_one();
+                    }
+                    if orders.has_changed().unwrap_or(true) {
+                        self.append_all_again();
+                    }
+                    break;
+                }
+                // A retry may append a second copy, which the ledger refuses as a duplicate.
+                Err(AppendError::Unavailable(why) | AppendError::Unknown(why)) => {
+                    tracing::debug!(
+                        target: LOG_TARGET, %why, "the log did not take a batch; trying again"
+                    );
+                }
+                Err(error @ AppendError::TooLarge { .. }) => {
+                    unreachable!("batches are cut to the log's limits: {error}")
+                }
+            }
+            tokio::select! {
+                () = sleep(pause) => {}
+                _ = stopping.changed() => break,
+            }
+            pause = (pause * 2).min(PAUSE_MAX);
+            taken = self.state.lock().still_waiting(taken);
+        }
+        drop(permit);
+    }
+
+    /// Removes transactions that have been pending for longer than `patience`.
+    async fn expire(self: Arc<Self>, patience: Duration) {
+        let pause = (patience / 8).clamp(Duration::from_millis(5), Duration::from_secs(1));
+        let mut stopping = self.stopping.subscribe();
+        while !*stopping.borrow() {
+            tokio::select! {
+                () = sleep(pause) => self.state.lock().expire(Instant::now()),
+                _ = stopping.changed() => break,
+            }
+        }
+    }
+}
+
+/// Combines transactions with their receivers; the first one gets the trace.
+fn entries(
+    transactions: Vec<Arc<Admitted>>,
+    waiters: impl Iterator<Item = Option<oneshot::Sender<SubmitOutcome>>>,
+    trace: Option<Arc<TransactionTrace>>,
+) -> Vec<Insertion> {
+    let traces = std::iter::once(trace).chain(std::iter::repeat_with(|| None));
+    let each = transactions.into_iter().zip(waiters).zip(traces);
+    each.map(|((transaction, waiter), trace)| Insertion { transaction, waiter, trace }).collect()
+}

@@ -1,0 +1,439 @@
+//! The state of the mempool: plain data, without tasks or access to the log.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet, VecDeque},
+    hash::BuildHasher,
+    sync::Arc,
+    time::Duration,
+};
+
+use cairn_ledger::{
+    block::{Block, Place},
+    execution::Outcome,
+    ids::{OutputReference, Position, TransactionId},
+    limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX},
+    refusal::{RecordedRefusal, Refusal},
+    transaction::Admitted,
+};
+use tokio::{sync::oneshot, time::Instant};
+
+use super::{Busy, MempoolLimits, SubmitOutcome};
+use cairn_order::Batch;
+use cairn_telemetry::traces::{DecisionTimes, TraceStage, TransactionTrace};
+
+/// How often a transaction is appended to the log before its outcome is [`SubmitOutcome::Unknown`].
+/// The limit is reached when blocks repeatedly omit it.
+const APPENDS_MAX: u8 = 8;
+
+/// Maximum bytes that the encoding of a batch adds: a count, and a length for each transaction.
+const BATCH_HEAD_BYTES: usize = 4;
+const LENGTH_BYTES: usize = 4;
+
+/// A transaction that is submitted to the mempool.
+pub(super) struct Insertion {
+    pub(super) transaction: Arc<Admitted>,
+    /// Receives the outcome.
+    pub(super) waiter: Option<oneshot::Sender<SubmitOutcome>>,
+    /// The transaction's trace, if it has one.
+    pub(super) trace: Option<Arc<TransactionTrace>>,
+}
+
+/// A fast hash: each validator computes it twice for every transaction. A collision only causes
+/// another verification.
+#[derive(Clone, Default)]
+pub(super) struct Fingerprints(foldhash::quality::RandomState);
+
+impl Fingerprints {
+    pub(super) fn of(&self, bytes: &[u8]) -> u64 {
+        self.0.hash_one(bytes)
+    }
+}
+
+/// Identifies an entry: a transaction may leave the mempool and be submitted again.
+type EntryId = (TransactionId, u64);
+
+struct Pending {
+    transaction: Arc<Admitted>,
+    waiters: Vec<oneshot::Sender<SubmitOutcome>>,
+    fingerprint: u64,
+    /// Distinguishes entries with the same id.
+    serial: u64,
+    /// How often the entry was appended to the log.
+    appends: u8,
+    since: Instant,
+    trace: Option<Arc<TransactionTrace>>,
+}
+
+/// A batch that is appended to the log.
+pub(super) struct TakenBatch {
+    pub(super) batch: Batch,
+    entry_ids: Vec<EntryId>,
+}
+
+/// A pending transaction whose copy a block refused because an earlier block has it.
+pub(super) struct Duplicate {
+    pub(super) id: TransactionId,
+    pub(super) place: Place,
+    pub(super) refusal: RecordedRefusal,
+}
+
+/// The effect of a block on the mempool.
+#[derive(Default)]
+pub(super) struct BlockEffect {
+    /// The committed transactions, and how long each was pending.
+    pub(super) waited: Vec<(Duration, TransactionId)>,
+    pub(super) duplicates: Vec<Duplicate>,
+    pub(super) queued_again: u64,
+}
+
+/// The state of the mempool.
+pub(super) struct MempoolState {
+    limits: MempoolLimits,
+    fingerprints: Fingerprints,
+    pending: HashMap<TransactionId, Pending>,
+    /// If two transactions have the same fingerprint (probability 2^-64), only the later one is
+    /// found here. The other is verified again.
+    by_fingerprint: HashMap<u64, TransactionId>,
+    /// The first pending transaction that spends each output. Its size is bounded by the bytes of
+    /// the pending transactions.
+    spending: HashMap<OutputReference, TransactionId>,
+    /// Entries that wait to be appended to the log.
+    queue: VecDeque<EntryId>,
+    /// Entries in the log that no block has decided yet, by position.
+    in_log: BTreeMap<Position, Vec<EntryId>>,
+    /// Entries in order of arrival.
+    by_age: VecDeque<(Instant, EntryId)>,
+    bytes: usize,
+    /// Blocks have decided the log up to this position.
+    decided_to: Position,
+    serial: u64,
+    closed: bool,
+}
+
+impl MempoolState {
+    pub(super) fn new(limits: MempoolLimits) -> Self {
+        Self {
+            limits,
+            fingerprints: Fingerprints::default(),
+            pending: HashMap::new(),
+            by_fingerprint: HashMap::new(),
+            spending: HashMap::new(),
+            queue: VecDeque::new(),
+            in_log: BTreeMap::new(),
+            by_age: VecDeque::new(),
+            bytes: 0,
+            decided_to: Position(0),
+            serial: 0,
+            closed: false,
+        }
+    }
+
+    pub(super) fn fingerprints(&self) -> Fingerprints {
+        self.fingerprints.clone()
+    }
+
+    pub(super) fn waiting(&self) -> usize {
+        self.pending.len()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn is_pending(&self, id: &TransactionId) -> bool {
+        self.pending.contains_key(id)
+    }
+
+    pub(super) fn pending(&self, id: &TransactionId) -> Option<Arc<Admitted>> {
+        self.pending.get(id).map(|pending| Arc::clone(&pending.transaction))
+    }
+
+    /// Whether a transaction spends what another pending one makes.
+    fn spends_pending(&self, transaction: &Admitted) -> bool {
+        let mut spent = transaction.inputs().iter().filter_map(|input| input.spends);
+        spent.any(|output| self.is_pending(&output.transaction))
+    }
+
+    pub(super) fn spender(
+        &self,
+        transaction: &Admitted,
+    ) -> Option<(OutputReference, TransactionId)> {
+        let spent = transaction.inputs().iter().filter_map(|input| input.spends);
+        spent
+            .filter_map(|output| Some((output, *self.spending.get(&output)?)))
+            .find(|(_, by)| *by != transaction.id())
+    }
+
+    pub(super) fn by_fingerprint(&self, fingerprint: u64) -> Option<Arc<Admitted>> {
+        let id = self.by_fingerprint.get(&fingerprint)?;
+        let pending = self.pending.get(id)?;
+        if let Some(trace) = &pending.trace {
+            trace.reach(TraceStage::Read);
+        }
+        Some(Arc::clone(&pending.transaction))
+    }
+
+    /// Adds all transactions or none. For a transaction that is pending already, only the receiver
+    /// is added.
+    pub(super) fn enter(
+        &mut self,
+        entries: Vec<Insertion>,
+        fingerprints: Vec<u64>,
+        now: Instant,
+    ) -> Result<(), Busy> {
+        if self.closed {
+            for waiter in entries.into_iter().filter_map(|entry| entry.waiter) {
+                let _ = waiter.send(SubmitOutcome::Unknown);
+            }
+            return Ok(());
+        }
+        let all = entries.iter().map(|entry| &entry.transaction);
+        let new = all.filter(|transaction| !self.is_pending(&transaction.id()));
+        let (count, bytes) = new.fold((0, 0), |(count, bytes), transaction| {
+            (count + 1, bytes + transaction.bytes().len())
+        });
+        if self.pending.len() + count > self.limits.transactions
+            || self.bytes + bytes > self.limits.bytes
+        {
+            return Err(Busy { waiting: self.pending.len(), retry_after_s: 1 });
+        }
+        for (entry, fingerprint) in entries.into_iter().zip(fingerprints) {
+            self.enter_one(entry, fingerprint, now);
+        }
+        Ok(())
+    }
+
+    fn enter_one(&mut self, entry: Insertion, fingerprint: u64, now: Instant) {
+        let Insertion { transaction, waiter, trace } = entry;
+        if let Some(trace) = &trace {
+            trace.reach(TraceStage::Admitted);
+        }
+        let id = transaction.id();
+        if let Some(pending) = self.pending.get_mut(&id) {
+            // Receivers of clients that disconnected are removed, so that repeated requests do not
+            // fill memory.
+            if pending.waiters.len().is_power_of_two() {
+                pending.waiters.retain(|waiter| !waiter.is_closed());
+            }
+            pending.waiters.extend(waiter);
+            if let Some(trace) = trace {
+                trace.joined();
+            }
+            return;
+        }
+        self.serial += 1;
+        let entry_id = (id, self.serial);
+        self.bytes += transaction.bytes().len();
+        self.by_fingerprint.insert(fingerprint, id);
+        for output in transaction.inputs().iter().filter_map(|input| input.spends) {
+            self.spending.entry(output).or_insert(id);
+        }
+        self.queue.push_back(entry_id);
+        self.by_age.push_back((now, entry_id));
+        let waiters = waiter.into_iter().collect();
+        let serial = self.serial;
+        let (appends, since) = (0, now);
+        let pending = Pending { transaction, waiters, fingerprint, serial, appends, since, trace };
+        self.pending.insert(id, pending);
+    }
+
+    fn pending_entry(&self, (id, serial): &EntryId) -> Option<&Pending> {
+        self.pending.get(id).filter(|pending| pending.serial == *serial)
+    }
+
+    fn is_current(&self, entry_id: &EntryId) -> bool {
+        self.pending_entry(entry_id).is_some()
+    }
+
+    /// Takes the next batch from the queue, within the limits of the log; empty when nothing is
+    /// queued.
+    pub(super) fn take(&mut self) -> TakenBatch {
+        let mut batch = Batch::default();
+        let mut entry_ids = Vec::new();
+        let mut bytes = BATCH_HEAD_BYTES;
+        while let Some(entry_id) = self.queue.front().copied() {
+            let (id, serial) = entry_id;
+            if let Some(pending) = self.pending.get_mut(&id).filter(|p| p.serial == serial) {
+                let size = pending.transaction.bytes().len() + LENGTH_BYTES;
+                if entry_ids.len() == BATCH_TRANSACTIONS_MAX || bytes + size > BATCH_BYTES_MAX {
+                    break;
+                }
+                bytes += size;
+                pending.appends += 1;
+                if let Some(trace) = &pending.trace {
+                    trace.taken(pending.appends);
+                }
+                batch.transactions.push(Arc::clone(pending.transaction.bytes()));
+                entry_ids.push(entry_id);
+            }
+            self.queue.pop_front();
+        }
+        TakenBatch { batch, entry_ids }
+    }
+
+    /// The part of a batch that is still pending.
+    pub(super) fn still_waiting(&self, taken: TakenBatch) -> TakenBatch {
+        let TakenBatch { batch, entry_ids } = taken;
+        let (transactions, entry_ids) = batch
+            .transactions
+            .into_iter()
+            .zip(entry_ids)
+            .filter(|(_, entry_id)| self.is_current(entry_id))
+            .unzip();
+        TakenBatch { batch: Batch { transactions }, entry_ids }
+    }
+
+    /// Records that the log has a batch. Returns how many of its transactions are queued again,
+    /// because the block for that position was stored without them before the append returned.
+    pub(super) fn appended(&mut self, taken: &TakenBatch, position: Position) -> u64 {
+        let is_in = |entry_id: &&EntryId| {
+            let Some(pending) = self.pending_entry(entry_id) else { return false };
+            if let Some(trace) = &pending.trace {
+                trace.appended(position);
+            }
+            true
+        };
+        let entry_ids: Vec<EntryId> = taken.entry_ids.iter().filter(is_in).copied().collect();
+        if position <= self.decided_to {
+            return self.queue_again(entry_ids);
+        }
+        if !entry_ids.is_empty() {
+            self.in_log.entry(position).or_default().extend(entry_ids);
+        }
+        0
+    }
+
+    /// No further block takes transactions from the log. Returns how many are queued again.
+    pub(super) fn log_replaced(&mut self) -> u64 {
+        let left = std::mem::take(&mut self.in_log).into_values().flatten();
+        let left: Vec<EntryId> = left.filter(|entry_id| self.is_current(entry_id)).collect();
+        let again = left.len() as u64;
+        self.queue.extend(left);
+        again
+    }
+
+    /// Processes a stored block.
+    pub(super) fn decided(
+        &mut self,
+        block: &Block,
+        ids: &[Option<TransactionId>],
+        seen: &DecisionTimes,
+        now: Instant,
+    ) -> BlockEffect {
+        let mut decided = BlockEffect::default();
+        let duplicate = Refusal::Duplicate(TransactionId::default()).number();
+        let unknown_input = Refusal::InputUnknown(TransactionId::default()).number();
+        let entries = block.body.iter().zip(&block.outcomes).zip(ids).zip(0..);
+        for (((bytes, outcome), id), index) in entries {
+            let Some(id) = id else { continue };
+            let Some(pending) = self.pending.get(id) else { continue };
+            let place = Place { height: block.header.height, index };
+            // Anyone can append bytes to the log that claim this id. A refusal is the outcome only
+            // if it is for exactly the pending bytes.
+            if *outcome != Outcome::Committed && **bytes != **pending.transaction.bytes() {
+                continue;
+            }
+            if let Some(trace) = &pending.trace {
+                trace.stored(place, block.certificate.round, seen);
+            }
+            match outcome {
+                Outcome::Committed => {
+                    decided.waited.push((now.saturating_duration_since(pending.since), *id));
+                    self.resolve(id, &SubmitOutcome::Committed(place));
+                }
+                Outcome::Refused(refusal) if refusal.number == duplicate => {
+                    let refusal = refusal.clone();
+                    decided.duplicates.push(Duplicate { id: *id, place, refusal });
+                }
+                // The log has it before the one that it depends on. It is appended again below.
+                Outcome::Refused(refusal)
+                    if refusal.number == unknown_input
+                        && self.spends_pending(&pending.transaction) => {}
+                Outcome::Refused(refusal) => {
+                    self.resolve(id, &SubmitOutcome::Refused(place, refusal.clone()));
+                }
+            }
+        }
+        self.decided_to = self.decided_to.max(block.header.order_to);
+        let later = self.in_log.split_off(&self.decided_to.next());
+        let passed_by = std::mem::replace(&mut self.in_log, later);
+        // The caller resolves duplicates after it has looked up their first copy.
+        let answered: HashSet<TransactionId> = decided.duplicates.iter().map(|d| d.id).collect();
+        let left = passed_by
+            .into_values()
+            .flatten()
+            .filter(|entry_id| self.is_current(entry_id) && !answered.contains(&entry_id.0))
+            .collect();
+        decided.queued_again = self.queue_again(left);
+        decided
+    }
+
+    fn queue_again(&mut self, entry_ids: Vec<EntryId>) -> u64 {
+        let mut again = 0;
+        for entry_id in entry_ids {
+            if self.pending.get(&entry_id.0).is_some_and(|pending| pending.appends >= APPENDS_MAX) {
+                self.resolve(&entry_id.0, &SubmitOutcome::Unknown);
+            } else {
+                self.queue.push_back(entry_id);
+                again += 1;
+            }
+        }
+        again
+    }
+
+    /// Sends the outcome to all receivers of a transaction and removes it.
+    pub(super) fn resolve(&mut self, id: &TransactionId, outcome: &SubmitOutcome) {
+        let Some(pending) = self.pending.remove(id) else { return };
+        self.bytes -= pending.transaction.bytes().len();
+        if self.by_fingerprint.get(&pending.fingerprint) == Some(id) {
+            self.by_fingerprint.remove(&pending.fingerprint);
+        }
+        for output in pending.transaction.inputs().iter().filter_map(|input| input.spends) {
+            if self.spending.get(&output) == Some(id) {
+                self.spending.remove(&output);
+            }
+        }
+        if let Some(trace) = pending.trace {
+            match outcome {
+                SubmitOutcome::Committed(place) => trace.committed(*place),
+                SubmitOutcome::Refused(place, why) => trace.refused(*place, why.code()),
+                SubmitOutcome::Unknown => trace.given_up(),
+            }
+        }
+        for waiter in pending.waiters {
+            let _ = waiter.send(outcome.clone());
+        }
+    }
+
+    /// Removes transactions that have been pending for too long.
+    pub(super) fn expire(&mut self, now: Instant) {
+        while let Some((since, entry_id)) = self.by_age.front().copied() {
+            let is_current = self.is_current(&entry_id);
+            if is_current && now.saturating_duration_since(since) < self.limits.patience {
+                break;
+            }
+            if is_current {
+                self.resolve(&entry_id.0, &SubmitOutcome::Unknown);
+            }
+            self.by_age.pop_front();
+        }
+        // One old entry must not keep the ids of all later entries in memory.
+        if self.by_age.len() > 2 * self.pending.len() + 1024 {
+            let mut by_age = std::mem::take(&mut self.by_age);
+            by_age.retain(|(_, entry_id)| self.is_current(entry_id));
+            self.by_age = by_age;
+        }
+    }
+
+    /// Resolves all transactions as unknown and accepts no more.
+    pub(super) fn close(&mut self) {
+        self.closed = true;
+        let ids: Vec<TransactionId> = self.pending.keys().copied().collect();
+        for id in &ids {
+            self.resolve(id, &SubmitOutcome::Unknown);
+        }
+        self.queue.clear();
+        self.in_log.clear();
+        self.by_age.clear();
+    }
+}

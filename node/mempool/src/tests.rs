@@ -1,0 +1,442 @@
+//! Tests of the mempool, with a log that can be stopped, return errors or omit batches.
+
+use std::{
+    collections::VecDeque,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use async_trait::async_trait;
+use cairn_ledger::{
+    block::{Block, Header},
+    execution::Outcome,
+    ids::{BlockId, Hash, Height, Position},
+    json::Strictness,
+    limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX},
+    refusal::Refusal,
+    transaction,
+    vote::Certificate,
+};
+
+use super::*;
+use cairn_mesh::Peer;
+use cairn_order::{Batch, Lead, Ordered, ReadError};
+use cairn_store::testing::{Federation, create, key};
+
+/// A log that stores its batches, returns the configured results and reports each append.
+struct Log {
+    entries: Mutex<Vec<Batch>>,
+    answers: Mutex<VecDeque<AppendError>>,
+    /// Duration of an append.
+    takes: Duration,
+    closed: AtomicBool,
+    length: watch::Sender<usize>,
+}
+
+impl Log {
+    fn new() -> Arc<Self> {
+        Self::with_duration(Duration::ZERO)
+    }
+
+    fn with_duration(takes: Duration) -> Arc<Self> {
+        Arc::new(Self {
+            entries: Mutex::default(),
+            answers: Mutex::default(),
+            takes,
+            closed: AtomicBool::new(false),
+            length: watch::Sender::new(0),
+        })
+    }
+
+    fn closed() -> Arc<Self> {
+        let log = Self::new();
+        log.closed.store(true, Ordering::SeqCst);
+        log
+    }
+
+    fn with_results(answers: impl IntoIterator<Item = AppendError>) -> Arc<Self> {
+        let log = Self::new();
+        log.answers.lock().extend(answers);
+        log
+    }
+
+    /// Waits until the log has that many batches.
+    async fn reaches(&self, length: usize) -> Vec<Batch> {
+        self.length.subscribe().wait_for(|have| *have >= length).await.unwrap();
+        self.entries.lock().clone()
+    }
+
+    fn transactions(&self) -> Vec<Arc<[u8]>> {
+        self.entries.lock().iter().flat_map(|batch| batch.transactions.clone()).collect()
+    }
+}
+
+#[async_trait]
+impl Order for Log {
+    async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
+        assert!(!batch.transactions.is_empty(), "an empty batch is not worth a place");
+        assert!(batch.transactions.len() <= BATCH_TRANSACTIONS_MAX);
+        assert!(batch.encode().len() <= BATCH_BYTES_MAX);
+        if self.closed.load(Ordering::SeqCst) {
+            std::future::pending::<()>().await;
+        }
+        if let Some(answer) = self.answers.lock().pop_front() {
+            return Err(answer);
+        }
+        tokio::time::sleep(self.takes).await;
+        let mut entries = self.entries.lock();
+        entries.push(batch.clone());
+        self.length.send_replace(entries.len());
+        Ok(Position(entries.len() as u64))
+    }
+    async fn read(&self, _: Position, _: usize) -> Result<Vec<Ordered>, ReadError> {
+        Ok(Vec::new())
+    }
+    fn end(&self) -> watch::Receiver<Position> {
+        watch::Sender::new(Position(0)).subscribe()
+    }
+    async fn release(&self, _: Position) {}
+    fn is_durable_here(&self) -> bool {
+        true
+    }
+    fn lead(&self, _: &[Peer]) -> Lead {
+        Lead::Here
+    }
+    fn describe(&self) -> String {
+        "a log for tests".to_owned()
+    }
+    async fn stop(&self) {}
+}
+
+fn admitted_bytes(bytes: &[u8]) -> Arc<Admitted> {
+    let parsed = transaction::parse(Arc::from(bytes), Strictness::Strict).unwrap();
+    Arc::new(transaction::admit(vec![parsed]).pop().unwrap().unwrap())
+}
+
+fn one(note: &str) -> Arc<Admitted> {
+    let owner = key(1);
+    admitted_bytes(&create(&owner, note, &[(&[owner.public()], 1)]).bytes)
+}
+
+/// A block over the log up to `order_to` with these outcomes.
+fn block(height: u64, order_to: u64, outcomes: &[(&[u8], Outcome)]) -> Block {
+    let header = Header {
+        chain: Federation::new(1).genesis.chain(),
+        height: Height(height),
+        parent: BlockId::default(),
+        time_ms: height,
+        proposer: 0,
+        order_from: Position(0),
+        order_to: Position(order_to),
+        transactions: 0,
+        committed: 0,
+        outcomes_root: Hash::default(),
+        state_root: Hash::default(),
+        federation: None,
+    };
+    let certificate = Certificate {
+        height: Height(height),
+        round: 0,
+        block: BlockId::default(),
+        signatures: Vec::new(),
+    };
+    let (body, outcomes) =
+        outcomes.iter().map(|(bytes, outcome)| (Arc::from(*bytes), outcome.clone())).unzip();
+    Block { header, body, outcomes, certificate }
+}
+
+fn committed(transaction: &Admitted) -> (&[u8], Outcome) {
+    (transaction.bytes(), Outcome::Committed)
+}
+
+fn refused<'a>(transaction: &'a Admitted, why: &Refusal) -> (&'a [u8], Outcome) {
+    (transaction.bytes(), Outcome::Refused(why.record()))
+}
+
+const FIRST: Place = Place { height: Height(1), index: 0 };
+
+fn with_lookup(log: &Arc<Log>, lookup: Lookup) -> Arc<Mempool> {
+    let order = Arc::clone(log) as Arc<dyn Order>;
+    Mempool::start_with(Some(order), MempoolLimits::default(), Arc::new(Metrics::new()), lookup)
+}
+
+fn limited(log: &Arc<Log>, limits: MempoolLimits) -> Arc<Mempool> {
+    Mempool::start(Arc::clone(log) as Arc<dyn Order>, limits)
+}
+
+fn open(log: &Arc<Log>) -> Arc<Mempool> {
+    limited(log, MempoolLimits::default())
+}
+
+#[tokio::test]
+async fn submitters_get_the_place_of_a_committed_transaction() {
+    let log = Log::new();
+    let mempool = open(&log);
+    let transaction = one("a");
+    let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
+    assert!(mempool.is_pending(&transaction.id()));
+    log.reaches(1).await;
+    assert_eq!(log.transactions(), [Arc::clone(transaction.bytes())]);
+    mempool.decided(
+        &block(1, 1, &[committed(&transaction)]),
+        &[Some(transaction.id())],
+        &DecisionTimes::default(),
+    );
+    assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(FIRST)));
+    assert!(!mempool.is_pending(&transaction.id()));
+    assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (0, 0));
+}
+
+#[tokio::test]
+async fn submitters_get_the_reason_of_a_refusal() {
+    let log = Log::new();
+    let mempool = open(&log);
+    let transaction = one("a");
+    let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
+    let why = Refusal::AssetMismatch;
+    mempool.decided(
+        &block(1, 1, &[refused(&transaction, &why)]),
+        &[Some(transaction.id())],
+        &DecisionTimes::default(),
+    );
+    assert_eq!(outcome.await, Ok(SubmitOutcome::Refused(FIRST, why.record())));
+}
+
+#[tokio::test]
+async fn submitters_of_one_id_get_the_same_outcome() {
+    let log = Log::new();
+    let mempool = open(&log);
+    let transaction = one("a");
+    let first = mempool.submit(Arc::clone(&transaction), None).unwrap();
+    log.reaches(1).await;
+    let second = mempool.submit(Arc::clone(&transaction), None).unwrap();
+    let other = one("b");
+    let other_fate = mempool.submit(Arc::clone(&other), None).unwrap();
+    log.reaches(2).await;
+    assert_eq!(log.transactions().len(), 2, "the second copy went nowhere");
+    let outcomes = [committed(&transaction), committed(&other)];
+    mempool.decided(
+        &block(1, 2, &outcomes),
+        &[Some(transaction.id()), Some(other.id())],
+        &DecisionTimes::default(),
+    );
+    assert_eq!(first.await, Ok(SubmitOutcome::Committed(FIRST)));
+    assert_eq!(second.await, Ok(SubmitOutcome::Committed(FIRST)));
+    assert_eq!(other_fate.await, Ok(SubmitOutcome::Committed(Place { index: 1, ..FIRST })));
+}
+
+#[tokio::test]
+async fn a_duplicate_is_reported_as_committed_in_the_earlier_block() {
+    let log = Log::new();
+    let earlier = Place { height: Height(7), index: 3 };
+    let transaction = one("a");
+    let id = transaction.id();
+    let mempool = with_lookup(&log, Box::new(move |asked| (*asked == id).then_some(earlier)));
+    let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
+    let why = Refusal::Duplicate(id);
+    mempool.decided(
+        &block(9, 1, &[refused(&transaction, &why)]),
+        &[Some(id)],
+        &DecisionTimes::default(),
+    );
+    assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(earlier)));
+    assert_eq!(mempool.waiting(), 0);
+}
+
+#[tokio::test]
+async fn a_refusal_of_other_bytes_with_the_same_id_is_ignored() {
+    let log = Log::new();
+    let mempool = open(&log);
+    let transaction = one("a");
+    let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
+    log.reaches(1).await;
+    let why = Outcome::Refused(Refusal::SignatureInvalid.record());
+    mempool.decided(
+        &block(1, 0, &[(b"{\"id\":\"a lie\"}", why)]),
+        &[Some(transaction.id())],
+        &DecisionTimes::default(),
+    );
+    assert!(mempool.is_pending(&transaction.id()));
+    mempool.decided(
+        &block(2, 1, &[committed(&transaction)]),
+        &[Some(transaction.id())],
+        &DecisionTimes::default(),
+    );
+    assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(Place { height: Height(2), index: 0 })));
+}
+
+#[tokio::test]
+async fn omitted_transactions_are_appended_again_a_limited_number_of_times() {
+    let log = Log::new();
+    let mempool = open(&log);
+    let transaction = one("a");
+    let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
+    for height in 1..=8 {
+        log.reaches(usize::try_from(height).unwrap()).await;
+        // The append may or may not have returned yet; both orders must work.
+        mempool.decided(&block(height, height, &[]), &[], &DecisionTimes::default());
+    }
+    assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));
+    assert_eq!(log.transactions().len(), 8);
+}
+
+#[tokio::test]
+async fn transactions_after_a_blocks_end_are_not_appended_again() {
+    let log = Log::new();
+    let mempool = open(&log);
+    let (first, second) = (one("a"), one("b"));
+    let _first = mempool.submit(Arc::clone(&first), None).unwrap();
+    log.reaches(1).await;
+    let _second = mempool.submit(Arc::clone(&second), None).unwrap();
+    log.reaches(2).await;
+    mempool.decided(
+        &block(1, 1, &[committed(&first)]),
+        &[Some(first.id())],
+        &DecisionTimes::default(),
+    );
+    let _third = mempool.submit(one("c"), None).unwrap();
+    log.reaches(3).await;
+    let notes: std::collections::BTreeSet<_> = log.transactions().into_iter().collect();
+    assert_eq!(notes.len(), 3, "three transactions, each once");
+    assert_eq!(log.transactions().len(), 3);
+}
+
+#[tokio::test]
+async fn failed_appends_are_retried() {
+    let log = Log::with_results([
+        AppendError::Unavailable("an election".to_owned()),
+        AppendError::Unknown("no answer".to_owned()),
+    ]);
+    let mempool = open(&log);
+    let transaction = one("a");
+    let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
+    log.reaches(1).await;
+    mempool.decided(
+        &block(1, 1, &[committed(&transaction)]),
+        &[Some(transaction.id())],
+        &DecisionTimes::default(),
+    );
+    assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(FIRST)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_is_held_is_appended_later() {
+    let log = Log::new();
+    let mempool = open(&log);
+    mempool.set_admission_mode(AdmissionMode::Held);
+    mempool.submit_all(vec![one("a")], None).unwrap();
+    sleep(Duration::from_secs(10)).await;
+    assert_eq!((mempool.waiting(), *log.length.borrow()), (1, 0));
+    mempool.set_admission_mode(AdmissionMode::Closed);
+    assert_eq!(log.reaches(1).await[0].transactions.len(), 1);
+}
+
+#[tokio::test]
+async fn transactions_that_wait_for_appends_are_sent_in_full_batches() {
+    let log = Log::closed();
+    let mempool = open(&log);
+    let many: Vec<_> = (0..2500).map(|at| one(&format!("{at}"))).collect();
+    mempool.submit_all(many, None).unwrap();
+    // Appends that never return hold all permits, so the rest stays queued.
+    tokio::task::yield_now().await;
+    assert_eq!(mempool.waiting(), 2500);
+    mempool.stop().await;
+    assert_eq!(mempool.waiting(), 0);
+
+    let log = Log::new();
+    let mempool = open(&log);
+    let many: Vec<_> = (0..2500).map(|at| one(&format!("{at}"))).collect();
+    mempool.submit_all(many.clone(), None).unwrap();
+    let batches = log.reaches(3).await;
+    let mut sent: Vec<_> = batches.iter().flat_map(|b| b.transactions.clone()).collect();
+    let mut wanted: Vec<_> = many.iter().map(|t| Arc::clone(t.bytes())).collect();
+    sent.sort();
+    wanted.sort();
+    assert_eq!(sent, wanted);
+    let sizes: Vec<_> = batches.iter().map(|b| b.transactions.len()).collect();
+    assert_eq!(sizes.iter().max(), Some(&BATCH_TRANSACTIONS_MAX));
+}
+
+#[tokio::test(start_paused = true)]
+async fn transactions_that_arrive_during_an_append_are_batched() {
+    for (takes_ms, all_in_after_ms) in [(20, 80), (500, 600)] {
+        let log = Log::with_duration(Duration::from_millis(takes_ms));
+        let (mempool, start) = (open(&log), Instant::now());
+        for (note, next_after_ms) in [("a", 10), ("b", 1), ("c", 49), ("d", 0)] {
+            mempool.submit_all(vec![one(note)], None).unwrap();
+            sleep(Duration::from_millis(next_after_ms)).await;
+        }
+        let batches = log.reaches(3).await;
+        let sizes: Vec<_> = batches.iter().map(|batch| batch.transactions.len()).collect();
+        assert_eq!(sizes, [1, 2, 1], "appends take {takes_ms} ms");
+        let off_by = start.elapsed().as_millis().abs_diff(all_in_after_ms);
+        assert!(off_by <= 5, "all are in after {:?}", start.elapsed());
+    }
+}
+
+#[tokio::test]
+async fn batches_are_limited_in_bytes() {
+    let log = Log::new();
+    let mempool = open(&log);
+    let many: Vec<_> = (0..40).map(|at| one(&format!("{at}{}", "x".repeat(50_000)))).collect();
+    mempool.submit_all(many, None).unwrap();
+    // `append` asserts that each batch is within the limits.
+    let batches = log.reaches(2).await;
+    assert_eq!(batches.iter().map(|b| b.transactions.len()).sum::<usize>(), 40);
+}
+
+#[tokio::test]
+async fn transactions_are_accepted_all_or_none() {
+    let limits = MempoolLimits { transactions: 3, ..MempoolLimits::default() };
+    let mempool = limited(&Log::closed(), limits);
+    let _a = mempool.submit(one("a"), None).unwrap();
+    let three = vec![one("b"), one("c"), one("d")];
+    let busy = Busy { waiting: 1, retry_after_s: 1 };
+    assert_eq!(mempool.submit_all(three, None), Err(busy));
+    assert_eq!(mempool.waiting(), 1, "none of them came in");
+    mempool.submit_all(vec![one("b"), one("c")], None).unwrap();
+    assert!(mempool.submit(one("d"), None).is_err());
+    assert!(mempool.submit(one("a"), None).is_ok(), "what is in already takes no room");
+
+    let limits = MempoolLimits { bytes: 2 * one("a").bytes().len(), ..MempoolLimits::default() };
+    let mempool = limited(&Log::closed(), limits);
+    mempool.submit_all(vec![one("a"), one("b")], None).unwrap();
+    assert!(mempool.submit(one("c"), None).is_err(), "their bytes are bounded too");
+}
+
+#[tokio::test]
+async fn the_outcome_is_unknown_after_the_time_limit() {
+    let limits = MempoolLimits { patience: Duration::from_millis(20), ..MempoolLimits::default() };
+    let mempool = limited(&Log::closed(), limits);
+    let outcome = mempool.submit(one("a"), None).unwrap();
+    assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));
+    assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (0, 0));
+}
+
+#[tokio::test]
+async fn stopping_resolves_pending_and_later_transactions() {
+    let mempool = open(&Log::closed());
+    let outcome = mempool.submit(one("a"), None).unwrap();
+    mempool.stop().await;
+    assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));
+    assert_eq!(mempool.submit(one("b"), None).unwrap().await, Ok(SubmitOutcome::Unknown));
+    assert_eq!(mempool.waiting(), 0);
+}
+
+#[tokio::test]
+async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
+    let mempool = open(&Log::closed());
+    let transaction = one("a");
+    assert!(mempool.admitted(transaction.bytes()).is_none());
+    mempool.submit_all(vec![Arc::clone(&transaction)], None).unwrap();
+    let found = mempool.admitted(transaction.bytes()).unwrap();
+    assert_eq!(found.id(), transaction.id());
+    let mut spelled_otherwise = transaction.bytes().to_vec();
+    spelled_otherwise.push(b' ');
+    assert!(mempool.admitted(&spelled_otherwise).is_none());
+    mempool.decided(
+        &block(1, 1, &[committed(&transaction)]),
+        &[Some(transaction.id())],
+        &DecisionTimes::default(),
+    );
+    assert!(mempool.admitted(transaction.bytes()).is_none(), "what left is not kept");
+}

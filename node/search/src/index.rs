@@ -1,0 +1,478 @@
+//! The search index: a tantivy index that follows the stored blocks, separately from the commit
+//! path.
+//!
+//! * [`schema`]: the document for a transaction; [`columns`]: which paths have a column.
+//! * [`feed`]: the thread that indexes blocks; [`mark`]: the position and the checksums of the
+//!   index on disk; [`scrub`]: the thread that compares them; [`merges`]: compares them before a merge.
+//! * [`conditions`]: translates filters to queries; [`first`]: finds the first documents in an
+//!   order.
+//!
+//! The index contains only copies. If it is missing, damaged, ahead of the store, or of another
+//! layout or chain, it is removed and rebuilt from the blocks. There is no [`Snapshot`] until the
+//! files of the index are checked and it contains all blocks that were stored at the start.
+
+mod columns;
+mod conditions;
+mod feed;
+#[cfg(test)]
+mod figures;
+mod first;
+mod mark;
+mod merges;
+mod schema;
+mod scrub;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::{Path, PathBuf},
+    sync::Arc,
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, TransactionId},
+};
+use parking_lot::{Mutex, RwLock};
+use tantivy::{
+    DocAddress, Searcher, Term,
+    collector::TopDocs,
+    query::{BooleanQuery, Occur, Query, TermQuery},
+    schema::IndexRecordOption,
+};
+use tokio::sync::watch;
+
+use self::{
+    columns::Known,
+    conditions::{Clauses, Lookup, Within, all_of},
+    feed::{Feed, Options},
+    first::{First, Firsts},
+    schema::{Fields, MAKES, WORD_BYTES_HASHED, pack, search_terms, unpack},
+    scrub::Scrub,
+};
+use super::{
+    Collection, Matches, Rows, Selection, SortBy,
+    document::Transaction,
+    order::{Order, Position},
+    text::Wanted,
+};
+use cairn_query::At;
+use cairn_store::{Located, Store, StoreError};
+use cairn_telemetry::metrics::Metrics;
+
+const LOG_TARGET: &str = "cairn_node::search::index";
+
+/// Maximum number of transactions that are read and scored for a text search. If more match, those
+/// that the index ranks highest are read.
+const SCORED_MAX: usize = 1000;
+/// The same for searches with phrases, which the index does not contain.
+const READ_MAX: usize = 10_000;
+/// Maximum number of transaction ids in a search text that are looked up.
+const IDS_MAX: usize = 64;
+
+/// The index of a store.
+pub(super) struct Index {
+    store: Arc<dyn Store>,
+    shared: Arc<Shared>,
+    workers: Mutex<Vec<JoinHandle<()>>>,
+}
+
+/// The state that the indexing thread shares with the searches.
+struct Shared {
+    path: PathBuf,
+    fields: Fields,
+    /// `None` while the index is checked or built.
+    snapshot: RwLock<Option<Arc<Snapshot>>>,
+    /// The height of the snapshot; 0 without one.
+    heights: watch::Sender<Height>,
+    /// The last block that was read; `None` while the files are checked at the start. Blocks become
+    /// searchable soon after a caller waits for them.
+    read: RwLock<Option<Height>>,
+    /// The number of callers that wait.
+    waiting: watch::Sender<usize>,
+    asked: watch::Sender<Asked>,
+}
+
+/// A request to the indexing thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Asked {
+    Follow,
+    /// Check the files, because a search could not read them.
+    Check,
+    Stop,
+}
+
+impl Shared {
+    fn is_shown(&self) -> bool {
+        self.snapshot.read().is_some()
+    }
+
+    /// Has the files checked. Returns false if that was requested before.
+    fn ask_to_check(&self) -> bool {
+        self.asked.send_if_modified(|asked| {
+            let follows = *asked == Asked::Follow;
+            if follows {
+                *asked = Asked::Check;
+            }
+            follows
+        })
+    }
+
+    /// Has the files checked, and logs the first report of a damaged one.
+    fn report_damage(&self, path: &Path, why: &str) {
+        if self.ask_to_check() {
+            tracing::warn!(
+                target: LOG_TARGET, path = %path.display(), why, "the search index is damaged"
+            );
+        }
+    }
+
+    fn hide(&self) {
+        *self.snapshot.write() = None;
+        self.heights.send_replace(Height(0));
+    }
+}
+
+/// The searchable state of the index at a height.
+pub(super) struct Snapshot {
+    searcher: Searcher,
+    columns: Known,
+    pub(super) height: Height,
+}
+
+/// Registers a waiting caller until it is dropped.
+pub(crate) struct Waiting(watch::Sender<usize>);
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        self.0.send_modify(|waiting| *waiting -= 1);
+    }
+}
+
+/// Documents that may match, in the requested order.
+pub(super) struct Found {
+    pub(super) documents: Vec<Position>,
+    pub(super) matched: u64,
+}
+
+impl Index {
+    pub(super) fn open(
+        directory: &Path,
+        store: Arc<dyn Store>,
+        metrics: Arc<Metrics>,
+    ) -> Result<Self, StoreError> {
+        Self::open_with(directory, store, metrics, Options::default())
+    }
+
+    fn open_with(
+        directory: &Path,
+        store: Arc<dyn Store>,
+        metrics: Arc<Metrics>,
+        options: Options,
+    ) -> Result<Self, StoreError> {
+        let shared = Arc::new(Shared {
+            path: directory.to_owned(),
+            fields: Fields::new(),
+            snapshot: RwLock::new(None),
+            heights: watch::Sender::new(Height(0)),
+            read: RwLock::new(None),
+            waiting: watch::Sender::new(0),
+            asked: watch::Sender::new(Asked::Follow),
+        });
+        let index = Self { store, shared, workers: Mutex::default() };
+        let (shared, store) = (Arc::clone(&index.shared), Arc::clone(&index.store));
+        let feed = Feed::new(shared, store, metrics, options);
+        index.run("search", feed.map_err(|source| index.not_started(source))?, Feed::run)?;
+        Ok(index)
+    }
+
+    /// Starts a thread.
+    fn run<T: Send + 'static>(&self, name: &str, with: T, work: fn(T)) -> Result<(), StoreError> {
+        let worker = thread::Builder::new().name(name.to_owned()).spawn(move || work(with));
+        self.workers.lock().push(worker.map_err(|source| self.not_started(source))?);
+        Ok(())
+    }
+
+    fn not_started(&self, source: std::io::Error) -> StoreError {
+        let path = self.shared.path.display().to_string();
+        StoreError::Io { doing: "starting a thread for", path, source }
+    }
+
+    /// Compares all files with their checksums, once in each period from now on.
+    pub(super) fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
+        let (shared, store) = (Arc::clone(&self.shared), Arc::clone(&self.store));
+        self.run("search scrub", Scrub { shared, store, period }, Scrub::run)
+    }
+
+    pub(super) fn heights(&self) -> watch::Receiver<Height> {
+        self.shared.heights.subscribe()
+    }
+
+    /// The last block that was read, if that is known.
+    pub(super) fn has_read(&self) -> Option<Height> {
+        *self.shared.read.read()
+    }
+
+    /// Registers a caller that waits for new blocks.
+    pub(super) fn wait(&self) -> Waiting {
+        self.shared.waiting.send_modify(|waiting| *waiting += 1);
+        Waiting(self.shared.waiting.clone())
+    }
+
+    /// The snapshot for a search.
+    pub(super) fn snapshot(&self) -> Result<Arc<Snapshot>, StoreError> {
+        self.shared.snapshot.read().clone().ok_or_else(|| {
+            StoreError::Unreachable(match self.has_read() {
+                None => "its search index is being checked".to_owned(),
+                Some(height) => {
+                    let tip = self.store.tip().0.height;
+                    format!("its search index is being built, and has {height} of {tip} blocks")
+                }
+            })
+        })
+    }
+
+    pub(super) fn stop(&self) {
+        self.shared.asked.send_replace(Asked::Stop);
+        for worker in self.workers.lock().drain(..) {
+            worker.thread().unpark();
+            // A panic of the thread was printed when it happened.
+            let _ = worker.join();
+        }
+    }
+
+    /// Runs a search. If it cannot read the index, the files are checked, and the index is rebuilt
+    /// if needed.
+    fn ask<T>(&self, search: impl FnOnce() -> tantivy::Result<T>) -> Result<T, StoreError> {
+        // tantivy may panic on damaged files.
+        let answer = catch_unwind(AssertUnwindSafe(search));
+        let error = match answer {
+            Ok(Ok(found)) => return Ok(found),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "it panicked".to_owned(),
+        };
+        if self.shared.ask_to_check() {
+            let path = self.shared.path.display();
+            tracing::warn!(
+                target: LOG_TARGET, %path, error,
+                "a search could not read its index, which is checked now"
+            );
+        }
+        Err(StoreError::Unreachable("its search index cannot be read, and is checked".to_owned()))
+    }
+
+    /// Finds transactions that contain the words, the best first.
+    pub(super) fn text(
+        &self,
+        collection: Collection,
+        text: &str,
+        most: usize,
+    ) -> Result<At<Matches>, StoreError> {
+        let wanted = Wanted::read(text);
+        let snapshot = self.snapshot()?;
+        let height = snapshot.height;
+        let (mut places, are_all) =
+            self.ask(|| self.candidates(&snapshot, collection, &wanted, most))?;
+        // Ids are searchable text too, but are not in the index: they are looked up in the store.
+        // They are taken from the original text, because words are stemmed.
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+        for id in words.filter_map(|word| word.parse::<TransactionId>().ok()).take(IDS_MAX) {
+            if let Some(Located::Committed(place)) = self.store.locate(&id)?
+                && place.height <= height
+            {
+                places.push(place);
+            }
+        }
+        places.sort_unstable_by_key(|place| pack(*place));
+        places.dedup();
+        let mut found = Vec::new();
+        for place in places {
+            let Some(bytes) = self.store.transaction(place)? else { continue };
+            let transaction = Transaction::read(&bytes);
+            if let Some(score) = transaction.and_then(|read| read.score(collection, &wanted)) {
+                found.push((score, place));
+            }
+        }
+        // The sort is stable: transactions with the same score stay in the order of the chain.
+        found.sort_by(|(a, _), (b, _)| b.total_cmp(a));
+        let found = found.into_iter().map(|(_, place)| place).collect();
+        Ok(At { height, found: Matches::first(most, found, are_all) })
+    }
+
+    /// Transactions that contain one of the words, and whether these are all or only the highest ranked.
+    fn candidates(
+        &self,
+        snapshot: &Snapshot,
+        collection: Collection,
+        wanted: &Wanted,
+        most: usize,
+    ) -> tantivy::Result<(Vec<Place>, bool)> {
+        let field = self.shared.fields.words(collection);
+        let has = |word: &String, option| -> Box<dyn Query> {
+            let term = |term: String| -> Box<dyn Query> {
+                Box::new(TermQuery::new(Term::from_field_text(field, &term), option))
+            };
+            let terms: Vec<_> = search_terms(word).into_iter().map(term).collect();
+            match <[_; 1]>::try_from(terms) {
+                Ok([only]) => only,
+                Err(terms) => Box::new(BooleanQuery::intersection(terms)),
+            }
+        };
+        let one = wanted.words.iter().map(|word| has(word, IndexRecordOption::WithFreqs));
+        let mut query: Box<dyn Query> = Box::new(BooleanQuery::union(one.collect()));
+        // Terms of longer words are ambiguous, so they cannot exclude documents here, and neither can several
+        // terms. Reading the transactions excludes them.
+        let is_exact =
+            |word: &&String| word.len() <= WORD_BYTES_HASHED && search_terms(word).len() == 1;
+        let none = wanted.not_words.iter().filter(is_exact);
+        let none = none.map(|word| (Occur::MustNot, has(word, IndexRecordOption::Basic)));
+        let mut clauses: Clauses = none.collect();
+        // tantivy skips blocks of documents with lower scores only in a union that is not nested.
+        if !clauses.is_empty() {
+            clauses.push((Occur::Must, query));
+            query = all_of(clauses);
+        }
+        let by_phrase = !wanted.phrases.is_empty() || !wanted.not_phrases.is_empty();
+        let read = if by_phrase { READ_MAX } else { most.clamp(SCORED_MAX, READ_MAX) };
+        let best =
+            snapshot.searcher.search(&*query, &TopDocs::with_limit(read + 1).order_by_score())?;
+        let are_all = best.len() <= read;
+        let segments = snapshot.searcher.segment_readers().iter();
+        let places = segments.map(|segment| segment.fast_fields().u64("place"));
+        let places = places.collect::<tantivy::Result<Vec<_>>>()?;
+        let place = |(_, at): (f32, DocAddress)| places[at.segment_ord as usize].first(at.doc_id);
+        Ok((best.into_iter().take(read).filter_map(place).map(unpack).collect(), are_all))
+    }
+
+    /// The first documents that may match the selection, beginning with a position.
+    pub(super) fn documents(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        from: Option<&Position>,
+        most: usize,
+    ) -> Result<Found, StoreError> {
+        self.ask(|| {
+            let lookup = self.lookup(snapshot);
+            let (mut clauses, within) = self.clauses(&lookup, selection)?;
+            let mut column = None;
+            if let SortBy::Field(path) = &selection.sort {
+                column = snapshot.columns.column(&schema::path_name(path));
+                if let Some(odd) = lookup.odd(path)? {
+                    clauses.push((Occur::MustNot, lookup.term(odd)));
+                }
+            }
+            let by_field = selection.sort != SortBy::Chain;
+            let first = First {
+                within,
+                column,
+                by_field,
+                descending: selection.descending,
+                from: from.cloned(),
+                to: self.last_place(snapshot, selection),
+                most,
+            };
+            self.collect(snapshot, clauses, &first)
+        })
+    }
+
+    /// Up to `most` documents whose sort key is not in a column, so that they must be read.
+    pub(super) fn odd_documents(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        most: usize,
+    ) -> Result<Found, StoreError> {
+        let none = Found { documents: Vec::new(), matched: 0 };
+        let SortBy::Field(path) = &selection.sort else { return Ok(none) };
+        self.ask(|| {
+            let lookup = self.lookup(snapshot);
+            let Some(odd) = lookup.odd(path)? else { return Ok(none) };
+            let (mut clauses, within) = self.clauses(&lookup, selection)?;
+            clauses.push((Occur::Must, lookup.term(odd)));
+            let to = self.last_place(snapshot, selection);
+            let first = First {
+                within,
+                column: None,
+                by_field: true,
+                descending: false,
+                from: None,
+                to,
+                most,
+            };
+            self.collect(snapshot, clauses, &first)
+        })
+    }
+
+    /// Describes how the parts of a selection are looked up.
+    pub(super) fn explain(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+    ) -> Result<Vec<String>, StoreError> {
+        self.ask(|| {
+            let lookup = self.lookup(snapshot);
+            let mut lines = match &selection.filter {
+                Some(filter) => lookup.explain(&filter.0)?,
+                None => Vec::new(),
+            };
+            if let SortBy::Field(path) = &selection.sort {
+                let column = snapshot.columns.column(&schema::path_name(path));
+                let how = if column.is_some() { "by its column" } else { "by reading" };
+                lines.push(format!("sorted by {path}: {how}"));
+            }
+            Ok(lines)
+        })
+    }
+
+    fn lookup<'s>(&'s self, snapshot: &'s Snapshot) -> Lookup<'s> {
+        let Snapshot { searcher, columns, height: _ } = snapshot;
+        Lookup { fields: &self.shared.fields, columns, searcher }
+    }
+
+    fn last_place(&self, snapshot: &Snapshot, selection: &Selection) -> u64 {
+        let height = selection.as_of.min(snapshot.height);
+        pack(Place { height, index: u32::MAX })
+    }
+
+    fn clauses(
+        &self,
+        lookup: &Lookup<'_>,
+        selection: &Selection,
+    ) -> tantivy::Result<(Clauses, Vec<Within>)> {
+        let (mut clauses, mut looked_at) = (Vec::new(), Vec::new());
+        if selection.rows == Rows::Assets {
+            clauses.push((Occur::Must, lookup.term(MAKES)));
+        }
+        if let Some(filter) = &selection.filter {
+            let (query, within) = lookup.may(&filter.0)?;
+            clauses.push((Occur::Must, query));
+            looked_at = within;
+        }
+        Ok((clauses, looked_at))
+    }
+
+    fn collect(
+        &self,
+        snapshot: &Snapshot,
+        clauses: Clauses,
+        first: &First,
+    ) -> tantivy::Result<Found> {
+        let Firsts { mut found, matched } = snapshot.searcher.search(&*all_of(clauses), first)?;
+        let by_field = SortBy::Field(super::Path::asset());
+        let sort = if first.by_field { &by_field } else { &SortBy::Chain };
+        let order = Order { sort, descending: first.descending };
+        found.sort_by(|a, b| order.compare(a, b));
+        found.truncate(first.most);
+        Ok(Found { documents: found, matched })
+    }
+}
+
+impl Drop for Index {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}

@@ -1,0 +1,452 @@
+//! The indexing thread. It opens the index, adds the stored blocks, and rebuilds the index when it
+//! is damaged. Commits of blocks never wait for it.
+
+use std::{
+    collections::{HashMap, HashSet},
+    io,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::Path,
+    sync::Arc,
+    time::Duration,
+};
+
+use cairn_ledger::{
+    block::{Block, Place},
+    execution::Outcome,
+    ids::{Height, TransactionId},
+    json::{self, Strictness},
+};
+use tantivy::{
+    IndexWriter, TantivyDocument, TantivyError, directory::error::OpenWriteError,
+    indexer::IndexWriterOptions,
+};
+use tokio::runtime::Runtime;
+
+use super::{
+    Asked, Shared, Snapshot,
+    mark::{Opened, Unopened},
+    merges::CheckedMerges,
+};
+use crate::document::Transaction;
+use cairn_base::{clock::Stopwatch, files::is_full};
+use cairn_store::{Located, Store, StoreError, embedded::Embedded};
+use cairn_telemetry::metrics::Metrics;
+
+const LOG_TARGET: &str = "cairn_node::search::index::feed";
+
+/// Memory for documents that are not written yet. Creating and merging files has a cost, so this is
+/// enough for what a busy ledger produces between two commits.
+const BUFFER_BYTES: usize = 40_000_000;
+/// The pause after a commit, as a multiple of the commit's duration. On a busy machine commits are
+/// slow, and a few large ones cost less than many small ones, whose files are merged repeatedly.
+const PAUSE_PER_COMMIT: u32 = 8;
+/// The pause before a failed read of a block is repeated.
+const STORE_PAUSE: Duration = Duration::from_millis(250);
+/// While the index is rebuilt, this much disk space stays free for blocks, or a tenth of a small
+/// disk.
+const FREE_BYTES_MIN: u64 = 256 * 1024 * 1024;
+/// Maximum number of cached assets. Their data is needed for their transfers.
+const ASSETS_KEPT: usize = 512;
+
+/// Settings that tests change.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Options {
+    /// Maximum number of documents in one commit.
+    pub(super) batch_documents: usize,
+    /// Maximum number of bytes of transactions in one commit.
+    pub(super) batch_bytes: usize,
+    /// The interval of commits while callers wait.
+    pub(super) pause: Duration,
+    /// The longest interval while callers wait, if commits are slow.
+    pub(super) pause_max: Duration,
+    /// The interval of commits while no caller waits. It is longer, because a commit costs as much
+    /// as indexing many transactions.
+    pub(super) unasked: Duration,
+    /// The pause after the first failure since a commit. Each further failure doubles it, up to six
+    /// times.
+    pub(super) retry: Duration,
+    /// Whether stopping waits until files are merged. That is needed only if the same process opens
+    /// the directory again.
+    pub(super) finish_merges: bool,
+    /// The nice value of its threads. With 10 they get a tenth of the time of others on a busy
+    /// machine. With 19, clients on a busy machine waited seconds for what they had just written.
+    pub(super) nice: i32,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        let (pause, pause_max) = (Duration::from_millis(200), Duration::from_secs(2));
+        let unasked = Duration::from_secs(5);
+        let (batch_documents, batch_bytes) = (50_000, 64 * 1024 * 1024);
+        let (retry, finish_merges, nice) = (Duration::from_secs(1), false, 10);
+        Self { batch_documents, batch_bytes, pause, pause_max, unasked, retry, finish_merges, nice }
+    }
+}
+
+/// Why indexing failed.
+#[derive(Debug, thiserror::Error)]
+enum FeedError {
+    #[error(transparent)]
+    Index(#[from] TantivyError),
+    #[error("it panicked")]
+    Panic,
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("block {0} is not there")]
+    Gap(Height),
+    #[error("the disk is nearly full, and the rest is kept for blocks")]
+    NoRoom,
+}
+
+impl FeedError {
+    /// Whether the disk was full. The free space of the disk does not show a user's quota.
+    fn is_full(&self) -> bool {
+        match self {
+            Self::Index(
+                TantivyError::IoError(error)
+                | TantivyError::OpenWriteError(OpenWriteError::IoError { io_error: error, .. }),
+            ) => is_full(error),
+            _ => false,
+        }
+    }
+}
+
+pub(super) struct Feed {
+    shared: Arc<Shared>,
+    store: Arc<dyn Store>,
+    metrics: Arc<Metrics>,
+    options: Options,
+    runtime: Runtime,
+    /// Searches are possible once the index has this block.
+    goal: Height,
+    /// Number of failures since the last commit.
+    failures: u32,
+    /// Why the index must be rebuilt although the checksums of its files match.
+    useless: Option<String>,
+    /// The errors that were logged since the last recovery. Each is logged once.
+    logged: HashSet<String>,
+    /// Cache: the data of assets that were transferred recently, as JSON text.
+    assets: HashMap<TransactionId, Arc<[u8]>>,
+    /// The last block of the last commit; documents and bytes that were added since.
+    committed: Height,
+    documents: usize,
+    bytes: usize,
+    since_commit: Stopwatch,
+    /// The current interval of commits while callers wait.
+    pause: Duration,
+}
+
+impl Feed {
+    pub(super) fn new(
+        shared: Arc<Shared>,
+        store: Arc<dyn Store>,
+        metrics: Arc<Metrics>,
+        options: Options,
+    ) -> io::Result<Self> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+        Ok(Self {
+            goal: store.tip().0.height,
+            shared,
+            store,
+            metrics,
+            options,
+            runtime,
+            failures: 0,
+            useless: None,
+            logged: HashSet::new(),
+            assets: HashMap::new(),
+            committed: Height(0),
+            documents: 0,
+            bytes: 0,
+            since_commit: Stopwatch::start(),
+            pause: options.pause,
+        })
+    }
+
+    /// Follows the store until [`Asked::Stop`]. Retries after a failure; meanwhile searches use the
+    /// last snapshot.
+    pub(super) fn run(mut self) {
+        // Applies to this thread and to those that the index starts from it. Without permission,
+        // the priority stays as it is.
+        let _ = rustix::process::setpriority_process(None, self.options.nice);
+        while !self.is_asked_to(Asked::Stop) {
+            // tantivy may panic on damaged files.
+            let ended = catch_unwind(AssertUnwindSafe(|| self.open_and_follow()));
+            if let Err(error) = ended.unwrap_or(Err(FeedError::Panic)) {
+                self.recover(&error);
+            }
+        }
+    }
+
+    fn is_asked_to(&self, what: Asked) -> bool {
+        *self.shared.asked.borrow() == what
+    }
+
+    /// Waits after a failure, with exponential backoff.
+    fn recover(&mut self, error: &FeedError) {
+        self.log(error);
+        // An unreachable store is retried without backoff.
+        let is_away = matches!(error, FeedError::Store(StoreError::Unreachable(_)));
+        self.failures += u32::from(!is_away);
+        // Opening the index again compares its files with their checksums. If it fails even so, and
+        // the disk is not full, the index is rebuilt.
+        let is_index = matches!(error, FeedError::Index(_) | FeedError::Panic);
+        if is_index && !error.is_full() && self.failures > 1 && has_room(&self.shared.path) {
+            self.useless = Some(error.to_string());
+        }
+        let pause = self.options.retry * (1 << self.failures.saturating_sub(1).min(6));
+        let mut asked = self.shared.asked.subscribe();
+        self.runtime.block_on(async {
+            let stopped = asked.wait_for(|asked| *asked == Asked::Stop);
+            let _ = tokio::time::timeout(pause, stopped).await;
+        });
+    }
+
+    fn log(&mut self, error: &FeedError) {
+        let (error, path) = (error.to_string(), self.shared.path.display());
+        if !self.logged.contains(&error) {
+            tracing::error!(
+                target: LOG_TARGET, error, %path,
+                "the search index takes no blocks, and tries again"
+            );
+            self.logged.insert(error);
+        }
+    }
+
+    /// Opens or creates the index, and adds blocks until another request arrives.
+    fn open_and_follow(&mut self) -> Result<(), FeedError> {
+        self.shared.asked.send_if_modified(|asked| {
+            let checks = *asked == Asked::Check;
+            if checks {
+                *asked = Asked::Follow;
+            }
+            checks
+        });
+        let Some(mut opened) = self.open()? else { return Ok(()) };
+        (self.committed, self.documents, self.bytes) = (opened.mark.height, 0, 0);
+        self.tell_height(opened.mark.height);
+        self.show(&opened);
+        let options = IndexWriterOptions::builder()
+            .num_worker_threads(1)
+            .memory_budget_per_thread(BUFFER_BYTES)
+            .num_merge_threads(1)
+            .build();
+        let mut writer: IndexWriter = opened.index.writer_with_options(options)?;
+        writer.set_merge_policy(Box::new(CheckedMerges(Arc::clone(&self.shared))));
+        self.follow(&mut opened, &mut writer)?;
+        // Merging threads write to the directory, which may be opened again immediately.
+        if self.options.finish_merges || !self.is_asked_to(Asked::Stop) {
+            writer.wait_merging_threads()?;
+        }
+        Ok(())
+    }
+
+    /// Opens the index, or creates an empty one if there is none that can be used. `None` if the
+    /// thread was asked to stop.
+    fn open(&mut self) -> Result<Option<Opened>, FeedError> {
+        let shared = Arc::clone(&self.shared);
+        let (file, why) = if let Some(why) = self.useless.take() {
+            (shared.path.clone(), why)
+        } else {
+            let goes_on = || !self.is_asked_to(Asked::Stop);
+            match Opened::open(&shared.path, &shared.fields, &*self.store, &goes_on) {
+                Ok(opened) => return Ok(Some(opened)),
+                Err(Unopened::Interrupted) => return Ok(None),
+                Err(Unopened::Store(error)) => return Err(error.into()),
+                Err(Unopened::Unusable { path, why }) => (path, why),
+            }
+        };
+        let tip = self.store.tip().0;
+        // A new chain has no index yet, which is not worth a warning.
+        if tip.height > Height(0) && !self.logged.contains(&why) {
+            let path = file.display();
+            tracing::warn!(
+                target: LOG_TARGET, %path, why, "the search index is built again from the blocks"
+            );
+            self.logged.insert(why);
+        }
+        // At the start, a new or restored ledger has no list of files, and another layout concerns
+        // the directory. Neither is damage.
+        if self.committed > Height(0) || (file != shared.path && !file.ends_with("meta.json")) {
+            self.metrics.search_repairs.inc();
+        }
+        shared.hide();
+        self.tell_height(Height(0));
+        self.goal = tip.height;
+        Ok(Some(Opened::make(&shared.path, &shared.fields, tip.chain)?))
+    }
+
+    fn follow(&mut self, opened: &mut Opened, writer: &mut IndexWriter) -> Result<(), FeedError> {
+        let (mut tips, mut asked) = (self.store.tips(), self.shared.asked.subscribe());
+        let mut waiting = self.shared.waiting.subscribe();
+        while *asked.borrow_and_update() == Asked::Follow {
+            let tip = *tips.borrow_and_update();
+            // Without the blocks before a snapshot, an answer would lack most of the ledger.
+            let snapshot = self.store.embedded().and_then(Embedded::snapshot_height);
+            if let Some(snapshot) = snapshot.filter(|it| *it > self.goal.max(opened.mark.height)) {
+                self.goal = snapshot;
+                self.shared.hide();
+            }
+            while opened.mark.height < tip && self.is_asked_to(Asked::Follow) {
+                let documents = match self.take_next(opened) {
+                    // This passes by itself: the block is fetched from a peer, the store is
+                    // reachable again, or disk space is freed. Earlier blocks become searchable
+                    // meanwhile.
+                    Err(
+                        error @ (FeedError::NoRoom
+                        | FeedError::Store(
+                            StoreError::Damaged { .. } | StoreError::Unreachable(_),
+                        )),
+                    ) => {
+                        if opened.mark.height > self.committed {
+                            self.commit(opened, writer)?;
+                        }
+                        if matches!(error, FeedError::NoRoom) {
+                            self.log(&error);
+                        }
+                        std::thread::sleep(STORE_PAUSE);
+                        continue;
+                    }
+                    taken => taken?,
+                };
+                for document in documents {
+                    if let Err(error) = writer.add_document(document) {
+                        // The reason is only known to the writing thread.
+                        return Err(writer.prepare_commit().err().unwrap_or(error).into());
+                    }
+                }
+                if self.is_full() {
+                    self.commit(opened, writer)?;
+                }
+            }
+            let new = opened.mark.height > self.committed;
+            let is_awaited = *waiting.borrow_and_update() > 0;
+            let pause = match self.shared.is_shown() {
+                false => Duration::ZERO,
+                true if is_awaited => self.pause,
+                true => self.options.unasked,
+            };
+            let pause = pause.saturating_sub(self.since_commit.elapsed());
+            if new && pause.is_zero() {
+                self.commit(opened, writer)?;
+            } else if new {
+                // Blocks are read soon, while the store still has them in its cache.
+                let pause = pause.min(self.options.pause);
+                self.runtime.block_on(async {
+                    tokio::select! {
+                        () = tokio::time::sleep(pause) => {}
+                        _ = waiting.changed() => {}
+                        _ = asked.changed() => {}
+                    }
+                });
+                continue;
+            }
+            self.runtime.block_on(async {
+                tokio::select! {
+                    _ = tips.changed() => {}
+                    _ = asked.changed() => {}
+                }
+            });
+        }
+        if opened.mark.height > self.committed {
+            self.commit(opened, writer)?;
+        }
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.documents >= self.options.batch_documents || self.bytes >= self.options.batch_bytes
+    }
+
+    /// Reads the next block, and creates its documents.
+    fn take_next(&mut self, opened: &mut Opened) -> Result<Vec<TantivyDocument>, FeedError> {
+        if self.documents == 0 && !self.shared.is_shown() && !has_room(&self.shared.path) {
+            return Err(FeedError::NoRoom);
+        }
+        let height = opened.mark.height.next();
+        let block = self.store.block_to_index(height)?.ok_or(FeedError::Gap(height))?;
+        let Block { header, body, outcomes, certificate: _ } = &*block;
+        let mut documents = Vec::with_capacity(body.len());
+        for (index, (bytes, outcome)) in (0..).zip(body.iter().zip(outcomes)) {
+            let Some(transaction) = Transaction::read(bytes) else { continue };
+            if *outcome != Outcome::Committed {
+                continue;
+            }
+            let moved = if transaction.makes() { None } else { self.data_of(&transaction)? };
+            let moved = moved.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
+            let data = moved.as_ref().or(transaction.data());
+            let (place, fields) = (Place { height, index }, &self.shared.fields);
+            documents.push(fields.document(place, &transaction, data, &mut opened.columns));
+            self.bytes += bytes.len();
+        }
+        self.documents += documents.len();
+        opened.mark = opened.mark.after(height, header.id(), &opened.columns, documents.len());
+        self.tell_height(height);
+        Ok(documents)
+    }
+
+    /// The data of the asset of a transfer. Only the data is cached, because the transaction that
+    /// created the asset may have hundreds of outputs.
+    fn data_of(&mut self, transfer: &Transaction<'_>) -> Result<Option<Arc<[u8]>>, StoreError> {
+        let Some(asset) = transfer.asset() else { return Ok(None) };
+        if let Some(kept) = self.assets.get(&asset) {
+            return Ok(Some(Arc::clone(kept)));
+        }
+        let Some(Located::Committed(place)) = self.store.locate(&asset)? else { return Ok(None) };
+        let Some(bytes) = self.store.transaction(place)? else { return Ok(None) };
+        let made = Transaction::read(&bytes);
+        let Some(data) = made.and_then(|made| made.data_text()) else { return Ok(None) };
+        if self.assets.len() >= ASSETS_KEPT {
+            self.assets.clear();
+        }
+        self.assets.insert(asset, Arc::clone(&data));
+        Ok(Some(data))
+    }
+
+    /// Commits the added documents together with the mark, and makes them searchable.
+    fn commit(&mut self, opened: &Opened, writer: &mut IndexWriter) -> Result<(), FeedError> {
+        let committing = Stopwatch::start();
+        let mut prepared = writer.prepare_commit()?;
+        prepared.set_payload(&opened.mark.encode());
+        prepared.commit()?;
+        opened.reader.reload()?;
+        (self.committed, self.documents, self.bytes) = (opened.mark.height, 0, 0);
+        self.failures = 0;
+        self.show(opened);
+        if self.shared.is_shown() && !self.logged.is_empty() {
+            tracing::info!(
+                target: LOG_TARGET, height = self.committed.0, "the search index is in order again"
+            );
+            self.logged.clear();
+        }
+        self.since_commit = Stopwatch::start();
+        let Options { pause, pause_max, .. } = self.options;
+        self.pause = (committing.elapsed() * PAUSE_PER_COMMIT).min(pause_max).max(pause);
+        Ok(())
+    }
+
+    /// Publishes a snapshot, unless blocks are missing that were stored at the start.
+    fn show(&mut self, opened: &Opened) {
+        let height = opened.mark.height;
+        if height < self.goal {
+            return;
+        }
+        let (searcher, columns) = (opened.reader.searcher(), opened.columns.known());
+        *self.shared.snapshot.write() = Some(Arc::new(Snapshot { searcher, columns, height }));
+        self.shared.heights.send_replace(height);
+    }
+
+    /// Publishes the height of the last block that was read.
+    fn tell_height(&self, height: Height) {
+        *self.shared.read.write() = Some(height);
+        self.metrics.search_height.set(i64::try_from(height.0).unwrap_or(i64::MAX));
+    }
+}
+
+/// Whether the disk has more free space than must be left for blocks.
+fn has_room(path: &Path) -> bool {
+    rustix::fs::statvfs(path).map_or(true, |disk| {
+        let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+        bytes(disk.f_bavail) >= FREE_BYTES_MIN.min(bytes(disk.f_blocks) / 10)
+    })
+}

@@ -1,0 +1,290 @@
+//! The fields of the index. There is one document for each committed transaction.
+//!
+//! * `place`: its position in the chain.
+//! * `terms`: hashes of each path, and of each path with its value. A transfer also has the terms
+//!   of its asset, so that conditions on outputs need no join.
+//! * `columns`: numbers and strings at the paths that have a column, for ranges and sorting.
+//! * `asset_words`, `metadata_words`: the words for text search.
+//!
+//! Terms are hashes of 8 bytes, and words longer than 9 bytes are hashed. Most documents have
+//! unique terms (ids, numbers, random text), and each byte that differs from the neighbouring terms
+//! takes space in the index. Text without blanks between words has the terms of its characters and of
+//! each two neighbouring ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cairn_ledger::{block::Place, ids::Height, json::Value, limits::BLOCK_TRANSACTIONS_MAX};
+use tantivy::{
+    TantivyDocument,
+    schema::{
+        BytesOptions, FAST, Field, IndexRecordOption, JsonObjectOptions, OwnedValue, Schema,
+        TextFieldIndexing, TextOptions,
+    },
+};
+
+use super::columns::Columns;
+use crate::{
+    Collection,
+    document::{Root, Transaction},
+    filter::{self, Path, Scalar},
+    order::cut,
+    text,
+    words::{Language, is_run, pairs, words},
+};
+
+/// Longer words are replaced by a hash. Scores are computed from the original text.
+const WORD_BYTES_MAX: usize = 9;
+
+/// Only this many bytes of a word are hashed, together with its length. Different longer words may
+/// have the same hash; reading the transactions distinguishes them.
+pub(super) const WORD_BYTES_HASHED: usize = 48;
+
+/// The hash of a path.
+pub(super) type Name = [u8; 16];
+
+/// The hash of a path and its value. With a billion of them, a search finds a wrong document once
+/// in ten billion times. Found transactions are always read and checked.
+pub(super) type Fact = [u8; 8];
+
+/// The fields of a document.
+#[derive(Clone, Debug)]
+pub(super) struct Fields {
+    pub(super) schema: Schema,
+    pub(super) place: Field,
+    pub(super) terms: Field,
+    pub(super) columns: Field,
+    pub(super) asset_words: Field,
+    pub(super) metadata_words: Field,
+}
+
+/// The term of all transactions that create assets.
+pub(super) const MAKES: Fact = [0; 8];
+
+impl Fields {
+    pub(super) fn new() -> Self {
+        let mut schema = Schema::builder();
+        // The text is already split into words, which are separated by spaces.
+        let words = TextFieldIndexing::default()
+            .set_tokenizer("whitespace")
+            .set_index_option(IndexRecordOption::WithFreqs);
+        let words = TextOptions::default().set_indexing_options(words);
+        Self {
+            place: schema.add_u64_field("place", FAST),
+            terms: schema.add_bytes_field("terms", BytesOptions::default().set_indexed()),
+            columns: schema.add_json_field("columns", JsonObjectOptions::default().set_fast("raw")),
+            asset_words: schema.add_text_field("asset_words", words.clone()),
+            metadata_words: schema.add_text_field("metadata_words", words),
+            schema: schema.build(),
+        }
+    }
+
+    pub(super) fn words(&self, collection: Collection) -> Field {
+        match collection {
+            Collection::Assets => self.asset_words,
+            Collection::Metadata => self.metadata_words,
+        }
+    }
+
+    /// Creates the document of a transaction. `data` is its asset's data.
+    pub(super) fn document(
+        &self,
+        place: Place,
+        transaction: &Transaction<'_>,
+        data: Option<&Value<'_>>,
+        columns: &mut Columns,
+    ) -> TantivyDocument {
+        let mut document = TantivyDocument::default();
+        document.add_u64(self.place, pack(place));
+        let mut gathered = Gathered::default();
+        if transaction.makes() {
+            gathered.terms.insert(MAKES);
+        }
+        for (root, value) in [(Root::Asset, data), (Root::Metadata, transaction.metadata())] {
+            if let Some(value) = value {
+                gathered.visit(value, root_name(root));
+            }
+        }
+        gathered.finish(self, columns, &mut document);
+        for collection in [Collection::Assets, Collection::Metadata] {
+            if let Some(value) = transaction.text(collection).filter(|value| !value.is_null()) {
+                document.add_text(self.words(collection), word_terms(value));
+            }
+        }
+        document
+    }
+}
+
+const PLACE_BITS: u32 = 16;
+const _: () = assert!(BLOCK_TRANSACTIONS_MAX <= 1 << PLACE_BITS);
+
+/// Encodes a place as one number, in the order of the chain. Heights of 48 bits last for millions
+/// of years.
+pub(super) fn pack(place: Place) -> u64 {
+    let height = place.height.0.min(u64::MAX >> PLACE_BITS);
+    (height << PLACE_BITS) | u64::from(place.index).min((1 << PLACE_BITS) - 1)
+}
+
+pub(super) fn unpack(place: u64) -> Place {
+    let index = u32::try_from(place & ((1 << PLACE_BITS) - 1)).expect("16 bits fit 32");
+    Place { height: Height(place >> PLACE_BITS), index }
+}
+
+fn hash<const BYTES: usize>(tag: u8, parts: &[&[u8]]) -> [u8; BYTES] {
+    // Processors without instructions for SHA-256 spent a tenth of their time on it.
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&[tag]);
+    for part in parts {
+        hasher.update(part);
+    }
+    let hash = hasher.finalize();
+    std::array::from_fn(|at| hash.as_bytes()[at])
+}
+
+fn root_name(root: Root) -> Name {
+    hash(b'r', &[root.name().as_bytes()])
+}
+
+fn child_name(parent: &Name, key: &str) -> Name {
+    hash(b'k', &[parent, key.as_bytes()])
+}
+
+/// The hash of a path.
+pub(super) fn path_name(path: &Path) -> Name {
+    path.keys.iter().fold(root_name(path.root), |parent, key| child_name(&parent, key))
+}
+
+/// The term of documents that have a value at a path.
+pub(super) fn exists_term(path: &Name) -> Fact {
+    hash(b'x', &[path])
+}
+
+/// The term of documents with values at a path that are not in its column.
+pub(super) fn odd_term(path: &Name) -> Fact {
+    hash(b'o', &[path])
+}
+
+/// The term of documents that have this value at a path.
+pub(super) fn equals_term(path: &Name, scalar: &Scalar) -> Fact {
+    match scalar {
+        Scalar::Null => hash(b'0', &[path]),
+        Scalar::Bool(value) => hash(b'b', &[path, &[u8::from(*value)]]),
+        Scalar::Number(value) => hash(b'n', &[path, &value.to_bits().to_be_bytes()]),
+        Scalar::Text(value) => equals_text_term(path, value),
+    }
+}
+
+fn equals_text_term(path: &Name, text: &str) -> Fact {
+    hash(b's', &[path, text.as_bytes()])
+}
+
+/// The values at one path.
+#[derive(Default)]
+struct Found<'v> {
+    numbers: Vec<f64>,
+    texts: Vec<&'v str>,
+    /// Whether another value precedes the first number or string.
+    other_first: bool,
+}
+
+#[derive(Default)]
+struct Gathered<'v> {
+    terms: BTreeSet<Fact>,
+    paths: BTreeMap<Name, Found<'v>>,
+}
+
+impl<'v> Gathered<'v> {
+    /// Adds a value and its members, in the order in which [`Path`] finds them.
+    fn visit(&mut self, value: &'v Value<'_>, path: Name) {
+        if let Value::Array(elements) = value {
+            elements.iter().for_each(|element| self.visit(element, path));
+            return;
+        }
+        if !value.is_null() {
+            self.terms.insert(exists_term(&path));
+        }
+        let found = self.paths.entry(path).or_default();
+        let term = match value {
+            Value::Null => Some(equals_term(&path, &Scalar::Null)),
+            Value::Bool(value) => Some(equals_term(&path, &Scalar::Bool(*value))),
+            Value::Number(_) => filter::number(value).map(|number| {
+                found.numbers.push(number);
+                equals_term(&path, &Scalar::Number(number))
+            }),
+            Value::String(text) => {
+                found.texts.push(cut(text));
+                Some(equals_text_term(&path, text))
+            }
+            Value::Array(_) | Value::Object(_) => None,
+        };
+        found.other_first |= found.numbers.is_empty() && found.texts.is_empty();
+        self.terms.extend(term);
+        for (key, member) in value.as_object().unwrap_or_default() {
+            self.visit(member, child_name(&path, key));
+        }
+    }
+
+    fn finish(mut self, fields: &Fields, columns: &mut Columns, document: &mut TantivyDocument) {
+        let mut values = BTreeMap::new();
+        for (path, found) in self.paths {
+            if found.numbers.is_empty() && found.texts.is_empty() {
+                continue;
+            }
+            let mixed = !found.numbers.is_empty() && !found.texts.is_empty();
+            let column = columns.seen(&path);
+            if mixed || found.other_first || column.is_none() {
+                self.terms.insert(odd_term(&path));
+            }
+            if let Some(column) = column {
+                let numbers = found.numbers.into_iter().map(OwnedValue::F64);
+                let texts = found.texts.into_iter().map(|text| OwnedValue::Str(text.to_owned()));
+                values.insert(column, OwnedValue::Array(numbers.chain(texts).collect()));
+            }
+        }
+        for term in &self.terms {
+            document.add_bytes(fields.terms, term);
+        }
+        if !values.is_empty() {
+            document.add_object(fields.columns, values);
+        }
+    }
+}
+
+/// The terms of all words of a document, separated by spaces.
+fn word_terms(value: &Value<'_>) -> String {
+    let mut strings = Vec::new();
+    text::collect(value, Language::English, &mut strings);
+    let mut terms = String::new();
+    let mut add = |term: &str| {
+        terms.push_str(term);
+        terms.push(' ');
+    };
+    for word in strings.into_iter().flat_map(|(text, language)| words(text, language)) {
+        if is_run(&word) {
+            word.chars().for_each(|c| add(c.encode_utf8(&mut [0; 4])));
+            pairs(&word).for_each(&mut add);
+        } else {
+            add(&word_term(word));
+        }
+    }
+    terms
+}
+
+/// The terms that all documents with a word of a search have.
+pub(super) fn search_terms(word: &str) -> Vec<String> {
+    let pairs: Vec<String> = match is_run(word) {
+        true => pairs(word).map(str::to_owned).collect(),
+        false => Vec::new(),
+    };
+    if pairs.is_empty() { vec![word_term(word.to_owned())] } else { pairs }
+}
+
+/// The term of a word: the word itself, or 54 bits of its hash as nine characters. Neither contains
+/// a space.
+fn word_term(word: String) -> String {
+    if word.len() <= WORD_BYTES_MAX {
+        return word;
+    }
+    let head = &word.as_bytes()[..word.len().min(WORD_BYTES_HASHED)];
+    let bits = u64::from_be_bytes(hash(b'w', &[&word.len().to_be_bytes(), head]));
+    (0..WORD_BYTES_MAX).map(|at| char::from(b'@' + ((bits >> (6 * at)) as u8 & 0x3F))).collect()
+}

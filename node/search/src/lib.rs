@@ -1,0 +1,298 @@
+//! Finds assets, metadata and outputs by their content: by words, as BigchainDB's text search does,
+//! and by conditions over fields.
+//!
+//! The search index is separate from the commit path. It follows the stored blocks, and is rebuilt
+//! from them when it is lost or damaged. Every answer contains the height up to which it is
+//! complete.
+
+use std::{path::Path as FilePath, sync::Arc, time::Duration};
+
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, PublicKey, TransactionId},
+};
+
+use tokio::sync::watch;
+
+use cairn_query::At;
+use cairn_store::{Store, StoreError};
+use cairn_telemetry::metrics::Metrics;
+
+mod document;
+mod filter;
+mod index;
+mod naive;
+mod order;
+mod select;
+mod text;
+mod walk;
+mod words;
+
+pub use filter::{
+    COMPARISONS_MAX, FILTER_BYTES_MAX, Filter, FilterError, NESTING_MAX, ORDER_BYTES_MAX, Path,
+};
+
+/// What a text search covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Collection {
+    /// `asset.data` of the transactions that create assets.
+    Assets,
+    /// `metadata` of all transactions.
+    Metadata,
+}
+
+/// The kind of rows that a selection returns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rows {
+    /// Assets: `asset.…` is the asset's data, `metadata.…` the metadata of the transaction that
+    /// created it.
+    Assets,
+    /// Outputs: `asset.…` is the data of the asset of which they hold a share, `metadata.…` the
+    /// metadata of the transaction that created the output.
+    Outputs,
+}
+
+/// The order of the rows.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum SortBy {
+    /// The order of the chain.
+    #[default]
+    Chain,
+    /// By a field: numbers first, then strings by their first 256 bytes. In both directions, rows
+    /// without a number or a string there come last. Of several values at one path, the first
+    /// counts.
+    Field(Path),
+}
+
+/// A query for rows: conditions, order and start.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Selection {
+    /// The kind of rows.
+    pub rows: Rows,
+    /// Only rows that match this filter.
+    pub filter: Option<Filter>,
+    /// Only outputs that have this key among their owners.
+    pub owner: Option<PublicKey>,
+    /// Only outputs of this asset.
+    pub asset: Option<TransactionId>,
+    /// Only outputs that were spent (`true`) or unspent (`false`) at the height `as_of`.
+    pub spent: Option<bool>,
+    /// The order.
+    pub sort: SortBy,
+    /// Reverses the order. Rows with the same value in a field stay in the order of the chain.
+    pub descending: bool,
+    /// Starts after this row.
+    pub after: Option<Mark>,
+    /// The state at this height. The index must have reached it.
+    pub as_of: Height,
+    /// Maximum number of rows.
+    pub most: usize,
+}
+
+impl Selection {
+    /// Whether the rows are found with the search index, and not by their owner or asset.
+    pub fn needs_index(&self) -> bool {
+        self.rows == Rows::Assets || (self.owner.is_none() && self.asset.is_none())
+    }
+}
+
+/// The end of a page, as opaque bytes. They have the same meaning on every validator of the chain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mark(pub Vec<u8>);
+
+/// One row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Row {
+    /// The position of the transaction that created the asset or the output.
+    pub place: Place,
+    /// The id of that transaction.
+    pub transaction: TransactionId,
+    /// The index of the output; `None` for an asset.
+    pub output: Option<u32>,
+    /// The transaction that had spent the output at the height `as_of`.
+    pub spent_by: Option<TransactionId>,
+    /// The bytes of the transaction, if the search has read them and kept them, so that they need
+    /// not be read again.
+    pub body: Option<Arc<[u8]>>,
+}
+
+/// A page of rows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Page {
+    /// The rows.
+    pub rows: Vec<Row>,
+    /// The start of the next page, if there may be one.
+    pub next: Option<Mark>,
+    /// How the page was found.
+    pub explained: Explained,
+}
+
+/// The transactions that a text search found, the best first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Matches {
+    /// Their positions.
+    pub places: Vec<Place>,
+    /// Whether there are certainly no others.
+    pub is_complete: bool,
+}
+
+impl Matches {
+    /// The first `most` of `places`. `is_complete` says whether those are all that match.
+    fn first(most: usize, mut places: Vec<Place>, is_complete: bool) -> Self {
+        let is_complete = is_complete && places.len() <= most;
+        places.truncate(most);
+        Self { places, is_complete }
+    }
+}
+
+/// How a page was found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
+pub struct Explained {
+    /// The index that was used: `fields`, `owners`, `assets` (the transactions of one asset), or
+    /// `chain`.
+    pub index: &'static str,
+    /// One line for each part of the selection, with its cost.
+    pub steps: Vec<String>,
+    /// Number of transactions that were read.
+    pub examined: u64,
+}
+
+/// Why a search failed.
+#[derive(Debug, thiserror::Error)]
+pub enum SearchError {
+    /// The store or the index failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The mark does not belong to this selection.
+    #[error("the cursor belongs to another query or is damaged")]
+    Mark,
+    /// The selection would take too much work. The text describes a cheaper one.
+    #[error("{0}")]
+    TooMuch(String),
+}
+
+/// Searches for assets, metadata and outputs.
+pub struct Search {
+    store: Arc<dyn Store>,
+    /// Without an index, every search reads all blocks.
+    index: Option<index::Index>,
+}
+
+impl std::fmt::Debug for Search {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Search").finish_non_exhaustive()
+    }
+}
+
+impl Search {
+    /// Searches without an index, by reading all blocks. This is correct and slow.
+    pub fn over(store: Arc<dyn Store>) -> Self {
+        Self { store, index: None }
+    }
+
+    /// Opens the index in a directory, which belongs to it alone. The index continues after the
+    /// last block that it has; an index that cannot be used is rebuilt. Returns immediately. Until
+    /// the index is checked and complete, searches fail with [`StoreError::Unreachable`].
+    ///
+    /// # Errors
+    /// When the thread cannot be started.
+    pub fn open(
+        directory: &FilePath,
+        store: Arc<dyn Store>,
+        metrics: Arc<Metrics>,
+    ) -> Result<Self, StoreError> {
+        let index = index::Index::open(directory, Arc::clone(&store), metrics)?;
+        Ok(Self { store, index: Some(index) })
+    }
+
+    /// The height up to which answers are complete.
+    ///
+    /// # Errors
+    /// [`StoreError::Unreachable`] while the index is not complete.
+    pub fn height(&self) -> Result<Height, StoreError> {
+        match &self.index {
+            Some(index) => Ok(index.snapshot()?.height),
+            None => Ok(self.store.tip().0.height),
+        }
+    }
+
+    /// The height that [`Search::reaches`] can soon reach: the last block that the index has read.
+    /// `None` while the index is checked at the start.
+    pub fn nearly(&self) -> Option<Height> {
+        match &self.index {
+            Some(index) => index.has_read(),
+            None => Some(self.store.tip().0.height),
+        }
+    }
+
+    /// Notifies of changes of [`Search::height`]. The value is 0 while the index is not complete.
+    pub fn heights(&self) -> watch::Receiver<Height> {
+        match &self.index {
+            Some(index) => index.heights(),
+            None => self.store.tips(),
+        }
+    }
+
+    /// While the returned value exists, the index makes new blocks searchable sooner.
+    pub fn wait(&self) -> Option<impl Send + use<>> {
+        self.index.as_ref().map(index::Index::wait)
+    }
+
+    /// Waits until answers are complete up to a height. Returns false if that takes longer than
+    /// `patience`.
+    pub async fn reaches(&self, height: Height, patience: Duration) -> bool {
+        let mut heights = self.heights();
+        if *heights.borrow() >= height {
+            return true;
+        }
+        let _waiting = self.wait();
+        let reached = heights.wait_for(|complete| *complete >= height);
+        matches!(tokio::time::timeout(patience, reached).await, Ok(Ok(_)))
+    }
+
+    /// Up to `most` transactions whose asset or metadata contains the words, found and scored like
+    /// MongoDB's `$text`, the best first. Blocks the thread.
+    ///
+    /// The order is exact if at most 1,000 transactions contain one of the words (10,000 if the
+    /// search has phrases). Of more transactions, only those that the index ranks highest are
+    /// scored.
+    pub fn text(
+        &self,
+        collection: Collection,
+        words: &str,
+        most: usize,
+    ) -> Result<At<Matches>, StoreError> {
+        if let Some(index) = &self.index {
+            return index.text(collection, words, most);
+        }
+        let height = self.store.tip().0.height;
+        let found = naive::text(&*self.store, height, collection, words, most.saturating_add(1))?;
+        Ok(At { height, found: Matches::first(most, found, true) })
+    }
+
+    /// Finds a page of rows. Blocks the thread.
+    pub fn select(&self, selection: &Selection) -> Result<At<Page>, SearchError> {
+        if let Some(index) = &self.index {
+            return select::page(&*self.store, index, selection);
+        }
+        let height = self.store.tip().0.height;
+        let found = naive::select(&*self.store, height, selection)?;
+        Ok(At { height, found })
+    }
+
+    /// From now on, reads all files of the index once in each period. If one is damaged, the index
+    /// is rebuilt.
+    ///
+    /// # Errors
+    /// When the thread cannot be started.
+    pub fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
+        self.index.as_ref().map_or(Ok(()), |index| index.scrub_every(period))
+    }
+
+    /// Ends background work.
+    pub fn stop(&self) {
+        if let Some(index) = &self.index {
+            index.stop();
+        }
+    }
+}

@@ -1,0 +1,304 @@
+//! Finds a page of rows: the index names transactions that may match, which are then read and
+//! checked.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
+
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, OutputReference, TransactionId},
+    rules::{OutputState, Reads},
+};
+
+use super::{
+    Explained, Page, Row, Rows, SearchError, Selection,
+    document::{Document, Transaction},
+    index::Index,
+    order::{Order, Position},
+};
+use cairn_query::At;
+use cairn_store::{Located, Spent, Store, StoreError};
+
+/// Maximum number of transactions that are read for one page.
+pub(super) const EXAMINED_MAX: usize = 20_000;
+/// Maximum number of documents in one query of the index.
+const DOCUMENTS_MAX: usize = 4096;
+
+/// Maximum number of bytes of transactions that are returned with their rows.
+const BODIES_BYTES_MAX: usize = 8 * 1024 * 1024;
+
+pub(super) type Placed = (Position, Row);
+
+/// A page of rows.
+pub(super) fn page(
+    store: &dyn Store,
+    index: &Index,
+    selection: &Selection,
+) -> Result<At<Page>, SearchError> {
+    let order = Order { sort: &selection.sort, descending: selection.descending };
+    let after = selection.after.as_ref().map(|mark| Position::read(mark, &order)).transpose()?;
+    // Outputs of an owner or an asset are found in the store.
+    let snapshot = if selection.needs_index() { Some(index.snapshot()?) } else { None };
+    let height = snapshot.as_ref().map_or_else(|| store.tip().0.height, |read| read.height);
+    let as_of = selection.as_of.min(height);
+    let (assets, explained) = (HashMap::new(), Explained::default());
+    let (room, ended_at) = (0, None);
+    let mut reading =
+        Reading { store, selection, order, after, as_of, assets, explained, room, ended_at };
+    let mut rows = match snapshot {
+        _ if selection.most == 0 => Vec::new(),
+        None if selection.sort == super::SortBy::Chain => reading.walk()?,
+        None => reading.named()?,
+        Some(snapshot) => {
+            let filtered = selection.filter.is_some() || selection.sort != super::SortBy::Chain;
+            reading.explained.index = if filtered { "fields" } else { "chain" };
+            reading.explained.steps = index.explain(&snapshot, selection)?;
+            reading.indexed(index, &snapshot)?
+        }
+    };
+    rows.sort_by(|(a, _), (b, _)| order.compare(a, b));
+    let more = rows.len() > selection.most;
+    rows.truncate(selection.most);
+    let next =
+        if more { rows.last().map(|(position, _)| position) } else { reading.ended_at.as_ref() };
+    let next = next.map(Position::mark);
+    let mut page = Page {
+        rows: rows.into_iter().map(|(_, row)| row).collect(),
+        next,
+        explained: reading.explained.clone(),
+    };
+    // With a condition on `spent`, the spenders are known already.
+    if selection.spent.is_none() {
+        reading.tell_spenders(page.rows.iter_mut())?;
+    }
+    page.explained.steps.push(format!("{} transactions were read", page.explained.examined));
+    Ok(At { height, found: page })
+}
+
+/// Reads transactions, and selects their rows.
+pub(super) struct Reading<'s> {
+    pub(super) store: &'s dyn Store,
+    pub(super) selection: &'s Selection,
+    pub(super) order: Order<'s>,
+    pub(super) after: Option<Position>,
+    pub(super) as_of: Height,
+    /// Cache: the transactions that created the assets of the rows.
+    assets: HashMap<TransactionId, Arc<[u8]>>,
+    pub(super) explained: Explained,
+    /// The number of bytes of transactions that may still be returned with their rows.
+    room: usize,
+    /// Where reading ended although the page is not full.
+    pub(super) ended_at: Option<Position>,
+}
+
+impl Reading<'_> {
+    /// All matching outputs of the selected owner or asset, to be sorted by a field.
+    fn named(&mut self) -> Result<Vec<Placed>, SearchError> {
+        let mut rows = Vec::new();
+        let of_owner = |owner| self.store.outputs_of(owner, Spent::Either, EXAMINED_MAX + 1);
+        let outputs = self.selection.owner.as_ref().map(of_owner).transpose()?;
+        // The asset may have few transactions, although its owner has many outputs.
+        let outputs =
+            outputs.filter(|it| it.len() <= EXAMINED_MAX || self.selection.asset.is_none());
+        if let Some(outputs) = outputs {
+            self.explained.index = "owners";
+            self.few(
+                outputs.len(),
+                "the owner has too many outputs to sort them by a field: leave out `sort`",
+            )?;
+            self.explained.steps.push(format!("the owner was given {} outputs", outputs.len()));
+            let mut by_transaction: BTreeMap<TransactionId, Vec<u32>> = BTreeMap::new();
+            for OutputReference { transaction, index } in outputs {
+                by_transaction.entry(transaction).or_default().push(index);
+            }
+            for (transaction, outputs) in by_transaction {
+                if let Some(Located::Committed(place)) = self.store.locate(&transaction)? {
+                    rows.extend(self.rows_of(place, Some(&outputs))?);
+                }
+            }
+        } else if let Some(asset) = &self.selection.asset {
+            self.explained.index = "assets";
+            let places = self.store.transactions_of(asset, EXAMINED_MAX + 1)?;
+            self.few(places.len(), "the asset has too many transactions to sort its outputs by a field: leave out `sort`")?;
+            self.explained.steps.push(format!("the asset has {} transactions", places.len()));
+            for place in places {
+                rows.extend(self.rows_of(place, None)?);
+            }
+        }
+        Ok(self.settled(rows)?)
+    }
+
+    fn few(&self, count: usize, advice: &str) -> Result<(), SearchError> {
+        if count > EXAMINED_MAX { Err(SearchError::TooMuch(advice.to_owned())) } else { Ok(()) }
+    }
+
+    /// Rows that the index finds, until there are more than the page needs.
+    fn indexed(
+        &mut self,
+        index: &Index,
+        snapshot: &super::index::Snapshot,
+    ) -> Result<Vec<Placed>, SearchError> {
+        let selection = self.selection;
+        let odd = index.odd_documents(snapshot, selection, EXAMINED_MAX + 1)?;
+        self.few(
+            odd.documents.len(),
+            "too many rows have values of several types, or rare ones, in the field to sort by: use a narrower filter, or another order",
+        )?;
+        let mut odd_rows = Vec::new();
+        for document in &odd.documents {
+            odd_rows.extend(self.rows_of(document.place, None)?);
+        }
+        let odd_rows = self.settled(odd_rows)?;
+
+        // Most rows that are read from here on belong to the page.
+        self.room = BODIES_BYTES_MAX;
+        let mut rows = Vec::new();
+        let mut from = self.after.clone();
+        let mut done: Option<Place> = None;
+        let mut ask = selection.most.saturating_add(2).min(DOCUMENTS_MAX);
+        let step = selection.most.saturating_add(1);
+        while rows.len() <= selection.most {
+            let found = index.documents(snapshot, selection, from.as_ref(), ask)?;
+            if from == self.after {
+                self.explained.steps.push(format!("{} documents may match", found.matched));
+            }
+            let last = found.documents.len() < ask;
+            from = found.documents.last().cloned();
+            let new = found.documents.iter().filter(|document| Some(document.place) != done);
+            for chunk in new.collect::<Vec<_>>().chunks(step) {
+                let mut read = Vec::new();
+                for document in chunk {
+                    read.extend(self.rows_of(document.place, None)?);
+                }
+                rows.extend(self.settled(read)?);
+                if rows.len() > selection.most {
+                    break;
+                }
+            }
+            if last {
+                break;
+            }
+            done = from.as_ref().map(|document| document.place);
+            if rows.len() <= selection.most && self.explained.examined > EXAMINED_MAX as u64 {
+                return Err(SearchError::TooMuch(format!(
+                    "more than {EXAMINED_MAX} transactions would have to be read: add a condition with =, or ask for a shorter page"
+                )));
+            }
+            ask = ask.saturating_mul(4).min(DOCUMENTS_MAX);
+        }
+        rows.extend(odd_rows);
+        Ok(rows)
+    }
+
+    /// The rows of one transaction that match and come after the mark. `spent_by` is not set yet.
+    pub(super) fn rows_of(
+        &mut self,
+        place: Place,
+        only: Option<&[u32]>,
+    ) -> Result<Vec<Placed>, StoreError> {
+        if place.height > self.as_of {
+            return Ok(Vec::new());
+        }
+        self.explained.examined += 1;
+        let Some(bytes) = self.store.transaction(place)? else { return Ok(Vec::new()) };
+        let Some(read) = Transaction::read(&bytes) else { return Ok(Vec::new()) };
+        let (Some(id), Some(asset)) = (read.id(), read.asset()) else { return Ok(Vec::new()) };
+        let selection = self.selection;
+        let outputs: Vec<Option<u32>> = match (selection.rows, only) {
+            (Rows::Assets, _) if !read.makes() => return Ok(Vec::new()),
+            (Rows::Assets, _) => vec![None],
+            (Rows::Outputs, Some(only)) => only.iter().copied().map(Some).collect(),
+            (Rows::Outputs, None) => {
+                let owns = |output: &u32| {
+                    selection.owner.is_none_or(|owner| read.is_owner(*output, &owner))
+                };
+                (0..read.outputs()).filter(owns).map(Some).collect()
+            }
+        };
+        if selection.rows == Rows::Outputs && selection.asset.is_some_and(|wanted| wanted != asset)
+        {
+            return Ok(Vec::new());
+        }
+        let made = if read.makes() || !self.asks_for_assets() { None } else { self.made(asset)? };
+        let made = made.as_ref().and_then(|bytes| Transaction::read(bytes));
+        let data = made.as_ref().unwrap_or(&read).data();
+        let document = Document { asset: data, metadata: read.metadata() };
+        if selection.filter.as_ref().is_some_and(|filter| !filter.holds(&document)) {
+            return Ok(Vec::new());
+        }
+        let key = self.order.key(&document);
+        let body = (bytes.len() <= self.room).then(|| Arc::clone(&bytes));
+        self.room -= body.as_ref().map_or(0, |body| body.len());
+        let row = |output: Option<u32>| {
+            let position = Position { key: key.clone(), place, output: output.unwrap_or(0) };
+            let body = body.clone();
+            (position, Row { place, transaction: id, output, spent_by: None, body })
+        };
+        let after = |(position, _): &Placed| {
+            self.after.as_ref().is_none_or(|after| self.order.compare(position, after).is_gt())
+        };
+        Ok(outputs.into_iter().map(row).filter(after).collect())
+    }
+
+    /// Whether the selection uses fields, so that the asset's data is needed.
+    fn asks_for_assets(&self) -> bool {
+        self.selection.filter.is_some() || self.selection.sort != super::SortBy::Chain
+    }
+
+    /// The transaction that created an asset.
+    fn made(&mut self, asset: TransactionId) -> Result<Option<Arc<[u8]>>, StoreError> {
+        if let Some(known) = self.assets.get(&asset) {
+            return Ok(Some(Arc::clone(known)));
+        }
+        let Some(Located::Committed(place)) = self.store.locate(&asset)? else { return Ok(None) };
+        let made = self.store.transaction(place)?;
+        if let Some(bytes) = &made {
+            if self.assets.len() >= DOCUMENTS_MAX {
+                self.assets.clear();
+            }
+            self.assets.insert(asset, Arc::clone(bytes));
+        }
+        Ok(made)
+    }
+
+    /// Removes rows that do not match the selection's `spent`.
+    pub(super) fn settled(&self, mut rows: Vec<Placed>) -> Result<Vec<Placed>, StoreError> {
+        if let Some(spent) = self.selection.spent {
+            self.tell_spenders(rows.iter_mut().map(|(_, row)| row))?;
+            rows.retain(|(_, row)| row.spent_by.is_some() == spent);
+        }
+        Ok(rows)
+    }
+
+    /// Sets `spent_by` of each output.
+    fn tell_spenders<'r>(&self, rows: impl Iterator<Item = &'r mut Row>) -> Result<(), StoreError> {
+        let output = |row: &Row| {
+            row.output.map(|index| OutputReference { transaction: row.transaction, index })
+        };
+        let rows: Vec<&mut Row> = rows.filter(|row| row.output.is_some()).collect();
+        let outputs = rows.iter().filter_map(|row| output(row)).collect();
+        let view = self.store.view(&Reads { transactions: Vec::new(), outputs })?;
+        for row in rows {
+            let state = output(row).and_then(|output| view.outputs.get(&output));
+            row.spent_by = self.spender(state)?;
+        }
+        Ok(())
+    }
+
+    /// The transaction that had spent an output at `as_of`. Later ones do not count.
+    pub(super) fn spender(
+        &self,
+        state: Option<&OutputState>,
+    ) -> Result<Option<TransactionId>, StoreError> {
+        let Some(OutputState::Spent(spender)) = state else { return Ok(None) };
+        if self.store.tip().0.height <= self.as_of {
+            return Ok(Some(*spender));
+        }
+        let located = self.store.locate(spender)?;
+        let spent =
+            matches!(located, Some(Located::Committed(place)) if place.height <= self.as_of);
+        Ok(spent.then_some(*spender))
+    }
+}

@@ -1,0 +1,137 @@
+//! Compares the blocks of this validator with those of the other validators, at the lower of the two
+//! heights. If they differ, it searches the first height at which they do, and [`Fork`] judges the two
+//! blocks there.
+//!
+//! A validator without a connection is asked by an inquiry, because a replacement of this validator may
+//! have the connection. A liar gains at most 64 requests for each comparison, and one warning in an era.
+
+use std::{
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use cairn_ledger::{block::Header, ids::Height};
+use cairn_mesh::{AskError, Channel, Mesh, Peer, PeerEvent};
+use cairn_store::Store;
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use tokio::{
+    task::{block_in_place, spawn_blocking},
+    time::timeout,
+};
+
+use super::fork::{self, Fork};
+use cairn_base::exit::Failure;
+use cairn_chain::shell::{CertifiedHeader, PeerReports, Request, ask_blocks};
+use cairn_history::History;
+
+/// The interval between comparisons with a connected validator. Each new connection begins with one.
+const COMPARE_EVERY: Duration = Duration::from_secs(10);
+
+/// The same with a validator that is not connected, or has not answered.
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+
+pub(super) struct BranchCheck {
+    pub(super) history: Arc<History>,
+    pub(super) store: Arc<dyn Store>,
+    pub(super) mesh: Arc<Mesh>,
+    pub(super) reports: Arc<PeerReports>,
+    pub(super) me: Peer,
+    pub(super) data: PathBuf,
+}
+
+impl BranchCheck {
+    /// Sets `found` when this validator must stop.
+    pub(super) async fn run(self, found: Arc<OnceLock<Failure>>) {
+        let validators = (0..).zip(self.history.era().set.validators()).map(|(peer, _)| peer);
+        let others = validators.filter(|peer| *peer != self.me);
+        let mut watched: FuturesUnordered<_> = others.map(|peer| self.watch(peer)).collect();
+        if let Some((why, evidence)) = watched.next().await {
+            found.get_or_init(|| block_in_place(|| fork::record(&self.data, &why, &evidence)));
+        }
+    }
+
+    /// Returns the reason to stop and its evidence, once a peer has provided that.
+    async fn watch(&self, peer: Peer) -> (String, CertifiedHeader) {
+        let (mut events, mut pause, mut is_logged) = (self.mesh.events(), RETRY_AFTER, false);
+        loop {
+            if !self.mesh.is_connected(peer) {
+                pause = RETRY_AFTER;
+            }
+            let is_change = |event| matches!(event, Ok(PeerEvent::Connected(it) | PeerEvent::Disconnected(it)) if it == peer);
+            let _ = timeout(pause, async { while !is_change(events.recv().await) {} }).await;
+            let tip = self.store.tip().0.height;
+            pause = RETRY_AFTER;
+            let Some(last) = self.certified(peer, tip).await else { continue };
+            pause = COMPARE_EVERY;
+            let Some((own, other)) = self.first_difference(peer, last).await else { continue };
+            let (then, now) = (self.history.at(own.height), &self.history.era().set);
+            let Some(fork) = Fork::between(&own, &other, then, now) else { continue };
+            if let Some(why) = fork.reason_to_stop(&own, &other.header) {
+                return (why, other);
+            }
+            if !std::mem::replace(&mut is_logged, true) {
+                let why = match fork {
+                    Fork::OfOldKeys => "its block is signed by keys that count no more",
+                    _ => "a recovery has abandoned its block",
+                };
+                tracing::warn!(target: "cairn_node::node", peer = self.mesh.name(peer), height = own.height.0, why, "a peer is on another branch");
+            }
+        }
+    }
+
+    /// The lowest headers in which the two chains differ, by bisection; `None` if they agree in `last`.
+    /// A height that one side cannot read counts as agreement.
+    async fn first_difference(
+        &self,
+        peer: Peer,
+        last: CertifiedHeader,
+    ) -> Option<(Header, CertifiedHeader)> {
+        let (mut agreed, mut first) = (0, self.difference(last).await?);
+        while first.0.parent != first.1.header.parent && agreed + 1 < first.0.height.0 {
+            let middle = Height(agreed.midpoint(first.0.height.0));
+            let theirs = self.certified(peer, middle).await.filter(|it| it.header.height == middle);
+            let lower = match theirs {
+                Some(theirs) => self.difference(theirs).await,
+                None => None,
+            };
+            match lower {
+                Some(lower) => first = lower,
+                None => agreed = middle.0,
+            }
+        }
+        Some(first)
+    }
+
+    /// Both headers, if this validator has another one at that height.
+    async fn difference(&self, theirs: CertifiedHeader) -> Option<(Header, CertifiedHeader)> {
+        let (store, height) = (Arc::clone(&self.store), theirs.header.height);
+        let own = spawn_blocking(move || store.header(height)).await.ok()?.ok()??;
+        (own != theirs.header).then_some((own, theirs))
+    }
+
+    /// The header of a peer at a height, or its last one if that is lower.
+    async fn certified(&self, peer: Peer, at_most: Height) -> Option<CertifiedHeader> {
+        if at_most == Height(0) {
+            return None;
+        }
+        let request = Request::CertifiedHeader(at_most).encode();
+        let answer = self.mesh.ask(peer, Channel::Blocks, request.clone(), ANSWER_WITHIN).await;
+        let theirs = match answer {
+            Ok(bytes) => CertifiedHeader::decode(&bytes),
+            // Earlier programs send whole blocks only.
+            Err(AskError::Declined { .. }) => {
+                let height = at_most.min(self.reports.height_of(peer)?);
+                let set = Arc::clone(&self.history.era().set);
+                ask_blocks(&self.mesh, set, height, peer).await.first().map(CertifiedHeader::of)
+            }
+            Err(AskError::Disconnected(_) | AskError::Silent(_)) => {
+                let answer = self.mesh.inquire(self.mesh.address(peer)?, request, ANSWER_WITHIN);
+                CertifiedHeader::decode(&answer.await?.bytes)
+            }
+        };
+        theirs.filter(|it| (Height(1)..=at_most).contains(&it.header.height))
+    }
+}

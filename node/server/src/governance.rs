@@ -1,0 +1,59 @@
+//! Works towards the validators and the protocol that this validator's member wants, and reports what
+//! holds that up.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_ledger::{ids::Height, json::Strictness, transaction};
+use parking_lot::Mutex;
+use tokio::{task::block_in_place, time::sleep};
+
+use super::{
+    elections::{Elections, Progress},
+    upgrade::Upgrader,
+};
+use cairn_mempool::Mempool;
+
+/// The interval between two attempts.
+const ATTEMPT_EVERY: Duration = Duration::from_secs(1);
+
+/// Why the desired members or the desired protocol cannot be reached, for the status. It outlives an era.
+pub(super) type ElectionProblem = Arc<Mutex<Option<String>>>;
+
+/// Runs as long as an era lasts. An upgrade waits for all validators, so elections go on beside it.
+pub(super) async fn run(
+    elections: Option<Elections>,
+    upgrader: Option<Upgrader>,
+    shown: ElectionProblem,
+) {
+    let problems = Mutex::new([None, None]);
+    let report = |part: usize, problem: Option<String>| {
+        let mut problems = problems.lock();
+        if let Some(why) = problem.as_ref().filter(|_| !problems.contains(&problem)) {
+            tracing::warn!(target: "cairn_node::node", why, "a change of the federation cannot go on");
+        }
+        problems[part] = problem;
+        *shown.lock() = problems.iter().flatten().next().cloned();
+    };
+    let elect = async {
+        let (Some(elections), mut progress) = (&elections, Progress::default()) else { return };
+        loop {
+            sleep(ATTEMPT_EVERY).await;
+            report(0, block_in_place(|| elections.compare(&mut progress)).err());
+        }
+    };
+    let upgrade = async {
+        let (Some(upgrader), mut unapproved_at) = (&upgrader, Height(0)) else { return };
+        loop {
+            sleep(ATTEMPT_EVERY).await;
+            report(1, upgrader.attempt(&mut unapproved_at).await.err());
+        }
+    };
+    tokio::join!(elect, upgrade);
+}
+
+/// Submits a transaction of this validator. If the mempool is full, the next attempt may find room.
+pub(super) fn submit(bytes: impl Into<Arc<[u8]>>, mempool: &Mempool) {
+    let parsed = transaction::parse(bytes.into(), Strictness::Strict);
+    let admitted = transaction::admit(vec![parsed.expect("this validator built it")]);
+    let _ = mempool.submit_all(admitted.into_iter().flatten().map(Arc::new).collect(), None);
+}

@@ -1,0 +1,364 @@
+//! Joins a large ledger from a snapshot, instead of executing all of its blocks.
+//!
+//! 1. At the beginning of an era the validator compares its ledger with those of its peers. If
+//!    theirs are much larger, the era ends.
+//! 2. It verifies the blocks that changed the federation, and connects to the current validators.
+//! 3. It picks a recent certified block. Its `state_root` proves the unspent outputs after the
+//!    block before it. With a trust file, changes and block must pass through its checkpoint.
+//! 4. It fetches that snapshot ([`sources`]) and installs it. The next era begins at its height, and
+//!    fetches the earlier blocks in the background.
+//!
+//! If a step fails, the next era fetches and executes all blocks.
+
+mod sources;
+
+use std::{
+    collections::BTreeMap,
+    iter,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{
+    block::{Block, Header},
+    encoding::Reader,
+    ids::Height,
+    validator_set::ValidatorSet,
+};
+use cairn_mesh::{AskError, Mesh, Peer, PeerEvent};
+use cairn_store::{StoreError, embedded::Embedded};
+use futures_util::{
+    StreamExt,
+    future::join_all,
+    stream::{self, FuturesUnordered},
+};
+use tokio::{
+    sync::{mpsc, watch},
+    task::{AbortHandle, block_in_place, spawn_blocking},
+    time::{Instant, sleep, sleep_until},
+};
+
+use self::sources::{Ask, PATIENCE, Sources, has_a_correct_one};
+use super::{
+    era::{EraOpener, Peers},
+    listeners::twin_of,
+    store_failure, trust,
+};
+use cairn_base::exit::Failure;
+use cairn_chain::shell::{Offer, SnapshotRequest, ask_blocks};
+use cairn_history::History;
+
+/// A snapshot is taken if the ledger of the peers is more than so many times as large.
+const LARGER_BY: u64 = 10;
+
+/// How long the other peers may take to connect and answer, after the first one has.
+const OFFERS_WITHIN: Duration = Duration::from_secs(10);
+
+/// The interval between attempts to find a block for the snapshot.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// The number of shards that are fetched at the same time.
+const SHARDS_AT_ONCE: usize = 4;
+
+const TOO_FEW: &str = "the validators that offer one have no more than a third of the voting power";
+
+/// Why a join did not succeed.
+enum NotJoined {
+    /// The step may succeed when it is repeated.
+    Yet(String),
+    /// The store is as before.
+    Because(String),
+    /// The process has to end.
+    Failed(Failure),
+}
+
+/// What a process does only once.
+#[derive(Debug, Default)]
+pub(super) struct JoinAttempts {
+    /// The chain has waited in vain for enough offers.
+    has_waited: AtomicBool,
+    /// A snapshot was looked for between two eras.
+    has_joined: AtomicBool,
+}
+
+/// The validators that are known so far, and the connections to them.
+struct KnownValidators {
+    history: Arc<History>,
+    mesh: Arc<Mesh>,
+}
+
+impl EraOpener {
+    /// Starts the task that sets `wanted` if a snapshot is worthwhile. The chain fetches no blocks
+    /// while that is likely. There is no task if this validator takes no snapshot.
+    pub(super) fn compare_with_peers(
+        &self,
+        mesh: &Arc<Mesh>,
+        set: &Arc<ValidatorSet>,
+        may_fetch: watch::Sender<bool>,
+        wanted: &Arc<AtomicBool>,
+    ) -> Option<AbortHandle> {
+        let least = self.config.snapshot_min_outputs?;
+        let attempts = Arc::clone(&self.join_attempts);
+        self.store.embedded().filter(|_| !attempts.has_joined.load(Ordering::Relaxed))?;
+        may_fetch.send_replace(attempts.has_waited.load(Ordering::Relaxed));
+        let store = Arc::clone(&self.store);
+        let is_worthwhile = move |offer: &Offer| {
+            let own = store.embedded().map_or(u64::MAX, Embedded::output_count);
+            let is_ahead = offer.height > store.tip().0.height.next();
+            is_ahead && offer.outputs >= least && offer.outputs / LARGER_BY > own
+        };
+        let (mesh, set, wanted) = (Arc::clone(mesh), Arc::clone(set), Arc::clone(wanted));
+        let compare = async move {
+            if are_far_ahead(&mesh, &set, is_worthwhile, &may_fetch).await {
+                wanted.store(true, Ordering::Relaxed);
+                // The chain keeps waiting until its era ends.
+                may_fetch.closed().await;
+            } else if !*may_fetch.borrow() {
+                attempts.has_waited.store(true, Ordering::Relaxed);
+                tracing::warn!(target: "cairn_node::node", why = TOO_FEW, "cannot join from a snapshot: executes all blocks");
+            }
+        };
+        Some(tokio::spawn(compare).abort_handle())
+    }
+
+    /// Fetches and installs a snapshot, between two eras. Returns the history for the next one.
+    pub(super) async fn join(&self) -> Result<Arc<History>, Failure> {
+        self.join_attempts.has_joined.store(true, Ordering::Relaxed);
+        self.report_joining("looks for one");
+        let watch = Stopwatch::start();
+        let mut known = self.connect(self.query.history())?;
+        let joined = self.fetch_snapshot(&mut known).await;
+        known.mesh.stop().await;
+        match joined {
+            Ok(Height(height)) => {
+                tracing::info!(target: "cairn_node::node", height, seconds = watch.seconds(), "joined from a snapshot");
+            }
+            Err(NotJoined::Yet(why) | NotJoined::Because(why)) => {
+                tracing::warn!(target: "cairn_node::node", why, "cannot join from a snapshot: executes all blocks");
+            }
+            Err(NotJoined::Failed(failure)) => return Err(failure),
+        }
+        block_in_place(|| {
+            let history = History::read(&*self.store, &self.genesis, &self.config.data);
+            let history = history.map_err(store_failure)?;
+            let history = trust::apply(&self.config, history, &*self.store)?;
+            history.keep_missing(&*self.store);
+            Ok(Arc::new(history))
+        })
+    }
+
+    async fn fetch_snapshot(&self, known: &mut KnownValidators) -> Result<Height, NotJoined> {
+        let watch = Stopwatch::start();
+        let (last, next) = loop {
+            match self.choose_block(known).await {
+                Ok(found) => break found,
+                Err(NotJoined::Yet(_)) if watch.elapsed() < PATIENCE => sleep(RETRY_AFTER).await,
+                Err(not_joined) => return Err(not_joined),
+            }
+        };
+        let height = last.header.height;
+        tracing::info!(target: "cairn_node::node", height = height.0, "fetches a snapshot");
+        let (sender, mut receiver) = mpsc::channel(SHARDS_AT_ONCE);
+        let store = Arc::clone(&self.store);
+        let installed = spawn_blocking(move || {
+            let store = store.embedded().expect("no other store asks for a snapshot");
+            store.install(&last, next.state_root, iter::from_fn(|| receiver.blocking_recv()))
+        });
+        let sources = Sources::new(&*known.mesh, &known.history.era().set, height);
+        let shards = stream::iter(0..=u8::MAX).map(|shard| sources.shard(shard));
+        let (mut shards, mut fetched) = (shards.buffered(SHARDS_AT_ONCE).enumerate(), Ok(()));
+        while let Some((done, chunks)) = shards.next().await {
+            self.report_joining(&format!("has fetched {} % of it", done * 100 / 256));
+            let is_taken = match chunks {
+                Ok(chunks) => sender.send(chunks).await.is_ok(),
+                Err(why) => {
+                    fetched = Err(NotJoined::Because(why));
+                    false
+                }
+            };
+            if !is_taken {
+                break;
+            }
+        }
+        drop(sender);
+        let installed = installed.await.map_err(|it| NotJoined::Failed(Failure::general(it)))?;
+        fetched?;
+        installed.map(|()| height).map_err(|error| match error {
+            StoreError::Foreign(why) => NotJoined::Because(why),
+            other => NotJoined::Failed(store_failure(other)),
+        })
+    }
+
+    /// The block after which the snapshot is taken, and the header that has the hash of its state.
+    /// Brings `known` up to date.
+    async fn choose_block(
+        &self,
+        known: &mut KnownValidators,
+    ) -> Result<(Block, Header), NotJoined> {
+        let KnownValidators { history, mesh } = known;
+        let ask = |peer| {
+            let answer = mesh.request(peer, SnapshotRequest::Offer);
+            async move { Some((peer, Offer::decode(&answer.await.ok()?).ok()?)) }
+        };
+        let offers = join_all(mesh.connected().into_iter().map(ask)).await;
+        let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
+        let before = history.era().made;
+        for (peer, offer) in &offers {
+            if let Err(why) = follow_changes(mesh, history, *peer, offer.changed).await {
+                tracing::debug!(target: "cairn_node::node", why, peer = mesh.name(*peer), "a change of the federation was not taken");
+            }
+        }
+        if history.era().made != before {
+            mesh.stop().await;
+            *known = self.connect(Arc::clone(history)).map_err(NotJoined::Failed)?;
+            return Err(NotJoined::Yet("the validators keep changing".to_owned()));
+        }
+        let having = |height| offers.iter().filter(move |it| it.1.height >= height).map(|it| *it.0);
+        let heights = offers.values().map(|offer| offer.height);
+        let height = heights.filter(|it| has_a_correct_one(&history.era().set, having(*it))).max();
+        let too_few = || NotJoined::Yet(TOO_FEW.to_owned());
+        let height = height.filter(|it| *it >= history.tip().changed()).ok_or_else(too_few)?;
+        if height <= self.store.tip().0.height.next() {
+            return Err(NotJoined::Because("the other validators are not ahead".to_owned()));
+        }
+        if let Some(why) = history.unconfirmed_because(height) {
+            return Err(NotJoined::Yet(format!("the chain of the peers is too short: {why}")));
+        }
+        for peer in having(height) {
+            if let Some((last, next)) = certified_pair(mesh, history, peer, height).await
+                && let Some(named) = named_headers(mesh, history, peer).await
+            {
+                let check = |header: &Header| history.check_trusted(header);
+                let trusted = named.iter().chain([&next]).try_for_each(check);
+                trusted.map_err(|error| NotJoined::Because(error.to_string()))?;
+                return Ok((last, next));
+            }
+        }
+        let why = "the one before it, and those that the trust file names";
+        Err(NotJoined::Yet(format!("no validator sends block {height}, {why}")))
+    }
+
+    /// Connects to the validators of a history, and serves them nothing.
+    fn connect(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
+        let peers = Peers::of(&self.config, &self.genesis, &history, &self.member_key)?;
+        let mesh = self.connections(peers, &history);
+        mesh.start(twin_of(&self.listener)?);
+        Ok(KnownValidators { history, mesh })
+    }
+
+    fn report_joining(&self, progress: &str) {
+        let why = Some(format!("it joins from a snapshot, and {progress}"));
+        self.metrics.ready.set(0);
+        self.metrics.voting.set(0);
+        self.status.send_modify(|status| {
+            (status.ready, status.not_ready_because) = (false, why.clone());
+            (status.voting, status.not_voting_because) = (false, why);
+        });
+    }
+}
+
+/// Whether the offer of at least one correct validator is worthwhile. The first other answer lets the
+/// chain fetch blocks.
+async fn are_far_ahead(
+    mesh: &Mesh,
+    set: &ValidatorSet,
+    is_worthwhile: impl Fn(&Offer) -> bool,
+    may_fetch: &watch::Sender<bool>,
+) -> bool {
+    let ask = |peer| async move { (peer, mesh.request(peer, SnapshotRequest::Offer).await) };
+    let mut events = mesh.events();
+    let mut answers: FuturesUnordered<_> = mesh.connected().into_iter().map(ask).collect();
+    let (mut offers, mut ends_at) = (BTreeMap::new(), None);
+    loop {
+        // All again, because the own ledger may have grown.
+        offers.retain(|_, offer| is_worthwhile(offer));
+        if has_a_correct_one(set, offers.keys().copied()) {
+            return true;
+        }
+        tokio::select! {
+            event = events.recv() => {
+                if let Ok(PeerEvent::Connected(peer)) = event {
+                    answers.push(ask(peer));
+                }
+            }
+            Some((peer, answer)) = answers.next() => {
+                match answer.map(|offer| Offer::decode(&offer)) {
+                    Ok(Ok(offer)) if is_worthwhile(&offer) => drop(offers.insert(peer, offer)),
+                    Err(AskError::Disconnected(_)) => continue,
+                    _ => drop(may_fetch.send_replace(true)),
+                }
+                ends_at.get_or_insert(Instant::now() + OFFERS_WITHIN);
+            }
+            () = sleep_until(ends_at.unwrap_or_else(Instant::now)), if ends_at.is_some() => return false,
+        }
+    }
+}
+
+/// Verifies the changes of the federation that a peer has, up to a height.
+async fn follow_changes(
+    mesh: &Mesh,
+    history: &mut Arc<History>,
+    peer: Peer,
+    to: Height,
+) -> Result<(), String> {
+    let (mut blocks, mut followed) = (0, Ok(()));
+    while history.tip().changed() < to && followed.is_ok() {
+        followed = next_change(mesh, history, peer).await.map(|next| *history = Arc::new(next));
+        blocks += u64::from(followed.is_ok());
+    }
+    if blocks > 0 {
+        tracing::info!(target: "cairn_node::node", blocks, "fetched the changes of the federation");
+    }
+    followed
+}
+
+/// The history after the next change that a peer has. From protocol 3 on, it skips ended elections.
+async fn next_change(mesh: &Mesh, history: &History, peer: Peer) -> Result<History, String> {
+    let (after, skips) = (history.tip().changed(), history.rules().skips_ended_elections());
+    let request = match skips {
+        true => SnapshotRequest::StepAfter(after),
+        false => SnapshotRequest::ChangeAfter(after),
+    };
+    let bytes = mesh.request(peer, request).await.map_err(|error| error.to_string())?;
+    let mut reader = Reader::new("change of the federation", &bytes);
+    let elections = if skips { reader.bytes(bytes.len()) } else { Ok(&[][..]) };
+    let elections = elections.map_err(|error| error.to_string())?;
+    let change = Block::decode(reader.rest(), history.era().set.founders());
+    let change = change.map_err(|error| error.to_string())?;
+    block_in_place(|| history.skip_to(&change, elections))
+}
+
+/// Fetches and verifies the block before a height, and the header at it.
+async fn certified_pair(
+    mesh: &Mesh,
+    history: &History,
+    peer: Peer,
+    height: Height,
+) -> Option<(Block, Header)> {
+    let fetch = |height| certified(mesh, history, peer, height);
+    let (last, next) = (fetch(Height(height.0 - 1)).await?, fetch(height).await?.header);
+    // Otherwise a change is missing, and other validators decide at that height.
+    let changed = next.federation.as_ref().map_or(Height(0), |link| link.changed);
+    let is_current = [changed, height].contains(&history.tip().changed());
+    (is_current && next.parent == last.header.id()).then_some((last, next))
+}
+
+/// The certified headers that a peer has at the heights that the trust file names.
+async fn named_headers(mesh: &Mesh, history: &History, peer: Peer) -> Option<Vec<Header>> {
+    let named: Vec<_> = history.trust().iter().flat_map(|trust| trust.blocks()).collect();
+    let mut headers = Vec::new();
+    for block in named {
+        headers.push(certified(mesh, history, peer, block.height).await?.header);
+    }
+    Some(headers)
+}
+
+async fn certified(mesh: &Mesh, history: &History, peer: Peer, height: Height) -> Option<Block> {
+    let blocks = ask_blocks(mesh, Arc::clone(&history.era().set), height, peer).await;
+    let is_right = |it: &Block| it.header.height == height && history.verify(it).is_ok();
+    blocks.into_iter().next().filter(is_right)
+}

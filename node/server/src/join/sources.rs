@@ -1,0 +1,223 @@
+//! Fetches the chunks of a snapshot from validators.
+//!
+//! A certificate proves the unspent outputs, but not the committed ids and the spenders. So a chunk
+//! counts only when validators with more than a third of the voting power have the same one: one
+//! sends it, and the others its hash. At least one of them is correct.
+
+use std::{cell::RefCell, collections::BTreeMap, time::Duration};
+
+use bytes::Bytes;
+use cairn_ledger::{ids::Height, quorum::includes_correct, validator_set::ValidatorSet};
+use cairn_mesh::{AskError, Channel, Mesh, Peer};
+use cairn_store::embedded::IdRange;
+use futures_util::future::join_all;
+use sha2::{Digest, Sha256};
+use tokio::time::{Instant, sleep};
+
+use cairn_chain::shell::{Request, SnapshotRequest};
+
+/// How long a step of the join is repeated.
+pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+
+/// The pause before a chunk is requested again.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// The validators that can be asked.
+pub(super) trait Ask {
+    /// Those that are connected.
+    fn reachable(&self) -> Vec<Peer>;
+
+    /// Sends a request and waits for the answer.
+    fn request(
+        &self,
+        to: Peer,
+        request: SnapshotRequest,
+    ) -> impl Future<Output = Result<Bytes, AskError>> + Send;
+}
+
+impl Ask for Mesh {
+    fn reachable(&self) -> Vec<Peer> {
+        self.connected()
+    }
+
+    async fn request(&self, to: Peer, request: SnapshotRequest) -> Result<Bytes, AskError> {
+        let within = Duration::from_secs(if request == SnapshotRequest::Offer { 5 } else { 20 });
+        self.ask(to, Channel::Blocks, Request::Snapshot(request).encode(), within).await
+    }
+}
+
+/// Whether these validators have more than a third of the voting power.
+pub(super) fn has_a_correct_one(set: &ValidatorSet, peers: impl IntoIterator<Item = Peer>) -> bool {
+    let validators = peers.into_iter().filter_map(|peer| set.validators().get(usize::from(peer)));
+    includes_correct(validators.map(|validator| validator.power).sum(), set.total_power())
+}
+
+/// The validators that have the snapshot after a block.
+pub(super) struct Sources<'a, A> {
+    peers: &'a A,
+    set: &'a ValidatorSet,
+    height: Height,
+    /// How often each one has failed or disagreed. Those with the fewest are asked first.
+    faults: RefCell<BTreeMap<Peer, u32>>,
+}
+
+impl<'a, A: Ask> Sources<'a, A> {
+    pub(super) fn new(peers: &'a A, set: &'a ValidatorSet, height: Height) -> Self {
+        Self { peers, set, height, faults: RefCell::default() }
+    }
+
+    /// The chunks of the ids with this first byte, in order.
+    pub(super) async fn shard(&self, shard: u8) -> Result<Vec<Bytes>, String> {
+        let (mut ranges, mut chunks) = (vec![IdRange::of_shard(shard)], Vec::new());
+        while let Some(range) = ranges.pop() {
+            let chunk = self.chunk(range, shard.into()).await?;
+            if chunk.is_empty() {
+                let [lower, upper] = range.halves().ok_or("a chunk is too large")?;
+                ranges.extend([upper, lower]);
+            } else {
+                chunks.push(chunk);
+            }
+        }
+        Ok(chunks)
+    }
+
+    /// Asks as few validators as suffice; after a failure, all. `turn` spreads the work.
+    async fn chunk(&self, range: IdRange, turn: usize) -> Result<Bytes, String> {
+        let (begun, mut attempt) = (Instant::now(), 0);
+        loop {
+            let mut peers = self.ranked(turn);
+            let suffice = |count: &usize| has_a_correct_one(self.set, peers[..*count].to_vec());
+            let why = match (1..=peers.len()).find(suffice) {
+                None => "too few are connected".to_owned(),
+                Some(count) => {
+                    match attempt {
+                        0 => peers.truncate(count),
+                        // Each one has its turn as the sender.
+                        _ => {
+                            let sender = (attempt - 1) % peers.len();
+                            peers.swap(0, sender);
+                        }
+                    }
+                    match self.confirmed(range, &peers).await {
+                        Ok(chunk) => return Ok(chunk),
+                        Err(why) => why,
+                    }
+                }
+            };
+            if begun.elapsed() >= PATIENCE {
+                return Err(format!(
+                    "validators with more than a third of the voting power must confirm it: {why}"
+                ));
+            }
+            attempt += 1;
+            sleep(RETRY_AFTER).await;
+        }
+    }
+
+    /// The connected validators, the most reliable first.
+    fn ranked(&self, turn: usize) -> Vec<Peer> {
+        let (mut peers, count) = (self.peers.reachable(), self.set.validators().len());
+        let faults = self.faults.borrow();
+        peers.retain(|peer| usize::from(*peer) < count);
+        peers.sort_by_key(|peer| (faults.get(peer).copied(), (usize::from(*peer) + turn) % count));
+        peers
+    }
+
+    /// The chunk of the first validator, if enough of the others confirm it.
+    async fn confirmed(&self, range: IdRange, peers: &[Peer]) -> Result<Bytes, String> {
+        let ask = |peer: &Peer| match *peer == peers[0] {
+            true => self.peers.request(*peer, SnapshotRequest::Chunk(self.height, range)),
+            false => self.peers.request(*peer, SnapshotRequest::ChunkHash(self.height, range)),
+        };
+        let mut hashes = join_all(peers.iter().map(ask)).await;
+        let chunk = hashes[0].clone();
+        hashes[0] = chunk.clone().map(|chunk| Sha256::digest(chunk).to_vec().into());
+        let is_confirmed = |hash: &&Bytes| {
+            let same = peers.iter().zip(&hashes).filter(|(_, it)| it.as_ref() == Ok(*hash));
+            has_a_correct_one(self.set, same.map(|(peer, _)| *peer))
+        };
+        let right = hashes.iter().flatten().find(is_confirmed);
+        for (peer, hash) in peers.iter().zip(&hashes) {
+            if hash.is_err() || right.is_some() && hash.as_ref().ok() != right {
+                *self.faults.borrow_mut().entry(*peer).or_default() += 1;
+            }
+        }
+        match (chunk, hashes.iter().find_map(|hash| hash.as_ref().err())) {
+            (Ok(chunk), _) if hashes[0].as_ref().ok() == right => Ok(chunk),
+            (_, Some(error)) => Err(error.to_string()),
+            (_, None) => Err("they have different ones".to_owned()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use cairn_ledger::federation::FederationTip;
+
+    use super::*;
+    use cairn_store::testing::Federation;
+
+    /// One letter for each peer: `c` is correct, `l` lies, `s` is silent, `-` is not connected.
+    struct Letters(&'static str, AtomicUsize);
+
+    impl Ask for Letters {
+        fn reachable(&self) -> Vec<Peer> {
+            (0..).zip(self.0.bytes()).filter(|it| it.1 != b'-').map(|it| it.0).collect()
+        }
+
+        async fn request(&self, to: Peer, request: SnapshotRequest) -> Result<Bytes, AskError> {
+            self.1.fetch_add(1, Ordering::Relaxed);
+            let chunk = |range: IdRange| match self.0.as_bytes()[usize::from(to)] {
+                b's' => Err(AskError::Silent(to)),
+                b'l' => Ok(Bytes::from("forged")),
+                _ if range == IdRange::of_shard(0) => Ok(Bytes::new()),
+                _ => Ok(format!("{range:?}").into()),
+            };
+            match request {
+                SnapshotRequest::Chunk(_, range) => chunk(range),
+                SnapshotRequest::ChunkHash(_, range) => {
+                    chunk(range).map(|chunk| Sha256::digest(chunk).to_vec().into())
+                }
+                other => panic!("{other:?}"),
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_chunk_counts_when_more_than_a_third_of_the_power_has_the_same() {
+        #[rustfmt::skip]
+        let table = [
+            (4, "ccc-",    Ok(2 * 34),         "two of four suffice"),
+            (4, "lcc-",    Ok(2 * 34 + 6),     "one lies, and is not asked again"),
+            (4, "csc-",    Ok(2 * 34 + 3),     "one is silent"),
+            (7, "llcccs-", Ok(3 * 34 + 12),    "two tell the same lie"),
+            (4, "lc--",    Err("different"),   "one against one"),
+            (4, "cs--",    Err("not answer"),  "no second one answers"),
+            (3, "c--",     Err("too few"),     "exactly a third"),
+            (4, "l---ll",  Err("too few"),     "guests have no power"),
+        ];
+        for (validators, letters, expected, why) in table {
+            let federation = FederationTip::founded(&Federation::new(validators).genesis);
+            let peers = Letters(letters, AtomicUsize::new(0));
+            let sources = Sources::new(&peers, federation.set(), Height(1));
+            let requests_max = match expected {
+                Ok(requests) => requests,
+                Err(text) => {
+                    assert!(sources.shard(0).await.unwrap_err().contains(text), "{why}");
+                    continue;
+                }
+            };
+            for shard in 0..32 {
+                let whole = IdRange::of_shard(shard);
+                let ranges =
+                    if shard == 0 { whole.halves().unwrap().to_vec() } else { vec![whole] };
+                let chunks: Vec<_> = ranges.iter().map(|range| format!("{range:?}")).collect();
+                assert_eq!(sources.shard(shard).await.unwrap(), chunks, "{why}");
+            }
+            let requests = peers.1.into_inner();
+            assert!(requests <= requests_max, "{why}: {requests} requests");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! The ports on which a validator listens.
+
+use std::os::fd::AsFd;
+
+use tokio::net::{TcpListener, TcpSocket};
+
+use crate::config::Config;
+use cairn_base::exit::{ExitCode, Failure};
+
+/// The sockets on which the validator listens.
+pub(super) struct Listeners {
+    pub(super) mesh: TcpListener,
+    pub(super) api: TcpListener,
+    pub(super) api_events: TcpListener,
+    pub(super) admin: TcpListener,
+}
+
+impl Listeners {
+    /// The admin port may be open already.
+    pub(super) fn take(config: &Config, admin: Option<TcpListener>) -> Result<Self, Failure> {
+        Ok(Self {
+            mesh: listen(config.listen.mesh, "mesh")?,
+            api: listen(config.listen.api, "API")?,
+            api_events: listen(config.listen.api_events, "events")?,
+            admin: match admin {
+                Some(admin) => admin,
+                None => listen(config.listen.admin, "admin")?,
+            },
+        })
+    }
+}
+
+/// Connections that may wait to be accepted. A burst beyond it is not refused but asked to try again, and a
+/// client does that after a second; the kernel allows at most `net.core.somaxconn`, as a rule 4096.
+const BACKLOG: u32 = 4096;
+
+pub(super) fn listen(address: std::net::SocketAddr, what: &str) -> Result<TcpListener, Failure> {
+    let socket = || {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        // Connections of an earlier process do not block the port.
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        socket.listen(BACKLOG)
+    };
+    socket().map_err(|error| match error.kind() {
+        std::io::ErrorKind::AddrInUse => Failure::new(
+            ExitCode::PortBusy,
+            format!("the {what} port {address} is in use; choose another in [listen]"),
+        ),
+        _ => Failure::general(format!("cannot listen on the {what} port {address}: {error}")),
+    })
+}
+
+/// The same socket once more: who serves next takes over without a moment in which no process
+/// listens.
+pub(super) fn twin_of(listener: &TcpListener) -> Result<TcpListener, Failure> {
+    let twin = listener.as_fd().try_clone_to_owned();
+    let twin = twin.and_then(|twin| TcpListener::from_std(std::net::TcpListener::from(twin)));
+    twin.map_err(|error| Failure::general(format!("a port cannot be shared: {error}")))
+}
+
+/// A validator cannot reach another one.
+pub(super) fn missing_address(validator: &str) -> Failure {
+    Failure::new(
+        ExitCode::Config,
+        format!(
+            "[peers] lacks {validator}; {validator} = \"host:port\" says where its mesh listens"
+        ),
+    )
+}

@@ -1,0 +1,159 @@
+//! Opens the ordered log that the configuration names.
+
+use std::{io::ErrorKind, sync::Arc};
+
+use cairn_ledger::ids::{ChainId, Height, Position};
+use cairn_mesh::{Channel, Mesh, Peer};
+use cairn_order::{
+    Order,
+    continued::Continued,
+    forward::Transport,
+    memory::Memory,
+    raft::{OrderOpenError, Raft, RaftConfig},
+};
+use tokio::sync::watch;
+
+use sha2::{Digest, Sha256};
+
+use super::{signing::Signing, tikv::Tikv};
+use crate::config::{Config, OrderKind};
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_history::{Era, History};
+use cairn_telemetry::metrics::Metrics;
+
+/// What opening the log needs.
+pub(super) struct LogOpener<'a> {
+    pub(super) config: &'a Config,
+    pub(super) history: &'a History,
+    pub(super) me: Peer,
+    pub(super) mesh: &'a Arc<Mesh>,
+    pub(super) metrics: &'a Metrics,
+    pub(super) tikv: Option<&'a Tikv>,
+}
+
+/// Why a log cannot go on.
+#[derive(Clone, Debug)]
+pub(super) enum LogEnd {
+    /// Its files are damaged. Opening it again repairs them.
+    Damaged(String),
+    /// The process has to end.
+    Failed(Failure),
+}
+
+/// A log, and a watch that has the reason once it cannot go on.
+pub(super) type OpenedOrder = (Arc<dyn Order>, watch::Receiver<Option<LogEnd>>);
+
+/// The directory of the Raft log of the validators that vote now, and its chain.
+pub(super) fn raft_of(history: &History) -> (String, ChainId) {
+    let Era { made, set, .. } = history.era();
+    if *made == Height(0) {
+        return ("raft".to_owned(), set.chain());
+    }
+    let name = format!("raft-{made}");
+    let chain = Sha256::new().chain_update(set.chain().0).chain_update(&name).finalize();
+    (name, ChainId(chain.into()))
+}
+
+impl LogOpener<'_> {
+    pub(super) async fn order(
+        &self,
+        signing: &Signing,
+        tip: Position,
+    ) -> Result<OpenedOrder, Failure> {
+        let set = &self.history.era().set;
+        let validators = set.validators().len();
+        match self.config.order {
+            OrderKind::Tikv => {
+                let tikv = self.tikv.expect("the configuration was checked");
+                let order = tikv.order(set, self.me, tip, self.mesh);
+                Ok((order, watch::channel(None).1))
+            }
+            OrderKind::Memory if validators > 1 => Err(Failure::new(
+                ExitCode::Config,
+                format!(
+                    "order \"memory\" is for a chain of one validator, and this one has {validators}: set order = \"raft\""
+                ),
+            )),
+            OrderKind::Memory => Ok((Arc::new(Memory::after(tip)), watch::channel(None).1)),
+            OrderKind::Raft => {
+                let Era { made, order_to: before, .. } = *self.history.era();
+                let (name, chain) = raft_of(self.history);
+                if made == Height(0) {
+                    let expected = tip > Position(0)
+                        || signing.highest_stored_height > Height(0)
+                        || signing.journal.is_none();
+                    return self.raft(&name, chain, signing.member, expected, tip).await;
+                }
+                // Each set of validators has a log of its own, which begins after the last block of
+                // the set before it.
+                let blocks = Position(tip.0.saturating_sub(before.0));
+                let expected = blocks > Position(0) || signing.highest_stored_height > made;
+                let opened = self.raft(&name, chain, signing.member, expected, blocks).await?;
+                self.remove_logs_before(made);
+                Ok((Arc::new(Continued::after(before, opened.0)), opened.1))
+            }
+        }
+    }
+
+    /// Removes the logs of earlier sets of validators.
+    fn remove_logs_before(&self, made: Height) {
+        let Ok(entries) = std::fs::read_dir(&self.config.data) else { return };
+        for entry in entries.flatten() {
+            let name = entry.file_name();
+            let name = name.to_string_lossy();
+            let stem = name.split('.').next().unwrap_or_default();
+            let of = match stem.strip_prefix("raft-") {
+                Some(height) => height.parse().ok(),
+                None => (stem == "raft").then_some(0),
+            };
+            if of.is_some_and(|of: u64| of < made.0) {
+                let path = entry.path();
+                // What cannot be removed takes space only.
+                let _ = std::fs::remove_dir_all(&path).or_else(|_| std::fs::remove_file(&path));
+            }
+        }
+    }
+
+    async fn raft(
+        &self,
+        directory: &str,
+        chain: ChainId,
+        member: bool,
+        expected: bool,
+        blocks: Position,
+    ) -> Result<OpenedOrder, Failure> {
+        let config = RaftConfig {
+            directory: self.config.data.join(directory),
+            chain,
+            me: self.me,
+            validators: u16::try_from(self.history.era().set.validators().len())
+                .expect("a chain has at most 128 validators"),
+            member,
+            expected,
+            blocks,
+            transport: Arc::clone(self.mesh) as Arc<dyn Transport>,
+            recoveries: self.metrics.log_recoveries.clone(),
+        };
+        let (raft, service) = Raft::open(config).await.map_err(|error| match &error {
+            OrderOpenError::Io(cause) => {
+                Failure::new(ExitCode::StorageFailed.or_full(cause), &error)
+            }
+            OrderOpenError::Raft(_) => Failure::new(ExitCode::StorageFailed, &error),
+        })?;
+        raft.count_syncs(self.metrics.fsync.with_label_values(&["raft"]));
+        self.mesh.serve(Channel::Order, service);
+        let (ended, has_ended) = watch::channel(None);
+        let (watched, period) = (Arc::clone(&raft), self.config.scrub_every);
+        tokio::spawn(async move {
+            let end = tokio::select! {
+                damage = watched.damaged(period) => LogEnd::Damaged(damage),
+                error = watched.failed() => match error.kind() {
+                    ErrorKind::InvalidData => LogEnd::Damaged(error.to_string()),
+                    _ => LogEnd::Failed(Failure::new(ExitCode::StorageFailed.or_full(&error), error)),
+                },
+            };
+            ended.send_replace(Some(end));
+        });
+        Ok((raft, has_ended))
+    }
+}

@@ -1,0 +1,175 @@
+//! Opens the signing state: the consensus key and the journal of what it has signed.
+
+use std::path::Path;
+
+use cairn_ledger::{
+    federation::Federation,
+    genesis::Validator,
+    ids::{Height, PublicKey},
+    signature::SigningKey,
+};
+use cairn_mesh::Peer;
+
+use super::failures::journal_failure;
+use crate::config::Config;
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_chain::journal::{self, Journal};
+use cairn_history::History;
+use cairn_keys as keys;
+
+/// The signing state: whether this validator may sign, and with what.
+pub(super) struct Signing {
+    /// Whether the genesis has its consensus key. A validator that lost its volume is no member of the
+    /// log either, because it lost entries that it had acknowledged.
+    pub(super) member: bool,
+    /// The public half of the consensus key on the volume, whether it signs or not.
+    pub(super) shown: PublicKey,
+    pub(super) key: Option<SigningKey>,
+    pub(super) from: Height,
+    /// The highest block that was ever stored here, as far as the journal knows.
+    pub(super) highest_stored_height: Height,
+    pub(super) journal: Option<Journal>,
+    pub(super) replay: Vec<journal::Record>,
+    /// Why not, in one sentence.
+    pub(super) not_because: Option<String>,
+}
+
+impl Signing {
+    fn never(member: bool, shown: PublicKey, why: String) -> Self {
+        tracing::warn!(target: "cairn_node::node", why, "follows without signing");
+        Self {
+            member,
+            shown,
+            key: None,
+            from: Height(0),
+            highest_stored_height: Height(0),
+            journal: None,
+            replay: Vec::new(),
+            not_because: Some(why),
+        }
+    }
+}
+
+/// Sets the consensus key aside if the chain has replaced it, or has removed its validator. It never
+/// counts again, so a new one is made. Only when the process starts, because it shows its keys.
+pub(super) fn set_aside_replaced_key(data: &Path, record: &Federation) -> Result<(), Failure> {
+    let path = data.join("consensus.key");
+    if !path.exists() || !record.is_retired(&keys::read(&path)?.public()) {
+        return Ok(());
+    }
+    tracing::warn!(target: "cairn_node::node", "the chain has replaced the consensus key: makes a new one");
+    set_aside_key(data)
+}
+
+/// Sets an unused consensus key aside if another member has registered it, so that this one cannot.
+fn set_aside_taken_key(data: &Path, history: &History, me: Peer) -> Result<(), Failure> {
+    let (path, era) = (data.join("consensus.key"), history.era());
+    if era.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
+        return Ok(());
+    }
+    if era.set.index_of(&keys::read(&path)?.public()).is_none_or(|holder| holder == me) {
+        return Ok(());
+    }
+    tracing::warn!(target: "cairn_node::node", "another validator has registered the unused consensus key of this one: makes a new one");
+    set_aside_key(data)
+}
+
+fn set_aside_key(data: &Path) -> Result<(), Failure> {
+    std::fs::rename(data.join("consensus.key"), data.join("consensus.key.old"))
+        .map_err(|error| Failure::general(format!("the old key cannot be renamed: {error}")))
+}
+
+/// Fails if the consensus key lies beside the configuration instead of in the data directory. Without
+/// this, the validator would make another one, and not vote.
+pub(super) fn check_not_misplaced(config: &Config) -> Result<(), Failure> {
+    let (right, member) = (config.data.join("consensus.key"), config.member_key.parent());
+    let beside = [Some(&*config.home), member, config.data.parent()];
+    let found = beside.into_iter().flatten().map(|directory| directory.join("consensus.key"));
+    let mut found = found.filter(|path| *path != right && path.exists());
+    match found.next().filter(|_| !right.exists()) {
+        None => Ok(()),
+        Some(wrong) => Err(Failure::new(
+            ExitCode::Key,
+            format!(
+                "the consensus key belongs in {}, and there is one at {}: move it",
+                right.display(),
+                wrong.display()
+            ),
+        )),
+    }
+}
+
+/// Opens the consensus key and its signing state. If one of them is lost, the validator never signs with
+/// that key again, and follows the chain.
+pub(super) fn open_signing(
+    data: &Path,
+    history: &History,
+    me: Peer,
+    tip: Height,
+) -> Result<Signing, Failure> {
+    let (path, set) = (data.join("consensus.key"), &history.era().set);
+    set_aside_taken_key(data, history, me)?;
+    if !path.exists() {
+        keys::write_new(&path, &keys::generate())?;
+    }
+    let key = keys::read(&path)?;
+    let Some(Validator { consensus_key: named, .. }) = set.validators().get(usize::from(me)) else {
+        let why =
+            "it is not a validator of this chain; an election can admit it, see `cairn federation`";
+        return Ok(Signing::never(false, key.public(), why.to_owned()));
+    };
+    if key.public() != *named {
+        let own = key.public();
+        let why = match history.tip().record().is_retired(&own) {
+            true => format!(
+                "the chain has replaced its consensus key {own} by {named}; stop it if another process runs as this validator, otherwise restart it, so that it makes a new key"
+            ),
+            false => format!(
+                "its consensus key is {own}, the chain knows {named}; the old key is gone with its volume, and a new one must be registered"
+            ),
+        };
+        return Ok(Signing::never(false, key.public(), why));
+    }
+    let journal_path = data.join("journal");
+    // A key that was registered later begins with a journal of its own.
+    let is_registered = history.rules().changes_validators() && keys::is_unused(&path)?;
+    let chain = set.chain();
+    let is_of_another = || {
+        let opened = Journal::open(&journal_path, chain, key.public(), tip);
+        opened.is_err_and(|error| error.may_observe())
+    };
+    if is_registered && journal_path.exists() && is_of_another() {
+        std::fs::rename(&journal_path, data.join("journal.old")).map_err(|error| {
+            Failure::general(format!("the old journal cannot be renamed: {error}"))
+        })?;
+    }
+    // The file of a key that has signed nothing says so. Otherwise a missing journal is a lost one, and
+    // what was signed is not known.
+    if !journal_path.exists() && (is_registered || keys::is_unused(&path)? && tip == Height(0)) {
+        drop(Journal::create(&journal_path, chain, key.public()).map_err(journal_failure)?);
+    }
+    let opened = Journal::open(&journal_path, chain, key.public(), tip);
+    let (journal, recovered) = match opened {
+        Ok(opened) => opened,
+        Err(error) if error.may_observe() => {
+            return Ok(Signing::never(true, key.public(), error.to_string()));
+        }
+        Err(error) => return Err(journal_failure(error)),
+    };
+    keys::mark_used(&path, &key)?;
+    for warning in &recovered.warnings {
+        tracing::warn!(target: "cairn_node::node", why = warning, "the signing state is not as it was left");
+    }
+    let journal::Recovered { may_sign_from: from, highest_stored_height, records: replay, .. } =
+        recovered;
+    Ok(Signing {
+        member: true,
+        shown: key.public(),
+        key: Some(key),
+        from,
+        highest_stored_height,
+        journal: Some(journal),
+        replay,
+        not_because: None,
+    })
+}

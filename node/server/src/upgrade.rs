@@ -1,0 +1,114 @@
+//! Upgrades the chain to the next protocol: signs this validator's consent, and collects those of
+//! all validators once its member has approved. The rules are in [`cairn_ledger::upgrade`].
+
+use std::{path::PathBuf, sync::Arc};
+
+use cairn_ledger::{
+    ids::Height,
+    protocol::Protocol,
+    signature::SigningKey,
+    transaction::claimed_id,
+    upgrade::{Consent, Upgrade, approval},
+};
+use cairn_mesh::{AskError, Mesh, Peer};
+use tokio::task::block_in_place;
+
+use super::{desired::DesiredMembers, governance::submit};
+use cairn_chain::shell::ask_consent;
+use cairn_mempool::Mempool;
+use cairn_query::Query;
+
+/// Signs the consents of one validator.
+pub(super) struct ConsentSigner {
+    pub(super) member: SigningKey,
+    pub(super) query: Arc<Query>,
+}
+
+impl ConsentSigner {
+    /// # Errors
+    /// When this program does not support the protocol, or the store fails.
+    pub(super) fn sign(&self, protocol: u16) -> Result<Consent, String> {
+        if !Protocol::of(protocol).is_supported() {
+            return Err(format!("this program does not support protocol {protocol}"));
+        }
+        let approves = self.has_approved(protocol)?;
+        Ok(Consent::new(self.query.genesis().chain(), protocol, approves, &self.member))
+    }
+
+    fn approval(&self, protocol: u16) -> Vec<u8> {
+        approval(self.query.genesis().chain(), protocol, &self.member)
+    }
+
+    fn has_approved(&self, protocol: u16) -> Result<bool, String> {
+        let id = claimed_id(&self.approval(protocol)).expect("an approval has an id");
+        Ok(self.query.transaction(&id).map_err(|error| error.to_string())?.found.is_some())
+    }
+}
+
+/// Works towards one upgrade, as long as an era lasts.
+pub(super) struct Upgrader {
+    /// The next protocol.
+    pub(super) protocol: Protocol,
+    /// The file of desired members, if this validator votes by it.
+    pub(super) desired: Option<PathBuf>,
+    pub(super) me: Peer,
+    pub(super) signer: Arc<ConsentSigner>,
+    pub(super) mempool: Arc<Mempool>,
+    pub(super) mesh: Arc<Mesh>,
+}
+
+impl Upgrader {
+    /// `unapproved_at` is a height at which the ledger had no approval of this member.
+    pub(super) async fn attempt(&self, unapproved_at: &mut Height) -> Result<(), String> {
+        let (protocol, height) = (self.protocol.number(), self.signer.query.height());
+        if height > *unapproved_at && block_in_place(|| self.signer.has_approved(protocol))? {
+            let upgrade = self.collect().await;
+            let upgrade = upgrade.map_err(|why| format!("protocol {protocol}: {why}"))?;
+            tracing::info!(target: "cairn_node::node", protocol, "submits the upgrade of the protocol");
+            submit(upgrade.transaction(height, &self.signer.member), &self.mempool);
+            return Ok(());
+        }
+        *unapproved_at = height;
+        let Some(path) = &self.desired else { return Ok(()) };
+        let desired = block_in_place(|| DesiredMembers::read(path))?;
+        let federation = self.signer.query.history().tip();
+        if desired.approves(self.protocol) {
+            submit(self.signer.approval(protocol), &self.mempool);
+        } else if !federation.rules().changes_validators()
+            && !desired.changes(federation.record())?.is_empty()
+        {
+            return Err(format!(
+                "validators do not change in protocol 1: write `protocol = {}` in the first line of {}",
+                Protocol::NEWEST,
+                path.display()
+            ));
+        }
+        Ok(())
+    }
+
+    async fn collect(&self) -> Result<Upgrade, String> {
+        let (protocol, set) =
+            (self.protocol.number(), Arc::clone(&self.signer.query.history().era().set));
+        let mut consents = Vec::new();
+        for (peer, validator) in (0..).zip(set.validators()) {
+            let name = &validator.name;
+            if peer == self.me {
+                consents.push(block_in_place(|| self.signer.sign(protocol))?);
+                continue;
+            }
+            let answer = ask_consent(&self.mesh, peer, protocol).await;
+            let answer = answer.map_err(|error| match error {
+                AskError::Declined { .. } => {
+                    format!("the program of {name} does not support it: install a later version")
+                }
+                AskError::Disconnected(_) | AskError::Silent(_) => {
+                    format!("{name} does not answer, and every validator has to run")
+                }
+            })?;
+            consents.push(serde_json::from_slice(&answer).map_err(|why| format!("{name}: {why}"))?);
+        }
+        let upgrade = Upgrade { protocol, consents };
+        upgrade.check(&set).map_err(|error| error.to_string())?;
+        Ok(upgrade)
+    }
+}
