@@ -46,7 +46,9 @@ fn a_message_is_always_the_same() {
 #[test]
 fn a_line_of_the_validator_names_its_target() {
     let lines = lines();
-    let of_validator = lines.iter().filter(|line| !line.at.contains("/operator/src/"));
+    // These two have always logged under the names of their crates.
+    let has_own_name = |at: &str| at.contains("/operator/src/") || at.contains("/tikv/src/");
+    let of_validator = lines.iter().filter(|line| !has_own_name(&line.at));
     let without: Vec<_> = of_validator.filter(|it| !it.has_target).map(|it| &it.at).collect();
     assert!(without.is_empty(), "{without:#?}");
 }
