@@ -10,10 +10,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use cairn_ledger::{
-    genesis::Genesis,
-    ids::{ChainId, PublicKey},
-};
+use cairn_api_types::NodeIdentity;
+use cairn_ledger::{genesis::Genesis, ids::PublicKey};
 use tokio::sync::watch;
 
 use super::{
@@ -121,25 +119,15 @@ async fn status(State(admin): Shared) -> Response {
     Json(&*admin.status.borrow()).into_response()
 }
 
-/// The response of `/identity`.
-#[derive(serde::Serialize)]
-struct Shown<'a> {
-    validator: &'a str,
-    consensus_key: PublicKey,
-    member_key: PublicKey,
-    chain_id: Option<ChainId>,
-    version: &'static str,
-}
-
 async fn identity(State(admin): Shared) -> Response {
     let Identity { validator, consensus_key, member_key } = &admin.identity;
     let current = admin.recovery.as_ref().and_then(|recovery| recovery.consensus_key());
-    Json(Shown {
-        validator,
+    Json(NodeIdentity {
+        validator: validator.clone(),
         consensus_key: current.unwrap_or(*consensus_key),
         member_key: *member_key,
         chain_id: admin.genesis.as_ref().map(|genesis| genesis.chain()),
-        version: env!("CARGO_PKG_VERSION"),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
     })
     .into_response()
 }

@@ -10,6 +10,7 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use cairn_api_types::{ErrorCode, Problem, Reason, TransactionStatus, codes::Code};
 use cairn_ledger::{
     ids::{Height, OutputReference, TransactionId},
     refusal::{RecordedRefusal, Refusal},
@@ -18,12 +19,7 @@ use cairn_ledger::{
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use super::{
-    Api,
-    access::log::request_id,
-    admission::Behind,
-    codes::{self, Code},
-};
+use super::{Api, access::log::request_id, admission::Behind};
 use cairn_mempool::Busy;
 use cairn_query::StoreError;
 
@@ -65,7 +61,7 @@ pub(super) enum ApiError {
     #[error("this validator is stopping")]
     Stopping,
     #[error("{0}")]
-    Trouble(String),
+    Internal(String),
     #[error(
         "the disk of this validator is full, or almost: it takes no transactions until there is \
          space, and serves reads; send this one to another validator"
@@ -178,7 +174,7 @@ impl From<StoreError> for ApiError {
             // These name files of the server.
             StoreError::Io { .. } | StoreError::Corrupt { .. } | StoreError::Foreign(_) => {
                 log_new(&error.to_string());
-                Self::Trouble(
+                Self::Internal(
                     "the store of this validator failed; its log has the reason".to_owned(),
                 )
             }
@@ -219,52 +215,54 @@ impl ApiError {
         ))
     }
 
-    /// The stable code of API v2, whose status, cause and remedy are in [`codes`].
-    pub(super) fn code(&self) -> &'static str {
+    /// The stable code of API v2.
+    pub(super) fn code(&self) -> ErrorCode {
         match self {
-            Self::Refused(refusal) => refusal.code(),
-            Self::Unsigned { .. } => Refusal::SignatureInvalid.code(),
-            Self::Unmet { .. } => "CONDITION_UNMET",
-            Self::Decided(_, why) => why.code(),
-            Self::Undecided { .. } => "NO_QUORUM",
-            Self::StillPending(_) => "TX_NOT_DECIDED",
-            Self::Busy(_) => "POOL_FULL",
-            Self::Overloaded | Self::RateLimited { .. } => "RATE_LIMITED",
-            Self::Stopping => "STOPPING",
-            Self::Trouble(_) => "TROUBLE",
-            Self::StorageFull => "STORAGE_FULL",
-            Self::NotAValidator => "NOT_A_VALIDATOR",
-            Self::BlockDamaged(_) => "BLOCK_DAMAGED",
-            Self::StoreUnavailable(_) => "STORE_UNAVAILABLE",
-            Self::InputPending { .. } => "INPUT_PENDING",
-            Self::Respelled { .. } => "JSON_NUMBER",
-            Self::OutputIndex { .. } => "INPUT_NOT_FOUND",
-            Self::BodyTooLarge(_) => "BODY_TOO_LARGE",
-            Self::ContentEncoding => "CONTENT_ENCODING",
-            Self::HeadTooLarge { .. } => "HEAD_TOO_LARGE",
-            Self::Http(_) => "HTTP_SYNTAX",
-            Self::ForeignPage(_) => "ORIGIN_FORBIDDEN",
-            Self::BodyTimeout(_) => "BODY_TIMEOUT",
-            Self::BodyBroken => "BODY_BROKEN",
-            Self::BodyEmpty => "JSON_EMPTY",
-            Self::BatchSyntax { .. } | Self::ReceiptSyntax(_) => "JSON_SYNTAX",
-            Self::BatchLimit(_) => "BATCH_LIMIT",
-            Self::MediaType | Self::MediaTypeJson => "MEDIA_TYPE",
-            Self::Parameter { .. } | Self::Value { .. } | Self::SearchEmpty => "PARAM_INVALID",
-            Self::Filter { .. } => "FILTER_SYNTAX",
-            Self::Cursor => "CURSOR_INVALID",
-            Self::HeightNotReached { .. } => "HEIGHT_NOT_REACHED",
-            Self::NotCurrent(_) => "NOT_CURRENT",
-            Self::Unauthorized(_) | Self::BadToken(_) => "UNAUTHORIZED",
-            Self::IssuerAway => "ISSUER_UNREACHABLE",
-            Self::TookTooLong(_) => "REQUEST_TIMEOUT",
-            Self::Forbidden(_) => "FORBIDDEN",
-            Self::TooMuch(_) => "QUERY_TOO_MUCH",
-            Self::NoUpgrade => "UPGRADE_REQUIRED",
-            Self::TooManyStreams(_) => "STREAMS_FULL",
-            Self::UnknownArguments(_) | Self::UnknownParameter { .. } => "PARAM_UNKNOWN",
-            Self::NotFound => "NOT_FOUND",
-            Self::MethodNotAllowed => "METHOD",
+            Self::Refused(refusal) => ErrorCode::named(refusal.code()),
+            Self::Unsigned { .. } => ErrorCode::SigInvalid,
+            Self::Unmet { .. } => ErrorCode::ConditionUnmet,
+            Self::Decided(_, why) => ErrorCode::named(why.code()),
+            Self::Undecided { .. } => ErrorCode::NoQuorum,
+            Self::StillPending(_) => ErrorCode::TxNotDecided,
+            Self::Busy(_) => ErrorCode::PoolFull,
+            Self::Overloaded | Self::RateLimited { .. } => ErrorCode::RateLimited,
+            Self::Stopping => ErrorCode::Stopping,
+            Self::Internal(_) => ErrorCode::InternalError,
+            Self::StorageFull => ErrorCode::StorageFull,
+            Self::NotAValidator => ErrorCode::NotAValidator,
+            Self::BlockDamaged(_) => ErrorCode::BlockDamaged,
+            Self::StoreUnavailable(_) => ErrorCode::StoreUnavailable,
+            Self::InputPending { .. } => ErrorCode::InputPending,
+            Self::Respelled { .. } => ErrorCode::JsonNumber,
+            Self::OutputIndex { .. } => ErrorCode::InputNotFound,
+            Self::BodyTooLarge(_) => ErrorCode::BodyTooLarge,
+            Self::ContentEncoding => ErrorCode::ContentEncoding,
+            Self::HeadTooLarge { .. } => ErrorCode::HeadTooLarge,
+            Self::Http(_) => ErrorCode::HttpSyntax,
+            Self::ForeignPage(_) => ErrorCode::OriginForbidden,
+            Self::BodyTimeout(_) => ErrorCode::BodyTimeout,
+            Self::BodyBroken => ErrorCode::BodyBroken,
+            Self::BodyEmpty => ErrorCode::JsonEmpty,
+            Self::BatchSyntax { .. } | Self::ReceiptSyntax(_) => ErrorCode::JsonSyntax,
+            Self::BatchLimit(_) => ErrorCode::BatchLimit,
+            Self::MediaType | Self::MediaTypeJson => ErrorCode::MediaType,
+            Self::Parameter { .. } | Self::Value { .. } | Self::SearchEmpty => {
+                ErrorCode::ParamInvalid
+            }
+            Self::Filter { .. } => ErrorCode::FilterSyntax,
+            Self::Cursor => ErrorCode::CursorInvalid,
+            Self::HeightNotReached { .. } => ErrorCode::HeightNotReached,
+            Self::NotCurrent(_) => ErrorCode::NotCurrent,
+            Self::Unauthorized(_) | Self::BadToken(_) => ErrorCode::Unauthorized,
+            Self::IssuerAway => ErrorCode::IssuerUnreachable,
+            Self::TookTooLong(_) => ErrorCode::RequestTimeout,
+            Self::Forbidden(_) => ErrorCode::Forbidden,
+            Self::TooMuch(_) => ErrorCode::QueryTooMuch,
+            Self::NoUpgrade => ErrorCode::UpgradeRequired,
+            Self::TooManyStreams(_) => ErrorCode::StreamsFull,
+            Self::UnknownArguments(_) | Self::UnknownParameter { .. } => ErrorCode::ParamUnknown,
+            Self::NotFound => ErrorCode::NotFound,
+            Self::MethodNotAllowed => ErrorCode::Method,
         }
     }
 
@@ -305,7 +303,7 @@ impl ApiError {
             }
             // BigchainDB's clients expect 429 for back-pressure of any kind.
             Self::Busy(_) => (StatusCode::TOO_MANY_REQUESTS, self.to_string()),
-            other => (codes::of(other.code()).status, other.to_string()),
+            other => (other.status(), other.to_string()),
         };
         self.json(status, &json!({"message": message, "status": status.as_u16()}))
     }
@@ -321,29 +319,46 @@ impl ApiError {
 
     /// The status and the problem document (RFC 9457).
     pub(super) fn problem(&self) -> (StatusCode, Value) {
-        let &Code { name, status, cause, .. } = codes::of(self.code());
-        let mut problem = json!({
+        let status = self.status();
+        let mut problem = Problem {
             // With this type, the title is that of the status (RFC 9457, section 4.2.1).
-            "type": "about:blank",
-            "title": status.canonical_reason(),
-            "cause": cause,
-            "status": status.as_u16(),
-            "code": name,
-            "detail": self.detail(),
-            "request_id": &*request_id(),
-        });
+            r#type: "about:blank".to_owned(),
+            title: status.canonical_reason().unwrap_or_default().to_owned(),
+            cause: self.description().cause.to_owned(),
+            status: status.as_u16(),
+            code: self.code(),
+            detail: self.detail(),
+            request_id: request_id().to_string(),
+            outcome: None,
+            id: None,
+            spent_by: None,
+            wanted_height: None,
+            height: None,
+        };
         if let Self::Undecided { id, .. } = self {
-            problem["outcome"] = json!("unknown");
-            problem["id"] = json!(id);
+            (problem.outcome, problem.id) = (Some(TransactionStatus::Unknown), Some(*id));
         }
         if let Self::Refused(Refusal::DoubleSpend { by, .. }) = self {
-            problem["spent_by"] = json!(by);
+            problem.spent_by = Some(*by);
         }
         if let Self::HeightNotReached { wanted, stands } = self {
-            problem["wanted_height"] = json!(wanted);
-            problem["height"] = json!(stands);
+            (problem.wanted_height, problem.height) = (Some(*wanted), Some(*stands));
         }
-        (status, problem)
+        (status, json!(problem))
+    }
+
+    /// The failure as the reason in a report.
+    pub(super) fn reason(&self) -> Reason {
+        Reason { code: self.code(), message: self.detail() }
+    }
+
+    /// The name, status, cause and remedy of its code.
+    pub(super) fn description(&self) -> &'static Code {
+        self.code().description().expect("a test finds every refusal in the list")
+    }
+
+    fn status(&self) -> StatusCode {
+        StatusCode::from_u16(self.description().status).expect("the list has HTTP statuses")
     }
 
     /// The `detail` of API v2. v1's texts are incomplete without their context.
@@ -421,5 +436,20 @@ fn refusal_v1(refusal: &Refusal) -> String {
         _ if refusal.code().starts_with("JSON_") => refusal.to_string(),
         "SchemaValidationError" => format!("Invalid transaction schema: {refusal}"),
         class => format!("Invalid transaction ({class}): {refusal}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_api_types::codes::OF_REQUESTS;
+
+    use super::*;
+
+    #[test]
+    fn every_listed_code_of_requests_is_in_use() {
+        for code in OF_REQUESTS {
+            let used = format!("ErrorCode::{:?}", ErrorCode::named(code.name));
+            assert!(include_str!("error.rs").contains(&used), "{}", code.name);
+        }
     }
 }

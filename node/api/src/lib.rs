@@ -49,7 +49,6 @@ mod admission;
 mod blocks;
 mod body;
 mod body_observer;
-pub mod codes;
 mod error;
 mod event_source;
 mod explorer;
@@ -57,7 +56,6 @@ mod files;
 mod path;
 mod recovery;
 pub mod server;
-pub mod status;
 mod submission_trace;
 mod submit;
 mod v1;
@@ -68,10 +66,12 @@ mod websocket;
 mod tests;
 
 pub use admin::{Admin, Identity};
+pub use cairn_api_types::{
+    ApprovalRequest, NodeStatus, OpenElection, Phase, RecoveryRequest, codes, status,
+};
 pub use files::rejected_files;
-pub use recovery::{ApprovalRequest, Recovery, RecoveryRequest};
+pub use recovery::Recovery;
 pub use server::{ServerLimits, Serving, serve};
-pub use status::{NodeStatus, OpenElection, Phase};
 
 use access::{
     Access,
@@ -262,7 +262,7 @@ impl Api {
     ) -> Result<At<T>, ApiError> {
         let query = Arc::clone(&self.query);
         let answer = tokio::task::spawn_blocking(move || read(&query)).await;
-        Ok(answer.map_err(|_| ApiError::Trouble("a read was given up".to_owned()))??)
+        Ok(answer.map_err(|_| ApiError::Internal("a read was given up".to_owned()))??)
     }
 }
 

@@ -10,19 +10,14 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use cairn_api_types::{ApprovalRequest, Recovered, RecoveryRequest, RecoveryStatus};
 use cairn_ledger::{
-    encoding::Writer,
     ids::{Height, PublicKey},
-    recovery::{Document, RecoveryError},
-    signature::{self, Claim, SigningKey},
+    recovery::Document,
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use serde_json::value::RawValue;
+use serde::de::DeserializeOwned;
 
 use super::admin::Admin;
-
-/// Domain tag of an [`ApprovalRequest`].
-const REQUEST_TAG: &[u8] = b"cairn/recovery-request/1";
 
 /// What recovers the chain of a running validator. Each error is a sentence.
 #[async_trait::async_trait]
@@ -48,68 +43,6 @@ pub trait Recovery: std::fmt::Debug + Send + Sync {
     async fn apply(&self, document: &Document) -> Result<Height, String>;
 }
 
-/// The body of `POST /recovery`.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct RecoveryRequest {
-    /// The validators that are not asked.
-    pub without: Vec<String>,
-    /// Whether a block may be given up that a validator has precommitted.
-    pub discard_undecided: bool,
-}
-
-/// The body of `POST /recovery/approval`. The admin port has no access control, so the member signs it.
-/// That signature is no approval.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ApprovalRequest {
-    /// What the member approves.
-    pub document: Document,
-    /// Whether the validator forgets a recovery that an earlier version signed.
-    pub replace: bool,
-    signature: String,
-}
-
-impl ApprovalRequest {
-    /// Signs a request.
-    ///
-    /// # Errors
-    /// When the document is damaged, or has no terms.
-    pub fn new(
-        document: Document,
-        replace: bool,
-        member: &SigningKey,
-    ) -> Result<Self, RecoveryError> {
-        let signature = hex::encode(member.sign(&sign_bytes(&document, replace)?));
-        Ok(Self { document, replace, signature })
-    }
-
-    /// Whether the holder of this key has made it.
-    pub fn is_signed_by(&self, key: PublicKey) -> bool {
-        let mut signature = [0; 64];
-        let Ok(message) = sign_bytes(&self.document, self.replace) else { return false };
-        hex::decode_to_slice(&self.signature, &mut signature).is_ok()
-            && signature::holds(&Claim { key, message: &message, signature })
-    }
-}
-
-fn sign_bytes(document: &Document, replace: bool) -> Result<Vec<u8>, RecoveryError> {
-    let mut writer = Writer::tagged(REQUEST_TAG);
-    writer.u8(replace.into()).raw(&document.approval_bytes()?);
-    Ok(writer.finish())
-}
-
-/// The response of `GET /recovery`.
-#[derive(Serialize)]
-struct Part<'a> {
-    validator: &'a str,
-    height: Height,
-    /// Whether the chain goes on without a recovery.
-    quorum: bool,
-    /// The registration of the validator's consensus key; `null` if the chain knows it.
-    registration: Option<Box<RawValue>>,
-}
-
 type Shared = State<Arc<Admin>>;
 
 /// A status, and a line that says why.
@@ -133,8 +66,8 @@ fn parse<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Rejection> {
 
 pub(super) async fn part(State(admin): Shared) -> Result<Response, Rejection> {
     let registration = recovery_of(&admin)?.registration();
-    let part = Part {
-        validator: &admin.identity.validator,
+    let part = RecoveryStatus {
+        validator: admin.identity.validator.clone(),
         height: admin.query.as_ref().map_or(Height(0), |query| query.height()),
         quorum: admin.status.borrow().quorum,
         registration: registration.and_then(|bytes| serde_json::from_slice(&bytes).ok()),
@@ -165,5 +98,5 @@ pub(super) async fn approve(
 pub(super) async fn apply(State(admin): Shared, body: Bytes) -> Result<Response, Rejection> {
     let document = parse(&body, "recovery document")?;
     let height = recovery_of(&admin)?.apply(&document).await.map_err(refused)?;
-    Ok(Json(serde_json::json!({ "height": height })).into_response())
+    Ok(Json(Recovered { height }).into_response())
 }

@@ -65,7 +65,7 @@ impl SubmissionTrace {
     pub(super) fn finish<T>(&self, answer: Result<T, ApiError>) -> Result<T, ApiError> {
         answer.inspect_err(|failure| {
             if let Some(trace) = &self.trace {
-                trace.failed(failure.code());
+                trace.failed(failure.description().name);
             }
         })
     }

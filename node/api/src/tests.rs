@@ -961,7 +961,7 @@ async fn errors_of_the_store_have_codes_and_name_no_file_of_the_server() {
     ];
     for (error, code, status, retry_after) in table {
         let failure = ApiError::from(error);
-        assert_eq!(failure.code(), code);
+        assert_eq!(failure.code().as_str(), code);
         for answer in [failure.v1(), failure.v2()] {
             let retry = answer
                 .headers()

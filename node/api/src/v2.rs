@@ -5,7 +5,7 @@
 //! asset; `select` finds assets and outputs; `blocks`, `federation`, `receipts` and `stream` serve
 //! the rest. `parameters` parses queries, `page` and `cursor` implement lists, and `stored` parses
 //! stored transactions, with their `owners`. `unspent` lists the unspent outputs of an asset or a key.
-//! `openapi` generates the OpenAPI document, with additional types in `schema`.
+//! `openapi` generates the OpenAPI document. The crate `cairn-api-types` declares the responses.
 
 use std::sync::Arc;
 
@@ -28,7 +28,6 @@ pub(super) mod owners;
 mod page;
 pub(super) mod parameters;
 mod receipts;
-mod schema;
 pub(super) mod select;
 mod slices;
 pub(super) mod stored;
@@ -75,4 +74,9 @@ pub(super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
 /// The response, or the failure as a problem document.
 fn respond(answer: Result<Response, ApiError>) -> Response {
     answer.unwrap_or_else(|failure| failure.v2())
+}
+
+/// A response as JSON.
+fn json(response: &impl serde::Serialize) -> String {
+    serde_json::to_string(response).expect("text keys and plain fields always serialise")
 }

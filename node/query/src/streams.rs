@@ -5,7 +5,7 @@
 //! reader delays neither other readers nor consensus. The events of recent blocks are cached and
 //! shared.
 //!
-//! `place` defines ids and positions of events, `events` serializes them, `filter` selects them.
+//! `place` defines positions, `events` serializes events, `filter` selects them.
 //! The `api` module sends them to clients.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
@@ -29,7 +29,7 @@ pub mod place;
 mod tests;
 
 pub use events::Portion;
-pub use filter::{Filter, Operation};
+pub use filter::Filter;
 pub use place::{EventId, StreamPosition};
 
 use events::BlockEvents;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, env, fmt::Write, fs};
 
 use cairn_ledger::refusal::RecordedRefusal;
 use cairn_node::{
-    api::codes::{Code, OF_REFUSALS, OF_REQUESTS},
+    api::codes::{Code, ErrorCode, INTERNAL_ERROR, OF_REFUSALS, OF_REQUESTS},
     exit::ExitCode,
 };
 
@@ -15,7 +15,7 @@ const INTRODUCTION: &str = "\
 
 Every code of the HTTP API and every exit code of `cairn`, with cause and remedy.
 
-Generated from `node/src/api/codes.rs` and `node/src/exit.rs` by
+Generated from `node/api-types/src/codes.rs` and `node/base/src/exit.rs` by
 `UPDATE_GOLDENFILES=1 cargo test -p cairn-node --test docs`.
 
 API v2 answers errors as `application/problem+json` (RFC 9457). Programs rely on `code`, which is
@@ -66,12 +66,15 @@ fn page() -> String {
         "{INTRODUCTION}\n## Requests\n\n| code | status | cause | remedy |\n|---|---|---|---|\n"
     );
     for Code { name, status, cause, remedy } in OF_REQUESTS {
-        let status = status.as_u16();
-        writeln!(page, "| `{name}` | {status} | {cause} | {remedy} |").expect("a text grows");
+        let name = match ErrorCode::named(name) {
+            ErrorCode::InternalError => format!("`{INTERNAL_ERROR}`, sent as `{name}`"),
+            _ => format!("`{name}`"),
+        };
+        writeln!(page, "| {name} | {status} | {cause} | {remedy} |").expect("a text grows");
     }
     page.push_str(REFUSALS);
     for Code { name, status, cause, remedy } in OF_REFUSALS {
-        let (status, numbers) = (status.as_u16(), numbers[name].join(", "));
+        let numbers = numbers[name].join(", ");
         writeln!(page, "| `{name}` | {status} | {numbers} | {cause} | {remedy} |")
             .expect("a text grows");
     }

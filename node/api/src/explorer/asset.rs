@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::Uri, response::Response};
+use cairn_api_types::Asset;
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
@@ -15,7 +16,7 @@ use super::{
         Api, ApiState, PathSegment,
         error::ApiError,
         v2::{
-            assets::{self, Asset, AssetTransaction},
+            assets::{self, AssetTransaction},
             owners::Owners,
             parameters::QueryParameters,
             unspent,
@@ -53,7 +54,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
         let Some((create, (steps, next))) = assets::made(query, &id, to)?.zip(steps) else {
             return Ok(At { height: to, found: None });
         };
-        let (asset, _) = Asset::at(query, create, None)?;
+        let (asset, _) = assets::created_at(query, create, None)?;
         let owners = after.is_none().then(|| owners(query, &asset, from, to)).transpose()?;
         let title = data::title(&asset.data).unwrap_or_else(|| "Asset".to_owned());
         let content = content(&title, &asset, owners, (&steps, next));

@@ -4,7 +4,7 @@ use cairn_base::text::is_disruptive;
 use cairn_ledger::json::{self, Spelling, Strictness, Value};
 use maud::{Markup, html};
 
-use super::super::v2::stored::Raw;
+use cairn_api_types::Raw;
 
 /// Longer texts are folded.
 const TEXT_CHARS_MAX: usize = 300;

@@ -67,7 +67,7 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
     let height = newest(api).await?;
     let (shared, words) = (Arc::clone(api), asked.clone());
     let search = tokio::task::spawn_blocking(move || results(&shared, &words, height));
-    let found = search.await.map_err(|_| ApiError::Trouble("a search was given up".to_owned()))?;
+    let found = search.await.map_err(|_| ApiError::Internal("a search was given up".to_owned()))?;
     let (found, is_complete) = found?;
     let content = html! {
         h1 { "Search" }

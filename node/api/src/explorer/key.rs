@@ -98,7 +98,8 @@ async fn owned(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
             }
         })
     });
-    let content = read.await.map_err(|_| ApiError::Trouble("a read was given up".to_owned()))??;
+    let content =
+        read.await.map_err(|_| ApiError::Internal("a read was given up".to_owned()))??;
     Ok(Page::new(format!("Key {}", layout::shortened(key)), height, content))
 }
 

@@ -6,7 +6,7 @@ use cairn_ledger::{
     block::Place,
     execution::Outcome,
     ids::{Height, TransactionId},
-    transaction::claimed_id,
+    transaction::{Operation, claimed_id},
 };
 use maud::{Markup, html};
 
@@ -20,7 +20,7 @@ use cairn_query::{Query, StoreError};
 /// A committed transaction in a list.
 pub(super) struct Line {
     id: TransactionId,
-    operation: String,
+    operation: Operation,
     asset: TransactionId,
     title: String,
     from: Vec<String>,
@@ -36,7 +36,7 @@ impl Line {
         body: Option<&Arc<[u8]>>,
     ) -> Result<Self, StoreError> {
         let (stored, _) = StoredTransaction::at(query, place, body)?;
-        let (id, asset, operation) = (stored.id, stored.asset(), stored.operation.clone());
+        let (id, asset, operation) = (stored.id, stored.asset(), stored.operation);
         let from = stored.signers();
         let mut to: Vec<String> = Vec::new();
         for key in stored.outputs.iter().flat_map(|output| &output.public_keys) {
@@ -55,7 +55,13 @@ impl Line {
 
     /// Whether the id of the transaction is also that of an asset.
     pub(super) fn creates_asset(&self) -> bool {
-        self.operation == "CREATE"
+        match self.operation {
+            Operation::Create => true,
+            Operation::Transfer
+            | Operation::ValidatorElection
+            | Operation::ChainMigrationElection
+            | Operation::Vote => false,
+        }
     }
 
     pub(super) fn shown(&self) -> Markup {
@@ -63,17 +69,17 @@ impl Line {
         html! {
             li {
                 span.what {
-                    @match operation.as_str() {
-                        "CREATE" | "TRANSFER" => a href={ "/explorer/assets/" (asset) } { bdi { (title) } },
-                        "VOTE" => a href={ "/explorer/transactions/" (asset) } { "Vote in an election" },
-                        _ => a href={ "/explorer/transactions/" (id) } { "Proposal of an election" },
+                    @match operation {
+                        Operation::Create | Operation::Transfer => a href={ "/explorer/assets/" (asset) } { bdi { (title) } },
+                        Operation::Vote => a href={ "/explorer/transactions/" (asset) } { "Vote in an election" },
+                        Operation::ValidatorElection | Operation::ChainMigrationElection => a href={ "/explorer/transactions/" (id) } { "Proposal of an election" },
                     }
                 }
                 span.who {
-                    @match operation.as_str() {
-                        "CREATE" => { "created by " (parties(from)) }
-                        "TRANSFER" => { (parties(from)) " → " (parties(to)) }
-                        _ => (parties(from)),
+                    @match operation {
+                        Operation::Create => { "created by " (parties(from)) }
+                        Operation::Transfer => { (parties(from)) " → " (parties(to)) }
+                        Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => (parties(from)),
                     }
                 }
                 span.when { (layout::time(*time_ms)) " " (layout::transaction(id)) }

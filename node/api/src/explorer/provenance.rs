@@ -8,14 +8,12 @@
 
 use std::collections::HashSet;
 
-use cairn_ledger::ids::TransactionId;
+use cairn_api_types::StepOutput;
+use cairn_ledger::{ids::TransactionId, transaction::Operation};
 use maud::{Markup, html};
 
 use super::{
-    super::v2::{
-        assets::{AssetTransaction, StepOutput},
-        owners::Owners,
-    },
+    super::v2::{assets::AssetTransaction, owners::Owners},
     data,
     layout::{self, PARTIES_MAX},
 };
@@ -67,9 +65,9 @@ impl Drawing {
         let shown: HashSet<TransactionId> = steps.iter().map(|step| step.id).collect();
         let mut drawing = Self { lanes: Default::default(), widest: 1 };
         for step in steps {
-            for output in &step.outputs {
+            for (output, owners) in &step.outputs {
                 if output.spent_by.is_some_and(|by| !shown.contains(&by)) {
-                    let lane = Lane::new(step.id, &output.owners, &output.amount, total);
+                    let lane = Lane::new(step.id, owners, &output.amount, total);
                     drawing.add(lane, None);
                 }
             }
@@ -107,10 +105,10 @@ impl Drawing {
                 self.lanes[at] = None;
             }
         }
-        for input in &step.inputs {
+        for (input, owners) in &step.inputs {
             let Some(output) = &input.fulfills else { continue };
             let amount = input.amount.as_deref().unwrap_or_default();
-            let lane = Lane::new(output.transaction_id, &input.owners, amount, total);
+            let lane = Lane::new(output.transaction_id, owners, amount, total);
             let (colour, width) = (lane.colour.clone(), lane.width);
             if let Some(at) = self.add(lane, Some(here).filter(|here| *here < LANES_MAX)) {
                 let path = format!("M{0} 50C{0} 75 {1} 75 {1} 100v1", x(here), x(at));
@@ -138,7 +136,7 @@ pub(super) fn picture(steps: &[AssetTransaction], total: u128) -> Markup {
                     }
                     div {
                         p.head {
-                            b { @if step.operation == "CREATE" { "Created" } @else { "Transferred" } }
+                            b { (verb(step.operation)) }
                             " " (layout::time(step.decided.time_ms)) ", " (layout::block(step.decided.height))
                             " " (layout::transaction(&step.id))
                         }
@@ -151,6 +149,17 @@ pub(super) fn picture(steps: &[AssetTransaction], total: u128) -> Markup {
     }
 }
 
+/// What a transaction did to its asset. The votes of an election are an asset too.
+fn verb(operation: Operation) -> &'static str {
+    match operation {
+        Operation::Create => "Created",
+        Operation::Transfer
+        | Operation::ValidatorElection
+        | Operation::ChainMigrationElection
+        | Operation::Vote => "Transferred",
+    }
+}
+
 /// Who gave how much to whom in one transaction, with at most so many inputs and outputs. Amounts are left
 /// out of assets with a single share.
 pub(super) fn flow(step: &AssetTransaction, total: u128, most: usize) -> Markup {
@@ -160,15 +169,15 @@ pub(super) fn flow(step: &AssetTransaction, total: u128, most: usize) -> Markup 
     html! {
         div.flow {
             ul {
-                @for input in step.inputs.iter().take(most) {
-                    li { (layout::owners(&input.owners)) (amount(input.amount.as_deref())) }
+                @for (input, owners) in step.inputs.iter().take(most) {
+                    li { (layout::owners(owners)) (amount(input.amount.as_deref())) }
                 }
                 (rest(step.inputs.len(), most, &step.id))
             }
             span.arrow { "→" }
             ul {
-                @for output in step.outputs.iter().take(most) {
-                    li { (layout::owners(&output.owners)) (amount(Some(&output.amount))) (held(output)) }
+                @for (output, owners) in step.outputs.iter().take(most) {
+                    li { (layout::owners(owners)) (amount(Some(&output.amount))) (held(output)) }
                 }
                 (rest(step.outputs.len(), most, &step.id))
             }

@@ -104,7 +104,7 @@ fn content(query: &Query, place: Place) -> Result<Markup, StoreError> {
     let (asset, step) = (stored.asset(), assets::transaction_at(query, place, place.height)?);
     let (shown, rest) = step.outputs.split_at(step.outputs.len().min(layout::PARTIES_MAX));
     Ok(html! {
-        dt { "Operation" } dd { (step.operation) }
+        dt { "Operation" } dd { (step.operation.name()) }
         dt { "Asset" }
         dd {
             @if let Some(title) = lines::title_of(query, &asset, place.height)? { bdi { (title) } br; }
@@ -112,10 +112,10 @@ fn content(query: &Query, place: Place) -> Result<Markup, StoreError> {
         }
         dt { "Outputs" }
         dd {
-            @for output in shown {
+            @for (output, owners) in shown {
                 div {
                     (layout::count(&output.amount, "share", "shares")) " to "
-                    code { (layout::owners_text(&output.owners)) }
+                    code { (layout::owners_text(owners)) }
                 }
             }
             @if !rest.is_empty() { "and " (rest.len()) " more" }

@@ -3,8 +3,11 @@
 use std::sync::Arc;
 
 use axum::{extract::State, response::Response};
+use cairn_api_types::Raw;
 use cairn_base::text::bare;
-use cairn_ledger::{block::Place, ids::TransactionId, refusal::RecordedRefusal};
+use cairn_ledger::{
+    block::Place, ids::TransactionId, refusal::RecordedRefusal, transaction::Operation,
+};
 use maud::{Markup, html};
 
 use super::{
@@ -13,7 +16,7 @@ use super::{
         error::ApiError,
         v2::{
             assets::{self, AssetTransaction},
-            stored::{Raw, StoredTransaction},
+            stored::StoredTransaction,
             transactions::status_of,
         },
     },
@@ -39,8 +42,8 @@ async fn transaction(api: &Arc<Api>, id: &str) -> Result<Page, ApiError> {
             Ok(page(committed.title(), committed.shown()))
         }
         _ if pending => {
-            let trouble = api.status.borrow().no_quorum_because.clone();
-            Ok(page("Waiting", waiting(&id, trouble)))
+            let no_quorum_because = api.status.borrow().no_quorum_because.clone();
+            Ok(page("Waiting", waiting(&id, no_quorum_because)))
         }
         Some(Decision::Refused(place, why)) => {
             let time = api.read(move |query| {
@@ -68,9 +71,12 @@ impl Committed {
         let (stored, _) = StoredTransaction::at(query, place, None)?;
         let asset = stored.asset();
         let title = lines::title_of(query, &asset, place.height)?;
-        let is_election = matches!(stored.operation.as_str(), "VALIDATOR_ELECTION" | "VOTE");
+        let has_result = match stored.operation {
+            Operation::ValidatorElection | Operation::Vote => true,
+            Operation::Create | Operation::Transfer | Operation::ChainMigrationElection => false,
+        };
         Ok(Self {
-            result: is_election.then(|| elections::result(query, &asset)),
+            result: has_result.then(|| elections::result(query, &asset)),
             step: assets::transaction_at(query, place, query.height())?,
             asset,
             asset_title: title.unwrap_or_else(|| layout::shortened(&asset.to_string())),
@@ -80,17 +86,24 @@ impl Committed {
     }
 
     fn title(&self) -> &'static str {
-        match self.step.operation.as_str() {
-            "CREATE" => "Creation of an asset",
-            "TRANSFER" => "Transfer",
-            "VOTE" => "Vote in an election",
-            _ => "Proposal of an election",
+        match self.step.operation {
+            Operation::Create => "Creation of an asset",
+            Operation::Transfer => "Transfer",
+            Operation::Vote => "Vote in an election",
+            Operation::ValidatorElection | Operation::ChainMigrationElection => {
+                "Proposal of an election"
+            }
         }
     }
 
     fn shown(&self) -> Markup {
         let Self { step, asset, asset_title, total, subject, result } = self;
-        let is_asset = matches!(step.operation.as_str(), "CREATE" | "TRANSFER");
+        let is_asset = match step.operation {
+            Operation::Create | Operation::Transfer => true,
+            Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
+                false
+            }
+        };
         html! {
             h1 { (self.title()) }
             (layout::copied(&step.id.to_string()))
@@ -107,7 +120,7 @@ impl Committed {
             @if !is_asset {
                 h2 { "Data" }
                 (data::shown(subject))
-                @if step.operation == "VOTE" { p { a href={ "/explorer/transactions/" (asset) } { "The election" } } }
+                @if step.operation == Operation::Vote { p { a href={ "/explorer/transactions/" (asset) } { "The election" } } }
             }
             h2 { "Metadata" }
             (data::shown(&step.metadata))
@@ -133,13 +146,13 @@ fn receipt(id: &TransactionId) -> Markup {
     }
 }
 
-fn waiting(id: &TransactionId, trouble: Option<String>) -> Markup {
+fn waiting(id: &TransactionId, no_quorum_because: Option<String>) -> Markup {
     html! {
         h1 { "Waiting for a decision" }
         (layout::copied(&id.to_string()))
         p #live {
             "The federation has not decided this transaction yet. "
-            @match trouble {
+            @match no_quorum_because {
                 Some(why) => { "It will when there is a quorum: " (why) "." }
                 None => "That usually takes less than a second.",
             }

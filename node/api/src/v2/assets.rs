@@ -7,105 +7,42 @@ use axum::{
     http::{StatusCode, Uri},
     response::Response,
 };
+use cairn_api_types::{
+    Asset, AssetNow, DecisionTime, Holder, LastTransaction, Page, Raw, Reference, Step, StepInput,
+    StepOutput, schema,
+};
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
+    transaction::Operation,
 };
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::{
     super::{Api, ApiState, PathSegment, at, error::ApiError, json_text},
     cursor::{Cursor, CursorScope},
+    json,
     openapi::{CommonFailures, NotFound},
     owners::Owners,
-    page::{PAGE_BYTES_MAX, Page},
+    page::PAGE_BYTES_MAX,
     parameters::{QueryParameters, stored},
-    respond, schema,
-    stored::{DecisionTime, Raw, Reference, StoredTransaction},
+    respond,
+    stored::{StoredTransaction, decision_time},
     unspent::{self, Unspent},
 };
 use cairn_query::{At, Query, StoreError, Stretch};
 
-/// An asset.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Asset {
-    /// The asset's id, which is the id of the transaction that created it.
-    #[schema(value_type = schema::Id)]
-    pub(crate) id: TransactionId,
-    /// The asset's data. It never changes.
-    #[schema(value_type = schema::FreeForm)]
-    pub(crate) data: Raw,
-    /// The metadata of the transaction that created it.
-    #[schema(value_type = schema::FreeForm)]
-    metadata: Raw,
-    /// Public keys that signed the transaction that created it.
-    #[schema(value_type = Vec<schema::PublicKey>)]
-    pub(crate) issuers: Vec<String>,
-    /// Number of shares. It never changes.
-    #[schema(value_type = schema::Amount)]
-    pub(crate) amount: String,
-    /// Block and time of its creation.
-    pub(crate) created: DecisionTime,
-}
-
-impl Asset {
-    /// The asset that the transaction at `place` created.
-    pub(crate) fn at(
-        query: &Query,
-        place: Place,
-        body: Option<&Arc<[u8]>>,
-    ) -> Result<(Self, usize), StoreError> {
-        let (stored, bytes) = StoredTransaction::at(query, place, body)?;
-        let created = DecisionTime::of(query, place)?;
-        let (id, issuers, amount) = (stored.id, stored.signers(), stored.amount().to_string());
-        let mut stored = stored;
-        let metadata = stored.metadata.take();
-        let asset = Self { id, data: stored.data(), metadata, issuers, amount, created };
-        Ok((asset, bytes.len()))
-    }
-}
-
-/// An asset and its current state.
-#[derive(Debug, Serialize, ToSchema)]
-struct AssetNow {
-    #[serde(flatten)]
-    asset: Asset,
-    /// The latest transaction of the asset, which has its latest metadata.
-    last_transaction: LastTransaction,
-    /// Unspent outputs with shares of the asset, newest first.
-    holders: Vec<Holder>,
-    /// Whether `holders` is complete. It has the outputs of the asset's newest 16 MiB of transactions. Add
-    /// up only a complete list; `/api/v2/outputs?spent=false&asset_id=…` returns all in pages.
-    holders_complete: bool,
-    /// The height at which this is valid.
-    #[schema(value_type = u64)]
-    as_of: Height,
-}
-
-/// The latest transaction of an asset.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct LastTransaction {
-    #[schema(value_type = schema::Id)]
-    id: TransactionId,
-    /// `CREATE` or `TRANSFER`.
-    operation: String,
-    #[schema(value_type = schema::FreeForm)]
-    metadata: Raw,
-    #[serde(flatten)]
-    decided: DecisionTime,
-}
-
-/// An unspent output.
-#[derive(Debug, Serialize, ToSchema)]
-struct Holder {
-    #[serde(flatten)]
-    output: Reference,
-    #[schema(value_type = Vec<schema::PublicKey>)]
-    public_keys: Vec<String>,
-    #[schema(value_type = schema::Amount)]
-    amount: String,
+/// The asset that the transaction at `place` created, and the size of that transaction in bytes.
+pub(crate) fn created_at(
+    query: &Query,
+    place: Place,
+    body: Option<&Arc<[u8]>>,
+) -> Result<(Asset, usize), StoreError> {
+    let (mut stored, bytes) = StoredTransaction::at(query, place, body)?;
+    let created = decision_time(query, place)?;
+    let (id, issuers, amount) = (stored.id, stored.signers(), stored.amount().to_string());
+    let metadata = stored.metadata.take();
+    Ok((Asset { id, data: stored.data(), metadata, issuers, amount, created }, bytes.len()))
 }
 
 /// An asset
@@ -159,15 +96,15 @@ pub(crate) fn made(
 /// An asset and its holders at a height. `None` if there is no such asset.
 fn now(query: &Query, id: &TransactionId, as_of: Height) -> Result<Option<AssetNow>, StoreError> {
     let Some(create) = made(query, id, as_of)? else { return Ok(None) };
-    let (asset, _) = Asset::at(query, create, None)?;
+    let (asset, _) = created_at(query, create, None)?;
     let newest = Stretch { to: as_of, newest_first: true, after: None, most: 1 };
     let place = query.transactions_along(id, &newest)?.first().copied().unwrap_or(create);
     let (last, _) = StoredTransaction::at(query, place, None)?;
     let last_transaction = LastTransaction {
         id: last.id,
-        operation: last.operation,
+        operation: last.operation.into(),
         metadata: last.metadata,
-        decided: DecisionTime::of(query, place)?,
+        decided: decision_time(query, place)?,
     };
     let shares = asset.amount.parse().unwrap_or_default();
     let (outputs, holders_complete) = unspent::of_asset(query, id, shares, as_of)?;
@@ -180,53 +117,30 @@ fn now(query: &Query, id: &TransactionId, as_of: Height) -> Result<Option<AssetN
     Ok(Some(AssetNow { asset, last_transaction, holders, holders_complete, as_of }))
 }
 
-/// A transaction of an asset.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Step)]
+/// A transaction of an asset: a [`Step`], with the conditions of its inputs and outputs.
+#[derive(Debug)]
 pub(crate) struct AssetTransaction {
     /// The transaction's id.
-    #[schema(value_type = schema::Id)]
     pub(crate) id: TransactionId,
-    /// `CREATE` or `TRANSFER`.
-    pub(crate) operation: String,
-    #[serde(flatten)]
+    /// Its operation.
+    pub(crate) operation: Operation,
+    /// Its block and time.
     pub(crate) decided: DecisionTime,
-    #[schema(value_type = schema::FreeForm)]
+    /// Its metadata.
     pub(crate) metadata: Raw,
-    /// The inputs. Those of a CREATE have the keys of the issuers and spend no output.
-    pub(crate) inputs: Vec<StepInput>,
-    /// The outputs, in order.
-    pub(crate) outputs: Vec<StepOutput>,
+    /// Its inputs, each with the owners whose signatures it needed.
+    pub(crate) inputs: Vec<(StepInput, Owners)>,
+    /// Its outputs, each with the owners whose signatures it needs.
+    pub(crate) outputs: Vec<(StepOutput, Owners)>,
 }
 
-/// An input.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct StepInput {
-    #[schema(value_type = Vec<schema::PublicKey>)]
-    owners_before: Vec<String>,
-    /// Whose signatures it needed. Only for pages.
-    #[serde(skip)]
-    pub(crate) owners: Owners,
-    pub(crate) fulfills: Option<Reference>,
-    /// Shares in the output that it spends.
-    #[schema(value_type = Option<schema::Amount>)]
-    pub(crate) amount: Option<String>,
-}
-
-/// An output.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct StepOutput {
-    output_index: u32,
-    #[schema(value_type = Vec<schema::PublicKey>)]
-    public_keys: Vec<String>,
-    #[schema(value_type = schema::Amount)]
-    pub(crate) amount: String,
-    /// Whose signatures it needs. Only for pages.
-    #[serde(skip)]
-    pub(crate) owners: Owners,
-    /// The transaction that spent it at or before `as_of`.
-    #[schema(value_type = Option<schema::Id>)]
-    pub(crate) spent_by: Option<TransactionId>,
+impl From<AssetTransaction> for Step {
+    fn from(transaction: AssetTransaction) -> Self {
+        let AssetTransaction { id, operation, decided, metadata, inputs, outputs } = transaction;
+        let inputs = inputs.into_iter().map(|(input, _)| input).collect();
+        let outputs = outputs.into_iter().map(|(output, _)| output).collect();
+        Self { id, operation: operation.into(), decided, metadata, inputs, outputs }
+    }
 }
 
 /// An asset's provenance
@@ -245,7 +159,7 @@ pub(crate) struct StepOutput {
         ("cursor" = Option<schema::Cursor>, Query, description = "`next_cursor` of the previous page"),
         ("as_of" = Option<u64>, Query, description = "The height of the response; by default the latest"),
     ),
-    responses((status = 200, description = "A page", body = Page<AssetTransaction>), NotFound, CommonFailures),
+    responses((status = 200, description = "A page", body = Page<Step>), NotFound, CommonFailures),
 )]
 pub(super) async fn history(
     State(api): ApiState,
@@ -286,7 +200,8 @@ fn page_of_steps(
     let as_of = stretch.to;
     let Some((items, next)) = transactions_along(query, id, stretch)? else { return Ok(None) };
     let next_cursor = next.map(|last| Cursor { as_of, mark: mark_of(last) }.text(scope));
-    Ok(Some(Page { as_of, items, next_cursor, explain: None }.text()))
+    let items = items.into_iter().map(Step::from).collect();
+    Ok(Some(json(&Page { as_of, items, next_cursor, explain: None })))
 }
 
 /// Transactions of an asset, and the place of the last one if there are more.
@@ -355,7 +270,7 @@ impl PageReader<'_> {
 
     fn step(&mut self, place: Place) -> Result<AssetTransaction, StoreError> {
         let stored = self.read(place)?;
-        let decided = DecisionTime::of(self.query, place)?;
+        let decided = decision_time(self.query, place)?;
         let spenders = self.query.spenders(stored.references(), self.as_of)?;
         let StoredTransaction { id, operation, metadata, inputs, outputs, .. } = stored;
         let mut shown = Vec::with_capacity(inputs.len());
@@ -367,12 +282,12 @@ impl PageReader<'_> {
             let (amount, owners) = spent.unzip();
             let (owners_before, fulfills) = (input.owners_before, input.fulfills);
             let owners = owners.unwrap_or_else(|| Owners::all_of(&owners_before));
-            shown.push(StepInput { owners_before, owners, fulfills, amount });
+            shown.push((StepInput { owners_before, fulfills, amount }, owners));
         }
         let outputs = (0..).zip(outputs).zip(spenders).map(|((output_index, output), spent_by)| {
             let owners = output.owners();
             let (public_keys, amount) = (output.public_keys, output.amount);
-            StepOutput { output_index, public_keys, amount, owners, spent_by }
+            (StepOutput { output_index, public_keys, amount, spent_by }, owners)
         });
         Ok(AssetTransaction {
             id,

@@ -11,6 +11,7 @@ use axum::{
     http::{HeaderMap, StatusCode, Uri, header},
     response::Response,
 };
+use cairn_api_types::{Problem, Report, TransactionStatus, schema};
 use cairn_ledger::{
     ids::{Height, TransactionId},
     refusal::Refusal,
@@ -28,11 +29,10 @@ use super::{
         submission_trace::SubmissionTrace,
         submit::{Wait, submit},
     },
-    openapi::Problem,
     parameters::QueryParameters,
-    respond, schema,
+    respond,
     slices::{self, Form, NotAList},
-    transactions::{Report, alone, status_of},
+    transactions::{alone, status_of},
 };
 use cairn_mempool::SubmitOutcome;
 use cairn_query::Decision;
@@ -186,7 +186,7 @@ async fn take_one(
     let height = api.query.height();
     match submit(api, vec![admitted], wait, submission).await?.pop() {
         None => {
-            let report = Report::new(Some(id), "pending", height);
+            let report = Report::new(Some(id), TransactionStatus::Pending, height);
             Ok(alone(StatusCode::ACCEPTED, report.resubmitted(resubmitted)))
         }
         Some(SubmitOutcome::Committed(place)) => {
@@ -245,18 +245,18 @@ async fn take_many(
                 ..
             }) => already(api, id).await?,
             Item::Rejected(rejected) => {
-                let report = Report::new(rejected.id, "refused", height);
+                let report = Report::new(rejected.id, TransactionStatus::Refused, height);
                 let failure = ApiError::from(rejected);
-                report.because(failure.code(), failure.detail())
+                report.because(failure.reason())
             }
             Item::Contested(id, failure) => {
-                let report = Report::new(Some(id), "refused", height);
-                report.because(failure.code(), failure.detail())
+                let report = Report::new(Some(id), TransactionStatus::Refused, height);
+                report.because(failure.reason())
             }
             Item::Admitted(admitted) => {
                 let id = admitted.id();
                 let report = match outcomes.next() {
-                    None => Report::new(Some(id), "pending", height),
+                    None => Report::new(Some(id), TransactionStatus::Pending, height),
                     Some(outcome) => report(id, outcome, height, api),
                 };
                 report.resubmitted(!sent.insert(id))
@@ -272,7 +272,7 @@ fn report(id: TransactionId, outcome: SubmitOutcome, as_of: Height, api: &Api) -
         SubmitOutcome::Refused(place, why) => Report::refused(id, place, &why, as_of),
         SubmitOutcome::Unknown => {
             let failure = ApiError::undecided(api, id, api.settings.commit_timeout);
-            Report::new(Some(id), "unknown", as_of).because(failure.code(), failure.detail())
+            Report::new(Some(id), TransactionStatus::Unknown, as_of).because(failure.reason())
         }
     }
 }
@@ -295,7 +295,7 @@ async fn already(api: &Arc<Api>, id: TransactionId) -> Result<Report, ApiError> 
         }
         // The state has the transaction, but the index does not have it yet.
         Some(Decision::Refused(..)) | None => {
-            Ok(Report::new(Some(id), "committed", answer.height).resubmitted(true))
+            Ok(Report::new(Some(id), TransactionStatus::Committed, answer.height).resubmitted(true))
         }
     }
 }

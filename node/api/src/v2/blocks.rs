@@ -7,60 +7,39 @@ use axum::{
     http::{StatusCode, Uri},
     response::Response,
 };
+use cairn_api_types::{
+    BlockSummary, CertificateFields, DecidedTransaction, HeaderFields, Page, ProvenHeader, Reason,
+    SignatureFields, TransactionStatus, WholeBlock, schema,
+};
 use cairn_ledger::{
     block::{Block, Header},
     execution::Outcome,
     genesis::Genesis,
-    ids::{BlockId, ChainId, Hash, Height, Position, PublicKey, TransactionId},
+    ids::Height,
     json::{self, Strictness},
     recovery::is_recovery,
     transaction::claimed_id,
     vote::{VoteKind, vote_sign_bytes},
 };
-use serde::Serialize;
-use serde_json::value::RawValue;
-use utoipa::ToSchema;
 
 use super::{
     super::{Api, ApiState, PathSegment, at, error::ApiError, json_text},
     cursor::{Cursor, CursorScope},
+    json,
     openapi::{CommonFailures, NotFound},
-    page::Page,
     parameters::{QueryParameters, number, stored},
-    respond, schema,
-    transactions::Reason,
+    respond,
 };
 use cairn_query::{At, Query, StoreError};
 
-/// A summary of a block's header.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = BlockInShort)]
-pub(super) struct BlockSummary {
-    #[schema(value_type = u64)]
-    height: Height,
-    /// The block's id: SHA-256 of its header.
-    #[schema(value_type = schema::Hash)]
-    id: BlockId,
-    /// The block's time by its proposer's clock, in Unix milliseconds.
-    time_ms: u64,
-    /// Name of the validator that first proposed it.
-    proposer: String,
-    /// Number of transactions, including refused ones.
-    transactions: u32,
-    /// Number of committed transactions.
-    committed: u32,
-}
-
-impl BlockSummary {
-    fn of(header: &Header, query: &Query) -> Self {
-        Self {
-            height: header.height,
-            id: header.id(),
-            time_ms: header.time_ms,
-            proposer: name_of(header.proposer, header.height, query),
-            transactions: header.transactions,
-            committed: header.committed,
-        }
+fn summary(header: &Header, query: &Query) -> BlockSummary {
+    BlockSummary {
+        height: header.height,
+        id: header.id(),
+        time_ms: header.time_ms,
+        proposer: name_of(header.proposer, header.height, query),
+        transactions: header.transactions,
+        committed: header.committed,
     }
 }
 
@@ -128,64 +107,27 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     });
     let answer = api.read(move |query| {
         let headers = heights.filter_map(|height| query.header(height).transpose());
-        let items = headers.map(|header| Ok(BlockSummary::of(&header?, query)));
+        let items = headers.map(|header| Ok(summary(&header?, query)));
         let items = items.collect::<Result<Vec<_>, StoreError>>()?;
-        Ok(At { height: as_of, found: Page { as_of, items, next_cursor, explain: None }.text() })
+        Ok(At { height: as_of, found: json(&Page { as_of, items, next_cursor, explain: None }) })
     });
     Ok(at(as_of, json_text(StatusCode::OK, answer.await?.found)))
 }
 
-/// A block with its transactions.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct WholeBlock {
-    /// The block's header.
-    header: HeaderFields,
-    /// The transactions, in order.
-    transactions: Vec<DecidedTransaction>,
-}
-
-/// A transaction of a block, with its outcome.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Decided)]
-pub(super) struct DecidedTransaction {
-    /// The index in the block, from 0.
-    index: u32,
-    /// The transaction's id. For a refused one, the id that it contains, if that can be read.
-    #[schema(value_type = Option<schema::Id>)]
-    id: Option<TransactionId>,
-    /// `committed` or `refused`.
-    #[schema(pattern = "^(committed|refused)$")]
-    status: &'static str,
-    /// Why it was refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    reason: Option<Reason>,
-    /// The transaction, byte for byte as it was submitted.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<serde_json::Value>, nullable = false)]
-    transaction: Option<Box<RawValue>>,
-    /// The bytes of a refused transaction that is not JSON.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<schema::Hex>, nullable = false)]
-    bytes: Option<String>,
-}
-
-impl DecidedTransaction {
-    fn of(index: u32, bytes: &[u8], outcome: &Outcome) -> Self {
-        // A refused transaction may be JSON that is nested more deeply than clients can parse.
-        let is_json = match outcome {
-            Outcome::Committed => true,
-            Outcome::Refused(_) => json::parse(bytes, Strictness::Lenient).is_ok(),
-        };
-        let text = is_json.then(|| serde_json::from_slice(bytes).ok()).flatten();
-        let (status, reason) = match outcome {
-            Outcome::Committed => ("committed", None),
-            Outcome::Refused(why) => ("refused", Some(Reason::of(why))),
-        };
-        let bytes_shown = text.is_none().then(|| hex::encode(bytes));
-        let id = claimed_id(bytes);
-        Self { index, id, status, reason, transaction: text, bytes: bytes_shown }
-    }
+fn decided_transaction(index: u32, bytes: &[u8], outcome: &Outcome) -> DecidedTransaction {
+    // A refused transaction may be JSON that is nested more deeply than clients can parse.
+    let is_json = match outcome {
+        Outcome::Committed => true,
+        Outcome::Refused(_) => json::parse(bytes, Strictness::Lenient).is_ok(),
+    };
+    let text = is_json.then(|| serde_json::from_slice(bytes).ok()).flatten();
+    let (status, reason) = match outcome {
+        Outcome::Committed => (TransactionStatus::Committed, None),
+        Outcome::Refused(why) => (TransactionStatus::Refused, Some(Reason::of(why))),
+    };
+    let bytes_shown = text.is_none().then(|| hex::encode(bytes));
+    let id = claimed_id(bytes);
+    DecidedTransaction { index, id, status, reason, transaction: text, bytes: bytes_shown }
 }
 
 /// A block
@@ -208,17 +150,13 @@ pub(super) async fn one(
     respond(
         block(&api, &height, &uri, |block, query| {
             let pairs = (0..).zip(block.body.iter().zip(&block.outcomes));
-            let decided = pairs
-                .map(|(index, (bytes, outcome))| DecidedTransaction::of(index, bytes, outcome));
-            let header = HeaderFields::of(&block.header, query);
-            text(&WholeBlock { header, transactions: decided.collect() })
+            let decided =
+                pairs.map(|(index, (bytes, outcome))| decided_transaction(index, bytes, outcome));
+            let header = header_fields(&block.header, query);
+            json(&WholeBlock { header, transactions: decided.collect() })
         })
         .await,
     )
-}
-
-fn text(answer: &impl Serialize) -> String {
-    serde_json::to_string(answer).expect("text keys and plain fields always serialise")
 }
 
 async fn block(
@@ -238,110 +176,25 @@ async fn block(
     Ok(at(answer.height, json_text(StatusCode::OK, text)))
 }
 
-/// All fields of a header.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct HeaderFields {
-    /// The block's id: SHA-256 of the header's bytes.
-    #[schema(value_type = schema::Hash)]
-    id: BlockId,
-    /// The chain's id: hash of its genesis record.
-    #[schema(value_type = schema::Hash)]
-    chain_id: ChainId,
-    #[schema(value_type = u64)]
-    height: Height,
-    /// The id of the previous block; for the first block, the chain's id.
-    #[schema(value_type = schema::Hash)]
-    parent: BlockId,
-    /// The block's time by its proposer's clock, in Unix milliseconds.
-    time_ms: u64,
-    /// Name of the validator that first proposed it.
-    proposer: String,
-    /// The proposer's index in the list of validators.
-    proposer_index: u16,
-    /// The block contains the part of the ordered log after this position …
-    #[schema(value_type = u64)]
-    order_from: Position,
-    /// … up to and including this one.
-    #[schema(value_type = u64)]
-    order_to: Position,
-    /// Number of transactions, including refused ones.
-    transactions: u32,
-    /// Number of committed transactions.
-    committed: u32,
-    /// Merkle root over all transactions and their outcomes.
-    #[schema(value_type = schema::Hash)]
-    outcomes_root: Hash,
-    /// Hash of the state after the previous block.
-    #[schema(value_type = schema::Hash)]
-    state_root: Hash,
-    /// `true` for a block with which the members continued the chain after the loss of a quorum. Its
-    /// signatures are made with member keys.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[schema(nullable = false, required = false)]
-    recovery: bool,
-}
-
-impl HeaderFields {
-    fn of(header: &Header, query: &Query) -> Self {
-        let Header { chain, height, parent, time_ms, proposer, order_from, order_to, .. } = *header;
-        let Header { transactions, committed, outcomes_root, state_root, .. } = *header;
-        Self {
-            id: header.id(),
-            chain_id: chain,
-            height,
-            parent,
-            time_ms,
-            proposer: name_of(proposer, height, query),
-            proposer_index: proposer,
-            order_from,
-            order_to,
-            transactions,
-            committed,
-            outcomes_root,
-            state_root,
-            recovery: is_recovery(header),
-        }
+fn header_fields(header: &Header, query: &Query) -> HeaderFields {
+    let Header { chain, height, parent, time_ms, proposer, order_from, order_to, .. } = *header;
+    let Header { transactions, committed, outcomes_root, state_root, .. } = *header;
+    HeaderFields {
+        id: header.id(),
+        chain_id: chain,
+        height,
+        parent,
+        time_ms,
+        proposer: name_of(proposer, height, query),
+        proposer_index: proposer,
+        order_from,
+        order_to,
+        transactions,
+        committed,
+        outcomes_root,
+        state_root,
+        recovery: is_recovery(header),
     }
-}
-
-/// A header and its certificate.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct ProvenHeader {
-    header: HeaderFields,
-    /// The header's bytes; their SHA-256 is the block's id.
-    #[schema(value_type = schema::Hex)]
-    header_bytes: String,
-    /// The certificate.
-    certificate: CertificateFields,
-}
-
-/// Signatures of more than two thirds of the voting power.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct CertificateFields {
-    /// The round in which the block was decided.
-    round: u32,
-    /// The bytes that all signatures cover: a vote for this block in this round.
-    #[schema(value_type = schema::Hex)]
-    signed_bytes: String,
-    /// The signatures, in the order of the list of validators.
-    signatures: Vec<SignatureFields>,
-}
-
-/// One validator's signature.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct SignatureFields {
-    /// The validator's name.
-    validator: String,
-    /// The validator's index in the list of validators.
-    index: u16,
-    /// The key of the signature; in a recovery the member key.
-    #[schema(value_type = schema::PublicKey)]
-    consensus_key: PublicKey,
-    /// The validator's voting power.
-    power: u64,
-    /// An ed25519 signature of 64 bytes.
-    #[schema(value_type = schema::Hex)]
-    signature: String,
 }
 
 /// A block's header with its certificate
@@ -362,7 +215,7 @@ pub(super) async fn header(
     PathSegment(height): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(block(&api, &height, &uri, |block, query| text(&proven(block, query))).await)
+    respond(block(&api, &height, &uri, |block, query| json(&proven(block, query))).await)
 }
 
 fn proven(block: &Block, query: &Query) -> ProvenHeader {
@@ -391,5 +244,5 @@ fn proven(block: &Block, query: &Query) -> ProvenHeader {
         signatures: signatures.collect(),
     };
     let header_bytes = hex::encode(header.encode());
-    ProvenHeader { header: HeaderFields::of(header, query), header_bytes, certificate }
+    ProvenHeader { header: header_fields(header, query), header_bytes, certificate }
 }

@@ -1,6 +1,6 @@
 //! Routes for the validators, the status of this validator, and the list of routes.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Json,
@@ -8,53 +8,18 @@ use axum::{
     http::Uri,
     response::{IntoResponse, Response},
 };
-use cairn_base::clock::Stopwatch;
-use cairn_ledger::{
-    genesis::Validator,
-    ids::{Height, PublicKey, TransactionId},
-    quorum::least_quorum,
+use cairn_api_types::{
+    ElectionFields, Elections, Links, Status, ValidatorFields, Validators, Versions,
 };
-use serde::Serialize;
-use utoipa::ToSchema;
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{ids::Height, quorum::least_quorum};
 
 use super::{
     super::{Api, ApiState, NodeStatus, at, error::ApiError},
     openapi::CommonFailures,
     parameters::{QueryParameters, stored},
-    respond, schema,
+    respond,
 };
-
-/// The validators of a block.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Validators {
-    /// The block's height.
-    #[schema(value_type = u64)]
-    height: Height,
-    /// Their total voting power.
-    total_power: u64,
-    /// The voting power that a certificate needs: more than two thirds.
-    quorum: u64,
-    /// The validators, in the order that certificates use.
-    validators: Vec<ValidatorFields>,
-    /// The addresses that elections have given them, by name. Only without the parameter `height`.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    addresses: BTreeMap<String, String>,
-}
-
-/// A validator.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct ValidatorFields {
-    /// Its name, unique in the chain.
-    name: String,
-    /// The key for proposals and votes.
-    #[schema(value_type = schema::PublicKey)]
-    consensus_key: PublicKey,
-    /// The key that identifies it to its peers.
-    #[schema(value_type = schema::PublicKey)]
-    member_key: PublicKey,
-    /// Its voting power.
-    power: u64,
-}
 
 /// Validators
 ///
@@ -93,34 +58,6 @@ async fn who_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let answer =
         Validators { height, total_power, quorum, validators: fields.collect(), addresses };
     Ok(at(api.query.height(), Json(answer)))
-}
-
-/// The open elections.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Elections {
-    /// Total voting power.
-    total_power: u64,
-    /// The voting power with which an election concludes: more than two thirds.
-    quorum: u64,
-    /// The elections, oldest first.
-    elections: Vec<ElectionFields>,
-}
-
-/// An election that can still conclude.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct ElectionFields {
-    /// Id of its transaction.
-    #[schema(value_type = schema::Hash)]
-    id: TransactionId,
-    /// Member key of the validator that proposed it.
-    #[schema(value_type = schema::PublicKey)]
-    proposer: PublicKey,
-    /// The validator as it will be; its power is 0 if it will be removed.
-    validator: ValidatorFields,
-    /// Where other validators connect to it; empty if only their configuration says so.
-    address: String,
-    /// Voting power of the votes for it.
-    votes: u64,
 }
 
 /// Elections
@@ -170,101 +107,6 @@ pub(super) async fn followed(api: &Arc<Api>) -> Result<Height, ApiError> {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     Ok(height)
-}
-
-impl ValidatorFields {
-    fn of(validator: &Validator) -> Self {
-        Self {
-            name: validator.name.clone(),
-            consensus_key: validator.consensus_key,
-            member_key: validator.member_key,
-            power: validator.power,
-        }
-    }
-}
-
-/// The status of a validator.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Status {
-    /// The chain's id: hash of its genesis record.
-    #[schema(value_type = schema::Hash)]
-    chain_id: String,
-    /// The chain's name.
-    chain: String,
-    /// The protocol of the next block.
-    protocol: u16,
-    /// Heights of the blocks with which the chain continued after the loss of a quorum.
-    recoveries: Vec<u64>,
-    /// Why a change of the validators or of the protocol that this validator's member wants cannot go
-    /// on.
-    no_election_because: Option<String>,
-    /// The consensus keys of the connected peers that are no validators, by name.
-    #[schema(value_type = BTreeMap<String, schema::PublicKey>)]
-    joining: BTreeMap<String, PublicKey>,
-    /// Name of this validator.
-    validator: String,
-    /// Height of the last stored block; 0 before the first.
-    #[schema(value_type = u64)]
-    height: Height,
-    /// Id of the last stored block; before the first, the chain's id.
-    #[schema(value_type = schema::Hash)]
-    block_id: String,
-    /// Time of the last stored block in Unix milliseconds; 0 before the first.
-    time_ms: u64,
-    /// Names of the connected validators.
-    peers: Vec<String>,
-    /// How many blocks this validator is behind the best peer.
-    lag: u64,
-    /// Whether `lag` is reliable. If false, so many validators are disconnected that they may have
-    /// decided more blocks.
-    lag_known: bool,
-    /// Whether it serves requests and is not far behind its peers.
-    ready: bool,
-    /// Why it is not ready.
-    not_ready_because: Option<String>,
-    /// Why it takes no transactions and serves reads only; null if it takes them.
-    reads_only_because: Option<String>,
-    /// Whether it votes: it may use its key and takes part in consensus.
-    voting: bool,
-    /// Why it does not vote.
-    not_voting_because: Option<String>,
-    /// Whether the federation can decide blocks, as seen from here: the reachable validators that
-    /// vote have enough voting power, and the leader of the log is reachable.
-    quorum: bool,
-    /// Why there is no quorum.
-    no_quorum_because: Option<String>,
-    /// How many of the voting validators may fail before the quorum is lost; -1 without a quorum.
-    quorum_margin: i64,
-    /// Names of the reachable validators that vote, including this one.
-    voting_validators: Vec<String>,
-    /// Whether this validator leads the log.
-    leads: bool,
-    /// Round of the height that is being decided.
-    round: u32,
-    /// Role, leader and term of the ordered log, in one line.
-    order: String,
-    /// Offset of this machine's clock from the median of its peers' clocks, in milliseconds;
-    /// negative if it is behind, null while no peer reports its time.
-    clock_offset_ms: Option<i64>,
-    /// Height up to which the search index has the blocks. Searches fail while it is checked or
-    /// built.
-    #[schema(value_type = u64)]
-    search_height: Height,
-    /// Number of transactions that are pending here.
-    pending: usize,
-    /// Versions of the validator and its APIs.
-    versions: Versions,
-}
-
-/// Versions of the validator and its APIs.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Versions {
-    /// The version of Cairn.
-    cairn: String,
-    /// The served versions of the API.
-    api: Vec<&'static str>,
-    /// The version of BigchainDB with the same API as v1.
-    bigchaindb: &'static str,
 }
 
 /// Status
@@ -327,26 +169,11 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         pending: api.mempool.waiting(),
         versions: Versions {
             cairn: version,
-            api: vec!["1", "2"],
-            bigchaindb: super::super::v1::UPSTREAM_VERSION,
+            api: vec!["1".to_owned(), "2".to_owned()],
+            bigchaindb: super::super::v1::UPSTREAM_VERSION.to_owned(),
         },
     };
     Ok(at(tip.height, Json(answer)))
-}
-
-/// The routes of the API.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Links {
-    assets: &'static str,
-    blocks: &'static str,
-    /// An interactive page with this documentation.
-    docs: &'static str,
-    headers: &'static str,
-    openapi: &'static str,
-    outputs: &'static str,
-    status: &'static str,
-    transactions: &'static str,
-    validators: &'static str,
 }
 
 /// Routes
@@ -364,15 +191,15 @@ pub(super) async fn index(State(api): ApiState, uri: Uri) -> Response {
         return failure.v2();
     }
     Json(Links {
-        assets: "/api/v2/assets",
-        blocks: "/api/v2/blocks",
-        docs: "/api/v2/docs/",
-        headers: "/api/v2/headers/{height}",
-        openapi: "/api/v2/openapi.json",
-        outputs: "/api/v2/outputs",
-        status: "/api/v2/status",
-        transactions: "/api/v2/transactions",
-        validators: "/api/v2/validators",
+        assets: "/api/v2/assets".to_owned(),
+        blocks: "/api/v2/blocks".to_owned(),
+        docs: "/api/v2/docs/".to_owned(),
+        headers: "/api/v2/headers/{height}".to_owned(),
+        openapi: "/api/v2/openapi.json".to_owned(),
+        outputs: "/api/v2/outputs".to_owned(),
+        status: "/api/v2/status".to_owned(),
+        transactions: "/api/v2/transactions".to_owned(),
+        validators: "/api/v2/validators".to_owned(),
     })
     .into_response()
 }

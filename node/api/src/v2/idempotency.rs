@@ -7,6 +7,7 @@ use axum::{
     http::Uri,
     response::Response,
 };
+use cairn_api_types::{Report, schema};
 use cairn_base::text::bare;
 use cairn_ledger::idempotency::IdempotencyKey;
 
@@ -14,8 +15,8 @@ use super::{
     super::{Api, ApiState, error::ApiError},
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
-    respond, schema,
-    transactions::{Report, report_of},
+    respond,
+    transactions::report_of,
 };
 
 /// The transaction of an idempotency key

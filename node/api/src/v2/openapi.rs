@@ -10,57 +10,16 @@ use axum::{
     http::{HeaderName, StatusCode, Uri, header},
     response::{IntoResponse, Response},
 };
-use serde::Serialize;
+use cairn_api_types::{Problem, codes};
 use serde_json::{Value, json};
-use utoipa::{IntoResponses, OpenApi, ToSchema};
+use utoipa::{IntoResponses, OpenApi};
 
 use super::{
-    super::{ApiState, PathSegment, codes, error::ApiError},
+    super::{ApiState, PathSegment, error::ApiError},
     assets, batch, blocks, federation, idempotency,
     parameters::QueryParameters,
-    receipts, schema, select, stream, transactions,
+    receipts, select, stream, transactions,
 };
-
-/// A problem (RFC 9457).
-#[derive(Serialize, ToSchema)]
-#[schema(example = json!({
-    "type": "about:blank", "title": "Service Unavailable",
-    "cause": "This validator has not stored the requested height yet", "status": 503, "code": "HEIGHT_NOT_REACHED",
-    "detail": "height 12 is not stored here yet: this validator stands at 9",
-    "request_id": "5d0bd0e0f3a6c1b2", "wanted_height": 12, "height": 9,
-}))]
-pub(super) struct Problem {
-    /// Always `about:blank`; `code` identifies the problem.
-    r#type: String,
-    /// The name of the HTTP status.
-    title: String,
-    /// A short description of the code.
-    cause: String,
-    /// The HTTP status.
-    status: u16,
-    /// A stable code, on which programs may rely.
-    code: String,
-    /// What is wrong with this request, and which values are valid.
-    detail: String,
-    /// The id of the request in the validator's log.
-    request_id: String,
-    /// `unknown` if the transaction may still be committed.
-    #[schema(nullable = false)]
-    outcome: Option<String>,
-    /// The transaction's id.
-    #[schema(value_type = Option<schema::Id>, nullable = false)]
-    id: Option<String>,
-    /// The committed transaction that spent an input. A refusal by a block lacks it; the response to the
-    /// same transaction, sent again, has it.
-    #[schema(value_type = Option<schema::Id>, nullable = false)]
-    spent_by: Option<String>,
-    /// The requested height, which is not stored yet.
-    #[schema(nullable = false)]
-    wanted_height: Option<u64>,
-    /// The height of this validator.
-    #[schema(nullable = false)]
-    height: Option<u64>,
-}
 
 /// It does not exist.
 #[derive(IntoResponses)]
@@ -81,7 +40,7 @@ pub(super) enum CommonFailures {
     TooMany(Problem),
     /// This validator cannot read its store.
     #[response(status = 500, content_type = "application/problem+json")]
-    Trouble(Problem),
+    Internal(Problem),
     /// The requested height is not stored here yet, or the validator stops. Retry after the time in
     /// `Retry-After`, or use another validator.
     #[response(status = 503, content_type = "application/problem+json")]
@@ -258,7 +217,7 @@ fn file(path: &str) -> Response {
     let file = match utoipa_swagger_ui::serve(path, Arc::clone(&CONFIG)) {
         Ok(Some(file)) => file,
         Ok(None) => return ApiError::NotFound.v2(),
-        Err(error) => return ApiError::Trouble(error.to_string()).v2(),
+        Err(error) => return ApiError::Internal(error.to_string()).v2(),
     };
     let headers = [
         (header::CONTENT_TYPE, file.content_type.as_str()),

@@ -221,7 +221,7 @@ mod tests {
             ("filter=a%00b",              Err("PARAM_INVALID"), "NUL"),
         ];
         for (query, wanted, why) in table {
-            let read = of(query).map(|_| ()).map_err(|failure| failure.code());
+            let read = of(query).map(|_| ()).map_err(|failure| failure.description().name);
             assert_eq!(read, wanted, "{why}: {query}");
         }
         assert_eq!(of("filter=a%20b+c%2b").unwrap().text("filter"), Some("a b c+"));

@@ -12,130 +12,49 @@ use axum::{
     http::{HeaderMap, StatusCode, Uri, header},
     response::Response,
 };
+use cairn_api_types::{Fault, Problem, Proof, Recovery, Refusal, TransactionStatus, Verdict};
 use cairn_ledger::{
     block::Place,
     ids::{BlockId, ChainId, Height, TransactionId},
 };
 use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::{
     super::{Api, ApiState, at, error::ApiError, json_text},
     federation::followed,
-    openapi::{CommonFailures, NotFound, Problem},
+    openapi::{CommonFailures, NotFound},
     parameters::{QueryParameters, number, stored},
     respond,
 };
 use cairn_query::{At, Query};
 
-/// The result of the verification.
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(untagged)]
-pub(super) enum Verdict {
-    /// The receipt is valid.
-    Valid(Proof),
-    /// The receipt is invalid.
-    Invalid(Fault),
-}
-
-/// The content of a valid receipt.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Proof {
-    /// `true`
-    valid: bool,
-    /// The chain's name.
-    chain: String,
-    /// The hash of the chain's genesis.
-    #[schema(value_type = String, example = "8f4c…")]
-    chain_id: ChainId,
-    /// The transaction's id; null for a refused transaction that is too malformed to have one.
-    #[schema(value_type = Option<String>)]
-    transaction_id: Option<TransactionId>,
-    /// `committed` or `refused`.
-    outcome: &'static str,
-    /// Why it was refused; null if it was committed.
-    refusal: Option<Refusal>,
-    /// The height of its block.
-    height: u64,
-    /// The transaction's index in the block, from 0.
-    index: u32,
-    /// The hash of the block's header.
-    #[schema(value_type = String)]
-    block_id: BlockId,
-    /// The block's time in Unix milliseconds.
-    time_ms: u64,
-    /// Names of the validators that signed.
-    signers: Vec<String>,
-    /// Their total voting power.
-    signed_power: u64,
-    /// The voting power of all validators.
-    total_power: u64,
-    /// The recoveries up to the block, oldest first; missing if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    recoveries: Vec<Recovery>,
-}
-
-/// A block with which the members continued the chain after the loss of a quorum.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Recovery {
-    /// Its height.
-    height: u64,
-    /// The hash of its header.
-    #[schema(value_type = String)]
-    block_id: BlockId,
-}
-
-/// The reason of a refusal, as recorded in the block.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = RecordedRefusal)]
-pub(super) struct Refusal {
-    /// The stable number of the reason.
-    number: u16,
-    /// The reason as text.
-    text: String,
-}
-
-/// Why a receipt is invalid.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Fault {
-    /// `false`
-    valid: bool,
-    /// The invalid field.
-    #[schema(example = "receipt.certificate.signatures[1].signature")]
-    field: String,
-    /// What is wrong with it, and which values are valid.
-    reason: String,
-}
-
-impl From<Proven> for Proof {
-    fn from(proven: Proven) -> Self {
-        let Proven { chain, chain_id, transaction_id, outcome, height, index, .. } = proven;
-        let Proven { block_id, time_ms, signers, signed_power, total_power, .. } = proven;
-        let recoveries = proven.recoveries.iter();
-        let recoveries =
-            recoveries.map(|it| Recovery { height: it.height, block_id: BlockId(it.block_id) });
-        let (outcome, refusal) = match outcome {
-            Outcome::Committed => ("committed", None),
-            Outcome::Refused { number, text } => ("refused", Some(Refusal { number, text })),
-        };
-        Self {
-            valid: true,
-            chain,
-            chain_id: ChainId(chain_id),
-            transaction_id: transaction_id.map(TransactionId),
-            outcome,
-            refusal,
-            height,
-            index,
-            block_id: BlockId(block_id),
-            time_ms,
-            signers,
-            signed_power,
-            total_power,
-            recoveries: recoveries.collect(),
+fn proof(proven: Proven) -> Proof {
+    let Proven { chain, chain_id, transaction_id, outcome, height, index, .. } = proven;
+    let Proven { block_id, time_ms, signers, signed_power, total_power, .. } = proven;
+    let recoveries = proven.recoveries.iter();
+    let recoveries =
+        recoveries.map(|it| Recovery { height: it.height, block_id: BlockId(it.block_id) });
+    let (outcome, refusal) = match outcome {
+        Outcome::Committed => (TransactionStatus::Committed, None),
+        Outcome::Refused { number, text } => {
+            (TransactionStatus::Refused, Some(Refusal { number, text }))
         }
+    };
+    Proof {
+        valid: true,
+        chain,
+        chain_id: ChainId(chain_id),
+        transaction_id: transaction_id.map(TransactionId),
+        outcome,
+        refusal,
+        height,
+        index,
+        block_id: BlockId(block_id),
+        time_ms,
+        signers,
+        signed_power,
+        total_power,
+        recoveries: recoveries.collect(),
     }
 }
 
@@ -260,8 +179,8 @@ async fn judge(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
         Ok(At { height: query.height(), found })
     });
     let At { height, found } = answer.await?;
-    let verdict = match found.map_err(|error| ApiError::Trouble(error.to_string()))? {
-        Ok(proven) => Verdict::Valid(proven.into()),
+    let verdict = match found.map_err(|error| ApiError::Internal(error.to_string()))? {
+        Ok(proven) => Verdict::Valid(proof(proven)),
         Err(VerifyError::Syntax { why, .. }) => return Err(ApiError::ReceiptSyntax(why)),
         Err(VerifyError::Field { field, wanted }) => {
             Verdict::Invalid(Fault { valid: false, field, reason: wanted })

@@ -7,51 +7,24 @@ use axum::{
     http::{StatusCode, Uri},
     response::Response,
 };
-use cairn_ledger::ids::{Height, TransactionId};
+use cairn_api_types::{Asset, Explain, Output, Page, Reference, schema};
+use cairn_ledger::ids::Height;
 use serde::Serialize;
-use serde_json::value::RawValue;
-use utoipa::ToSchema;
 
 use super::{
     super::{Api, ApiState, at, error::ApiError, json_text},
-    assets::Asset,
+    assets::created_at,
     cursor::{Cursor, CursorScope},
+    json,
     openapi::CommonFailures,
-    page::{PAGE_BYTES_MAX, Page},
+    page::PAGE_BYTES_MAX,
     parameters::{QueryParameters, searchable, stored},
-    respond, schema,
-    stored::{DecisionTime, Raw, Reference, StoredTransaction},
+    respond,
+    stored::{StoredTransaction, decision_time},
 };
 use cairn_query::{Query, StoreError};
 use cairn_search as search;
-use cairn_search::{Filter, Mark, Path, Row, Rows, SearchError, Selection, SortBy};
-
-/// An output.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Output {
-    #[serde(flatten)]
-    output: Reference,
-    /// The id of the asset whose shares it holds.
-    #[schema(value_type = schema::Id)]
-    asset_id: TransactionId,
-    /// Number of shares.
-    #[schema(value_type = schema::Amount)]
-    amount: String,
-    /// Public keys of its owners.
-    #[schema(value_type = Vec<schema::PublicKey>)]
-    public_keys: Vec<String>,
-    /// The condition that a spending transaction must fulfil, as in the transaction.
-    #[schema(value_type = Object)]
-    condition: Box<RawValue>,
-    /// The metadata of the transaction that created it.
-    #[schema(value_type = schema::FreeForm)]
-    metadata: Raw,
-    /// Block and time of its creation.
-    created: DecisionTime,
-    /// The transaction that spent it at or before `as_of`.
-    #[schema(value_type = Option<schema::Id>)]
-    spent_by: Option<TransactionId>,
-}
+use cairn_search::{Explained, Filter, Mark, Path, Row, Rows, SearchError, Selection, SortBy};
 
 /// Find assets
 ///
@@ -79,7 +52,7 @@ pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
 }
 
 fn asset_at(query: &Query, row: &Row) -> Result<(Asset, Size), StoreError> {
-    let (asset, read) = Asset::at(query, row.place, row.body.as_ref())?;
+    let (asset, read) = created_at(query, row.place, row.body.as_ref())?;
     Ok((asset, Size { read, shown: read }))
 }
 
@@ -123,7 +96,7 @@ pub(crate) async fn outputs(State(api): ApiState, uri: Uri) -> Response {
 
 fn output_at(query: &Query, row: &Row) -> Result<(Output, Size), StoreError> {
     let (stored, bytes) = StoredTransaction::at(query, row.place, row.body.as_ref())?;
-    let created = DecisionTime::of(query, row.place)?;
+    let created = decision_time(query, row.place)?;
     let output_index = row.output.unwrap_or_default();
     let (asset_id, metadata) = (stored.asset(), stored.metadata);
     let output = stored.outputs.into_iter().nth(output_index as usize);
@@ -183,7 +156,7 @@ async fn page<T: Serialize + 'static>(
     let shared = Arc::clone(api);
     let read = move || PageReader { api: &shared, scope, explain, show }.page(selection);
     let text = tokio::task::spawn_blocking(read).await;
-    let text = text.map_err(|_| ApiError::Trouble("a search was given up".to_owned()))??;
+    let text = text.map_err(|_| ApiError::Internal("a search was given up".to_owned()))??;
     Ok(at(as_of, json_text(StatusCode::OK, text)))
 }
 
@@ -278,7 +251,8 @@ impl<T: Serialize> PageReader<'_, T> {
         }
         let as_of = selection.as_of;
         let next = page.next.map(|Mark(mark)| Cursor { as_of, mark }.text(&self.scope));
-        let explain = self.explain.then_some(page.explained);
-        Ok(Page { as_of, items, next_cursor: next, explain }.text())
+        let Explained { index, steps, examined } = page.explained;
+        let explain = self.explain.then(|| Explain { index: index.to_owned(), steps, examined });
+        Ok(json(&Page { as_of, items, next_cursor: next, explain }))
     }
 }

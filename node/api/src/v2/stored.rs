@@ -3,25 +3,24 @@
 
 use std::sync::Arc;
 
+use cairn_api_types::{DecisionTime, Raw, Reference, operation_named};
 use cairn_ledger::{
     block::Place,
-    ids::{Height, OutputReference, TransactionId},
+    ids::{OutputReference, TransactionId},
+    transaction::Operation,
 };
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::value::RawValue;
-use utoipa::ToSchema;
 
-use super::{owners::Owners, schema};
+use super::owners::Owners;
 use cairn_query::{Query, StoreError, unreadable};
-
-/// JSON text as submitted; `None` for `null`.
-pub(crate) type Raw = Option<Box<RawValue>>;
 
 /// The parts of a committed transaction that responses contain.
 #[derive(Debug, Deserialize)]
 pub(crate) struct StoredTransaction {
     pub(crate) id: TransactionId,
-    pub(crate) operation: String,
+    #[serde(deserialize_with = "operation")]
+    pub(crate) operation: Operation,
     asset: Asset,
     #[serde(default)]
     pub(crate) metadata: Raw,
@@ -41,19 +40,8 @@ struct Asset {
 #[derive(Debug, Deserialize)]
 pub(crate) struct Input {
     pub(crate) owners_before: Vec<String>,
+    #[serde(default, deserialize_with = "reference")]
     pub(crate) fulfills: Option<Reference>,
-}
-
-/// A reference to an output.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
-#[schema(as = OutputReference)]
-pub(crate) struct Reference {
-    /// The transaction that created the output.
-    #[schema(value_type = schema::Id)]
-    pub(crate) transaction_id: TransactionId,
-    /// The index of the output in that transaction, from 0.
-    #[serde(deserialize_with = "index")]
-    pub(crate) output_index: u32,
 }
 
 /// An output and its owners.
@@ -64,11 +52,23 @@ pub(crate) struct Output {
     pub(crate) condition: Box<RawValue>,
 }
 
+fn operation<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Operation, D::Error> {
+    let name = String::deserialize(deserializer)?;
+    operation_named(&name).ok_or_else(|| D::Error::custom(format!("unknown operation {name}")))
+}
+
 /// BigchainDB accepts the index `-0`, which serde parses as a float.
-fn index<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
-    let text = Box::<RawValue>::deserialize(deserializer)?;
-    let digits = text.get().strip_prefix("-0").map_or(text.get(), |_| "0");
-    digits.parse().map_err(serde::de::Error::custom)
+fn reference<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Reference>, D::Error> {
+    #[derive(Deserialize)]
+    struct Written {
+        transaction_id: TransactionId,
+        output_index: Box<RawValue>,
+    }
+    let Some(written) = Option::<Written>::deserialize(deserializer)? else { return Ok(None) };
+    let index = written.output_index.get();
+    let digits = if index.starts_with("-0") { "0" } else { index };
+    let output_index = digits.parse().map_err(D::Error::custom)?;
+    Ok(Some(Reference { transaction_id: written.transaction_id, output_index }))
 }
 
 impl StoredTransaction {
@@ -136,29 +136,16 @@ impl Output {
     }
 }
 
-/// The place and time of a decision.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[schema(as = Moment)]
-pub(crate) struct DecisionTime {
-    /// The block's height.
-    #[schema(value_type = u64)]
-    pub(crate) height: Height,
-    /// The index in the block, from 0.
-    pub(crate) index: u32,
-    /// The block's time: Unix milliseconds, by its proposer's clock.
-    pub(crate) time_ms: u64,
-}
-
-impl DecisionTime {
-    /// The place and time of the transaction at `place`.
-    pub(crate) fn of(query: &Query, place: Place) -> Result<Self, StoreError> {
-        let time_ms = query.time_of(place.height)?;
-        Ok(Self { height: place.height, index: place.index, time_ms })
-    }
+/// The place and time of the transaction at `place`.
+pub(crate) fn decision_time(query: &Query, place: Place) -> Result<DecisionTime, StoreError> {
+    let time_ms = query.time_of(place.height)?;
+    Ok(DecisionTime { height: place.height, index: place.index, time_ms })
 }
 
 #[cfg(test)]
 mod tests {
+    use cairn_ledger::ids::Height;
+
     use super::*;
 
     #[test]

@@ -13,8 +13,9 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
+use cairn_api_types::{EventKind, Problem, TransactionEvent, operation_named};
 use cairn_base::text::bare;
-use cairn_ledger::ids::Height;
+use cairn_ledger::{ids::Height, transaction::Operation};
 use futures_util::stream;
 
 use super::{
@@ -24,13 +25,12 @@ use super::{
         server::ServerShutdown,
         websocket::{self, MessageFormat},
     },
-    openapi::{CommonFailures, Problem},
+    openapi::CommonFailures,
     parameters, respond,
 };
 use cairn_query::streams::{
-    DisconnectReason, EventId, EventStream, Filter, Operation, StreamKind, StreamPosition,
-    StreamUpdate,
-    events::{self, TransactionEvent},
+    DisconnectReason, EventId, EventStream, Filter, StreamKind, StreamPosition, StreamUpdate,
+    events,
 };
 
 const LOG_TARGET: &str = "cairn_node::api::v2::stream";
@@ -80,7 +80,7 @@ const RETRY_MS: u32 = 1000;
         ("Last-Event-ID" = Option<String>, Header, description = "Continue after this event; takes precedence over `from`."),
     ),
     responses(
-        (status = 200, description = "Events until one side ends the connection", body = TransactionEvent<'_>,
+        (status = 200, description = "Events until one side ends the connection", body = TransactionEvent,
             content_type = "text/event-stream"),
         (status = 101, description = "The same events over a WebSocket, each as one text message"),
         (status = 426, description = "UPGRADE_REQUIRED: the WebSocket handshake is invalid",
@@ -170,10 +170,8 @@ fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
                 );
             }
             "operation" => {
-                let known = Operation::named(&text.to_ascii_uppercase());
-                filter.operations.push(known.ok_or_else(|| {
-                    invalid("operation", "must be CREATE, TRANSFER, VALIDATOR_ELECTION, CHAIN_MIGRATION_ELECTION or VOTE")
-                })?);
+                let known = operation_named(&text.to_ascii_uppercase());
+                filter.operations.push(known.ok_or_else(unknown_operation)?);
             }
             "public_key" => {
                 let key = bare(text).parse().ok();
@@ -214,18 +212,17 @@ fn from(text: &str) -> Result<StreamPosition, ApiError> {
     })
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum EventKind {
-    Transaction,
-    Block,
-}
-
 fn kind(text: &str) -> Result<EventKind, ApiError> {
     match text {
         "transaction" => Ok(EventKind::Transaction),
         "block" => Ok(EventKind::Block),
         _ => Err(invalid("events", "must be transaction or block")),
     }
+}
+
+fn unknown_operation() -> ApiError {
+    let [others @ .., last] = Operation::ALL.map(Operation::name);
+    invalid("operation", &format!("must be {} or {last}", others.join(", ")))
 }
 
 fn invalid(name: &'static str, wanted: &str) -> ApiError {

@@ -8,117 +8,21 @@ use axum::{
     http::{StatusCode, Uri},
     response::{IntoResponse, Response},
 };
+use cairn_api_types::{Report, TransactionStatus, schema};
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
-    refusal::RecordedRefusal,
 };
-use serde::Serialize;
 use serde_json::value::RawValue;
-use utoipa::ToSchema;
 
 use super::{
     super::{Api, ApiState, PathSegment, at, error::ApiError, json_text},
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
-    respond, schema,
+    respond,
 };
 use cairn_query::{At, Decision, unreadable};
-
-/// Why a transaction was refused or rejected.
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Reason {
-    /// A stable code, on which programs may rely.
-    code: &'static str,
-    /// What is wrong, and which values are valid.
-    message: String,
-}
-
-impl Reason {
-    /// The reason that a block recorded.
-    pub(super) fn of(why: &RecordedRefusal) -> Self {
-        Self { code: why.code(), message: why.text.clone() }
-    }
-}
-
-/// The status of a transaction.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(example = json!({
-    "id": "3b5ddc4a5a3e6bd2b3e3d2d5b5b5d3c1f6a3a7c3cbe8e1c4ad0d4c2f4f6f0a11",
-    "status": "committed", "height": 12, "index": 3, "as_of": 12,
-}))]
-pub(super) struct Report {
-    /// The transaction's id, if it could be read.
-    #[schema(value_type = Option<schema::Id>)]
-    id: Option<TransactionId>,
-    /// `pending`, `committed`, `refused` or `unknown`.
-    #[schema(pattern = "^(pending|committed|refused|unknown)$")]
-    status: &'static str,
-    /// Height of the block that decided it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<u64>, nullable = false)]
-    height: Option<Height>,
-    /// Its index in that block.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    index: Option<u32>,
-    /// `true` in the response to a submission if the transaction had been submitted before. It is in
-    /// the ledger once, in the block at `height`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[schema(value_type = Option<bool>, nullable = false)]
-    resubmitted: bool,
-    /// Why it was refused or rejected.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    reason: Option<Reason>,
-    /// The committed transaction, byte for byte as it was submitted, if a single one was requested.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<schema::Transaction>, nullable = false)]
-    transaction: Option<Box<RawValue>>,
-    /// The height at which this is valid.
-    #[schema(value_type = u64)]
-    pub(super) as_of: Height,
-}
-
-impl Report {
-    pub(super) fn new(id: Option<TransactionId>, status: &'static str, as_of: Height) -> Self {
-        let (height, index, reason, transaction) = (None, None, None, None);
-        Self { id, status, height, index, resubmitted: false, reason, transaction, as_of }
-    }
-
-    /// Says whether the transaction had been submitted before.
-    pub(super) fn resubmitted(self, resubmitted: bool) -> Self {
-        Self { resubmitted, ..self }
-    }
-
-    fn at(mut self, place: Place) -> Self {
-        self.height = Some(place.height);
-        self.index = Some(place.index);
-        // The response is valid at least at the height of the block that decided the transaction.
-        self.as_of = self.as_of.max(place.height);
-        self
-    }
-
-    pub(super) fn because(mut self, code: &'static str, message: String) -> Self {
-        self.reason = Some(Reason { code, message });
-        self
-    }
-
-    pub(super) fn committed(id: TransactionId, place: Place, as_of: Height) -> Self {
-        Self::new(Some(id), "committed", as_of).at(place)
-    }
-
-    pub(super) fn refused(
-        id: TransactionId,
-        place: Place,
-        why: &RecordedRefusal,
-        as_of: Height,
-    ) -> Self {
-        let report = Self::new(Some(id), "refused", as_of).at(place);
-        report.because(why.code(), why.text.clone())
-    }
-}
 
 /// A report on a single transaction, with an HTTP status.
 pub(super) fn alone(status: StatusCode, report: Report) -> Response {
@@ -158,7 +62,7 @@ pub(super) async fn report_of(api: &Arc<Api>, id: TransactionId) -> Result<Respo
             report
         }
         // It was refused once, and has been submitted again.
-        _ if pending => Report::new(Some(id), "pending", as_of),
+        _ if pending => Report::new(Some(id), TransactionStatus::Pending, as_of),
         Some(Decision::Refused(place, why)) => Report::refused(id, place, &why, as_of),
         None => return Err(ApiError::NotFound),
     };

@@ -6,77 +6,18 @@
 use std::{fmt::Write as _, ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
+use cairn_api_types::{
+    BlockEvent, EventId, EventKind, ProgressEvent, Reason, TransactionEvent, TransactionStatus,
+    operation_named,
+};
 use cairn_ledger::{
     block::Block,
     execution::Outcome,
     ids::{Height, PublicKey, TransactionId},
     json::{self, Strictness, Value},
+    transaction::Operation,
 };
 use serde::Serialize;
-use utoipa::ToSchema;
-
-use super::{filter::Operation, place::EventId};
-
-/// Why a transaction is no part of the ledger.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct Refused<'a> {
-    /// A stable code, as in `DOUBLE_SPEND`.
-    code: &'a str,
-    /// The reason, in the same words on every validator.
-    message: &'a str,
-}
-
-/// A transaction was decided.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct TransactionEvent<'a> {
-    /// Always `transaction`.
-    event: &'a str,
-    /// `height:index`: what `Last-Event-ID` and `from` take.
-    event_id: String,
-    /// The block that decided it.
-    height: u64,
-    /// Its place in that block, refused transactions counted.
-    index: u32,
-    /// Its id; null when it was refused and has none that can be read.
-    id: Option<String>,
-    /// The asset that it makes or moves: for CREATE and elections its own id.
-    asset_id: Option<String>,
-    /// As in `CREATE`; null when it was refused and names none that is known.
-    operation: Option<&'a str>,
-    /// `committed` or `refused`.
-    status: &'a str,
-    /// Why it was refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<Refused<'a>>,
-}
-
-/// A decided block. Its event follows those of its transactions.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct BlockEvent<'a> {
-    /// Always `block`.
-    event: &'a str,
-    /// `height`: what `Last-Event-ID` takes.
-    event_id: String,
-    /// Its height.
-    height: u64,
-    /// Its id.
-    id: String,
-    /// When it was proposed, by the proposer's clock, in Unix milliseconds.
-    time_ms: u64,
-    /// How many transactions it decided.
-    transactions: u32,
-    /// How many of them were committed.
-    committed: u32,
-}
-
-/// Nothing wanted has happened up to here: where a reader may go on.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct ProgressEvent<'a> {
-    /// Always `progress`.
-    event: &'a str,
-    /// The event that was passed last, wanted or not.
-    event_id: String,
-}
 
 /// The properties of a transaction that filters use.
 #[derive(Clone, Debug)]
@@ -94,7 +35,7 @@ impl TransactionFields {
     fn of(bytes: &[u8], committed: bool) -> Self {
         let read = json::parse(bytes, Strictness::Lenient).unwrap_or(Value::Null);
         let id = read.get("id").and_then(Value::as_str).and_then(|text| text.parse().ok());
-        let operation = read.get("operation").and_then(Value::as_str).and_then(Operation::named);
+        let operation = read.get("operation").and_then(Value::as_str).and_then(operation_named);
         let asset = match read.get("asset").and_then(|asset| asset.get("id")) {
             Some(named) => named.as_str().and_then(|text| text.parse().ok()),
             None => id,
@@ -146,21 +87,19 @@ impl BlockEvents {
         let mut fields = Vec::with_capacity(block.body.len());
         for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
             let (status, reason) = match outcome {
-                Outcome::Committed => ("committed", None),
-                Outcome::Refused(why) => {
-                    ("refused", Some(Refused { code: why.code(), message: &why.text }))
-                }
+                Outcome::Committed => (TransactionStatus::Committed, None),
+                Outcome::Refused(why) => (TransactionStatus::Refused, Some(Reason::of(why))),
             };
             let read = TransactionFields::of(bytes, reason.is_none());
             let id = EventId { height: header.height, index: Some(index) };
             let event = TransactionEvent {
-                event: "transaction",
-                event_id: id.to_string(),
-                height: header.height.0,
+                event: EventKind::Transaction,
+                event_id: id,
+                height: header.height,
                 index,
-                id: read.id.map(|id| id.to_string()),
-                asset_id: read.asset.map(|asset| asset.to_string()),
-                operation: read.operation.map(Operation::name),
+                id: read.id,
+                asset_id: read.asset,
+                operation: read.operation.map(Into::into),
                 status,
                 reason,
             };
@@ -169,10 +108,10 @@ impl BlockEvents {
         }
         let id = EventId::block(header.height);
         let event = BlockEvent {
-            event: "block",
-            event_id: id.to_string(),
-            height: header.height.0,
-            id: header.id().to_string(),
+            event: EventKind::Block,
+            event_id: id,
+            height: header.height,
+            id: header.id(),
             time_ms: header.time_ms,
             transactions: header.transactions,
             committed: header.committed,
@@ -239,7 +178,7 @@ impl BlockEvents {
 }
 
 /// Appends an event. The JSON contains no line breaks, so it is one `data` line.
-fn write(text: &mut String, name: &str, id: EventId, event: &impl Serialize) -> EventText {
+fn write(text: &mut String, name: EventKind, id: EventId, event: &impl Serialize) -> EventText {
     let json = serde_json::to_string(event).expect("its keys are text, and nothing else fails");
     write!(text, "id: {id}\nevent: {name}\ndata: ").expect("a string takes all that fits memory");
     let at = text.len();
@@ -290,6 +229,6 @@ pub fn progress_lines(at: EventId) -> Bytes {
 
 /// A reader's position as JSON.
 pub fn progress_json(at: EventId) -> Bytes {
-    let event = ProgressEvent { event: "progress", event_id: at.to_string() };
+    let event = ProgressEvent { event: EventKind::Progress, event_id: at };
     serde_json::to_vec(&event).expect("its keys are text, and nothing else fails").into()
 }

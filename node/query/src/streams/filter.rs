@@ -1,29 +1,11 @@
 //! Filters that select the events of a stream.
 
-use cairn_ledger::ids::{PublicKey, TransactionId};
+use cairn_ledger::{
+    ids::{PublicKey, TransactionId},
+    transaction::Operation,
+};
 
 use super::events::TransactionFields;
-
-/// An operation of a transaction. Streams also have refused transactions, so this includes
-/// operations that the ledger refuses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Operation(&'static str);
-
-/// All operations of BigchainDB 2.x.
-const OPERATIONS: [&str; 5] =
-    ["CREATE", "TRANSFER", "VALIDATOR_ELECTION", "CHAIN_MIGRATION_ELECTION", "VOTE"];
-
-impl Operation {
-    /// The operation with this name, as spelled in transactions.
-    pub fn named(name: &str) -> Option<Self> {
-        OPERATIONS.into_iter().find(|known| *known == name).map(Self)
-    }
-
-    /// The operation's name.
-    pub fn name(self) -> &'static str {
-        self.0
-    }
-}
 
 /// Selects events. A non-empty list matches if one of its values does; all non-empty lists must
 /// match.

@@ -1,63 +1,7 @@
-//! Ids of events, and the position of a stream in the chain.
+//! The position of a stream in the chain.
 
-use std::{fmt, str::FromStr};
-
+pub use cairn_api_types::{EventId, InvalidEventId};
 use cairn_ledger::ids::Height;
-
-/// Maximum height in a client's event id: the largest integer that JSON numbers hold exactly.
-const HEIGHT_MAX: u64 = (1 << 53) - 1;
-
-/// The id of an event, the same on every validator: `height:index` for a transaction, `height` for
-/// its block, whose event follows those of its transactions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EventId {
-    /// The block's height.
-    pub height: Height,
-    /// The transaction's index in the block; `None` for the event of the block.
-    pub index: Option<u32>,
-}
-
-/// The text is not an event id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("must be a height or an event id, such as 1042 or 1042:7")]
-pub struct InvalidEventId;
-
-impl EventId {
-    /// The event of the block at this height.
-    pub fn block(height: Height) -> Self {
-        Self { height, index: None }
-    }
-}
-
-impl fmt::Display for EventId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.index {
-            Some(index) => write!(f, "{}:{index}", self.height),
-            None => write!(f, "{}", self.height),
-        }
-    }
-}
-
-impl FromStr for EventId {
-    type Err = InvalidEventId;
-
-    fn from_str(text: &str) -> Result<Self, InvalidEventId> {
-        let (height, index) = match text.split_once(':') {
-            Some((height, index)) => (height, Some(index)),
-            None => (text, None),
-        };
-        let height = number(height).filter(|height| *height <= HEIGHT_MAX).ok_or(InvalidEventId)?;
-        let index = index.map(|text| number(text).ok_or(InvalidEventId)).transpose()?;
-        let index = index.map(u32::try_from).transpose().map_err(|_| InvalidEventId)?;
-        Ok(Self { height: Height(height), index })
-    }
-}
-
-/// Parses digits only: `+1` and ` 1` are rejected.
-fn number(text: &str) -> Option<u64> {
-    let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| digits)
-}
 
 /// The position of a stream: the event that it returns next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -120,7 +120,7 @@ async fn a_stream_has_every_transaction_followed_by_its_block() {
 async fn filters_select_events() {
     let chain = Chain::new();
     let [a, b, ..] = store_blocks(&chain);
-    let operation = |name| Operation::named(name).unwrap();
+    let operation = |name| cairn_api_types::operation_named(name).unwrap();
     let none = || Filter { blocks: false, ..Filter::default() };
     #[rustfmt::skip]
     let table = [
@@ -174,7 +174,7 @@ async fn a_stream_without_selected_events_reports_its_position() {
         chain.commit(&[&asset(&number.to_string())]);
     }
     let nothing = Filter {
-        operations: Operation::named("VOTE").into_iter().collect(),
+        operations: cairn_api_types::operation_named("VOTE").into_iter().collect(),
         ..Filter::committed()
     };
     let mut event_stream = chain.follow(StreamPosition::of(Height(1)), &nothing);
@@ -273,7 +273,8 @@ fn filters() -> impl Strategy<Value = Filter> {
     let operations = prop::sample::subsequence(vec!["CREATE", "TRANSFER"], 0..=2);
     let flags = (any::<bool>(), any::<bool>(), any::<bool>());
     (flags, owners, operations).prop_map(|((transactions, blocks, refused), owners, operations)| {
-        let operations = operations.into_iter().filter_map(Operation::named).collect();
+        let operations =
+            operations.into_iter().filter_map(cairn_api_types::operation_named).collect();
         Filter { transactions, blocks, refused, owners, operations, assets: Vec::new() }
     })
 }

@@ -9,12 +9,12 @@ use utoipa::ToSchema;
     pattern = "^[0-9a-f]{64}$",
     example = "3b5ddc4a5a3e6bd2b3e3d2d5b5b5d3c1f6a3a7c3cbe8e1c4ad0d4c2f4f6f0a11"
 )]
-pub(super) struct Id(String);
+pub struct Id(String);
 
 /// A SHA-256 hash: 64 hexadecimal digits.
 #[derive(ToSchema)]
 #[schema(pattern = "^[0-9a-f]{64}$")]
-pub(super) struct Hash(String);
+pub struct Hash(String);
 
 /// An ed25519 public key: 32 bytes in base58.
 #[derive(ToSchema)]
@@ -22,33 +22,33 @@ pub(super) struct Hash(String);
     pattern = "^[1-9A-HJ-NP-Za-km-z]{32,44}$",
     example = "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD"
 )]
-pub(super) struct PublicKey(String);
+pub struct PublicKey(String);
 
 /// A number of shares, as decimal digits in a string, because a double cannot represent large ones
 /// exactly.
 #[derive(ToSchema)]
 #[schema(pattern = "^[1-9][0-9]{0,18}$", example = "1")]
-pub(super) struct Amount(String);
+pub struct Amount(String);
 
 /// Bytes in hexadecimal.
 #[derive(ToSchema)]
 #[schema(pattern = "^([0-9a-f]{2})*$")]
-pub(super) struct Hex(String);
+pub struct Hex(String);
 
 /// The cursor for the next page. Send it unchanged as `cursor`, with the same query.
 #[derive(ToSchema)]
 #[schema(pattern = "^[A-Za-z0-9_-]+$")]
-pub(super) struct Cursor(String);
+pub struct Cursor(String);
 
 /// Any JSON object, or null.
 #[derive(ToSchema)]
 #[schema(value_type = Option<Object>)]
-pub(super) struct FreeForm(serde_json::Value);
+pub struct FreeForm(serde_json::Value);
 
 /// A signed transaction of the BigchainDB 2.0 specification. Clients create it with a driver or
 /// with `cairn`. `id` is the hash of the other fields; `inputs` contain the signatures.
 #[derive(ToSchema)]
-pub(super) struct Transaction {
+pub struct Transaction {
     id: Id,
     /// `2.0`
     version: String,
@@ -70,4 +70,13 @@ pub(super) struct Transaction {
 /// Any JSON value.
 #[derive(ToSchema)]
 #[schema(value_type = Value)]
-pub(super) struct Anything(serde_json::Value);
+pub struct Anything(serde_json::Value);
+
+/// Why a transaction is no part of the ledger.
+#[derive(ToSchema)]
+pub(crate) struct Refused {
+    /// A stable code, as in `DOUBLE_SPEND`.
+    code: String,
+    /// The reason, in the same words on every validator.
+    message: String,
+}

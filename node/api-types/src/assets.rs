@@ -1,0 +1,200 @@
+//! Assets, their transactions and their outputs.
+
+use cairn_ledger::ids::{Height, OutputReference, TransactionId};
+use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
+
+use crate::{OperationName, schema};
+
+/// JSON text as submitted; `None` for `null`.
+pub type Raw = Option<Box<RawValue>>;
+
+/// A reference to an output.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = OutputReference)]
+pub struct Reference {
+    /// The transaction that created the output.
+    #[schema(value_type = schema::Id)]
+    pub transaction_id: TransactionId,
+    /// The index of the output in that transaction, from 0.
+    pub output_index: u32,
+}
+
+impl From<Reference> for OutputReference {
+    fn from(Reference { transaction_id, output_index }: Reference) -> Self {
+        Self { transaction: transaction_id, index: output_index }
+    }
+}
+
+/// The place and time of a decision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Moment)]
+pub struct DecisionTime {
+    /// The block's height.
+    #[schema(value_type = u64)]
+    pub height: Height,
+    /// The index in the block, from 0.
+    pub index: u32,
+    /// The block's time: Unix milliseconds, by its proposer's clock.
+    pub time_ms: u64,
+}
+
+/// An asset.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Asset {
+    /// The asset's id, which is the id of the transaction that created it.
+    #[schema(value_type = schema::Id)]
+    pub id: TransactionId,
+    /// The asset's data. It never changes.
+    #[schema(value_type = schema::FreeForm)]
+    pub data: Raw,
+    /// The metadata of the transaction that created it.
+    #[schema(value_type = schema::FreeForm)]
+    pub metadata: Raw,
+    /// Public keys that signed the transaction that created it.
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub issuers: Vec<String>,
+    /// Number of shares. It never changes.
+    #[schema(value_type = schema::Amount)]
+    pub amount: String,
+    /// Block and time of its creation.
+    pub created: DecisionTime,
+}
+
+/// An asset and its current state.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[expect(missing_docs, reason = "comments are part of the OpenAPI document")]
+pub struct AssetNow {
+    #[serde(flatten)]
+    pub asset: Asset,
+    /// The latest transaction of the asset, which has its latest metadata.
+    pub last_transaction: LastTransaction,
+    /// Unspent outputs with shares of the asset, newest first.
+    pub holders: Vec<Holder>,
+    /// Whether `holders` is complete. It has the outputs of the asset's newest 16 MiB of transactions. Add
+    /// up only a complete list; `/api/v2/outputs?spent=false&asset_id=…` returns all in pages.
+    pub holders_complete: bool,
+    /// The height at which this is valid.
+    #[schema(value_type = u64)]
+    pub as_of: Height,
+}
+
+/// Serde cannot read [`Raw`] inside a flattened field, so the text is read twice.
+impl<'de> Deserialize<'de> for AssetNow {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        struct State {
+            last_transaction: LastTransaction,
+            holders: Vec<Holder>,
+            holders_complete: bool,
+            as_of: Height,
+        }
+        let text = Box::<RawValue>::deserialize(deserializer)?;
+        let asset = serde_json::from_str(text.get()).map_err(D::Error::custom)?;
+        let State { last_transaction, holders, holders_complete, as_of } =
+            serde_json::from_str(text.get()).map_err(D::Error::custom)?;
+        Ok(Self { asset, last_transaction, holders, holders_complete, as_of })
+    }
+}
+
+/// The latest transaction of an asset.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[expect(missing_docs, reason = "comments are part of the OpenAPI document")]
+pub struct LastTransaction {
+    #[schema(value_type = schema::Id)]
+    pub id: TransactionId,
+    /// `CREATE` or `TRANSFER`.
+    #[schema(value_type = String)]
+    pub operation: OperationName,
+    #[schema(value_type = schema::FreeForm)]
+    pub metadata: Raw,
+    #[serde(flatten)]
+    pub decided: DecisionTime,
+}
+
+/// An unspent output.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[expect(missing_docs, reason = "comments are part of the OpenAPI document")]
+pub struct Holder {
+    #[serde(flatten)]
+    pub output: Reference,
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub public_keys: Vec<String>,
+    #[schema(value_type = schema::Amount)]
+    pub amount: String,
+}
+
+/// An output.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[expect(missing_docs, reason = "comments are part of the OpenAPI document")]
+pub struct Output {
+    #[serde(flatten)]
+    pub output: Reference,
+    /// The id of the asset whose shares it holds.
+    #[schema(value_type = schema::Id)]
+    pub asset_id: TransactionId,
+    /// Number of shares.
+    #[schema(value_type = schema::Amount)]
+    pub amount: String,
+    /// Public keys of its owners.
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub public_keys: Vec<String>,
+    /// The condition that a spending transaction must fulfil, as in the transaction.
+    #[schema(value_type = Object)]
+    pub condition: Box<RawValue>,
+    /// The metadata of the transaction that created it.
+    #[schema(value_type = schema::FreeForm)]
+    pub metadata: Raw,
+    /// Block and time of its creation.
+    pub created: DecisionTime,
+    /// The transaction that spent it at or before `as_of`.
+    #[schema(value_type = Option<schema::Id>)]
+    pub spent_by: Option<TransactionId>,
+}
+
+/// A transaction of an asset.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[expect(missing_docs, reason = "comments are part of the OpenAPI document")]
+pub struct Step {
+    /// The transaction's id.
+    #[schema(value_type = schema::Id)]
+    pub id: TransactionId,
+    /// `CREATE` or `TRANSFER`.
+    #[schema(value_type = String)]
+    pub operation: OperationName,
+    #[serde(flatten)]
+    pub decided: DecisionTime,
+    #[schema(value_type = schema::FreeForm)]
+    pub metadata: Raw,
+    /// The inputs. Those of a CREATE have the keys of the issuers and spend no output.
+    pub inputs: Vec<StepInput>,
+    /// The outputs, in order.
+    pub outputs: Vec<StepOutput>,
+}
+
+/// An input.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[expect(missing_docs, reason = "comments are part of the OpenAPI document")]
+pub struct StepInput {
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub owners_before: Vec<String>,
+    pub fulfills: Option<Reference>,
+    /// Shares in the output that it spends.
+    #[schema(value_type = Option<schema::Amount>)]
+    pub amount: Option<String>,
+}
+
+/// An output.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[expect(missing_docs, reason = "comments are part of the OpenAPI document")]
+pub struct StepOutput {
+    pub output_index: u32,
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub public_keys: Vec<String>,
+    #[schema(value_type = schema::Amount)]
+    pub amount: String,
+    /// The transaction that spent it at or before `as_of`.
+    #[schema(value_type = Option<schema::Id>)]
+    pub spent_by: Option<TransactionId>,
+}

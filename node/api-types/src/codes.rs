@@ -1,0 +1,378 @@
+//! The stable codes of API v2, each with its HTTP status, cause and remedy.
+//!
+//! `docs/reference/errors.md` and the list of codes in the OpenAPI document are generated from here.
+
+use std::fmt;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// The description of an [`ErrorCode`].
+#[derive(Clone, Copy, Debug)]
+pub struct Code {
+    /// The code as responses spell it, for example `DOUBLE_SPEND`. It never changes.
+    pub name: &'static str,
+    /// The HTTP status with which API v2 answers.
+    pub status: u16,
+    /// One sentence without a period. It is the `cause` of the problem document.
+    pub cause: &'static str,
+    /// What the client can do, in one sentence without a period.
+    pub remedy: &'static str,
+}
+
+/// The plain name of [`ErrorCode::InternalError`]. Responses spell it `TROUBLE`, which clients compare.
+pub const INTERNAL_ERROR: &str = "INTERNAL_ERROR";
+
+/// Declares [`ErrorCode`] and the lists of descriptions from one table.
+macro_rules! codes {
+    ($(
+        $(#[$doc:meta])*
+        $list:ident { $($variant:ident = $name:literal, $status:literal, $cause:literal, $remedy:literal;)* }
+    )*) => {
+        /// The code of a problem document or of a refused transaction.
+        #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+        #[non_exhaustive]
+        pub enum ErrorCode {
+            $($(#[doc = $cause] $variant,)*)*
+            /// A code of a later version.
+            Other(String),
+        }
+
+        impl ErrorCode {
+            /// The code with this name.
+            pub fn named(name: &str) -> Self {
+                match name {
+                    $($($name => Self::$variant,)*)*
+                    INTERNAL_ERROR => Self::InternalError,
+                    other => Self::Other(other.to_owned()),
+                }
+            }
+
+            /// The code as responses spell it.
+            pub fn as_str(&self) -> &str {
+                match self {
+                    $($(Self::$variant => $name,)*)*
+                    Self::Other(name) => name,
+                }
+            }
+        }
+
+        $(
+            $(#[$doc])*
+            pub const $list: &[Code] =
+                &[$(Code { name: $name, status: $status, cause: $cause, remedy: $remedy }),*];
+        )*
+    };
+}
+
+codes! {
+    /// Codes of requests that are not answered as asked, in alphabetical order.
+    OF_REQUESTS {
+        BatchLimit = "BATCH_LIMIT", 400,
+            "The request holds more than 1,000 transactions",
+            "Send several requests";
+        BlockDamaged = "BLOCK_DAMAGED", 503,
+            "A stored block that the answer needs is damaged on this validator, which fetches it from another one",
+            "Retry after `Retry-After`, or ask another validator";
+        BodyBroken = "BODY_BROKEN", 400,
+            "The connection ended before the body was complete",
+            "Send the request again";
+        BodyTimeout = "BODY_TIMEOUT", 408,
+            "The body did not arrive within `api.limits.body_timeout_s`",
+            "Send a smaller body, or use a faster connection";
+        BodyTooLarge = "BODY_TOO_LARGE", 413,
+            "The body is larger than this route or `api.limits.body_bytes` allows",
+            "Send fewer transactions in one request";
+        ConditionUnmet = "CONDITION_UNMET", 400,
+            "An input has fewer valid signatures than the condition of its output requires",
+            "Collect the missing signatures; `detail` has both numbers";
+        ContentEncoding = "CONTENT_ENCODING", 415,
+            "The body is not compressed with gzip, or the compressed data is damaged",
+            "Send `Content-Encoding: gzip`, or a body that is not compressed";
+        CursorInvalid = "CURSOR_INVALID", 400,
+            "The cursor belongs to another query or is damaged",
+            "Repeat the query without `cursor`";
+        FilterSyntax = "FILTER_SYNTAX", 400,
+            "`filter` cannot be parsed",
+            "Correct it at the character that `detail` names";
+        Forbidden = "FORBIDDEN", 403,
+            "The API key or token does not grant the right that this request needs",
+            "Use a key or token with that right: `read` or `write`";
+        HeadTooLarge = "HEAD_TOO_LARGE", 431,
+            "The request line and headers are larger than `api.limits.head_bytes`, or there are more than `api.limits.headers`",
+            "Send a shorter query and fewer headers";
+        HeightNotReached = "HEIGHT_NOT_REACHED", 503,
+            "This validator has not stored the requested height yet",
+            "Retry after `Retry-After`, or ask another validator";
+        HttpSyntax = "HTTP_SYNTAX", 400,
+            "The request is not valid HTTP/1.1",
+            "Correct it as `detail` describes: every request has one `Host`";
+        InputPending = "INPUT_PENDING", 409,
+            "Another transaction that waits for a decision spends the same output",
+            "Wait for the decision on that transaction; `detail` has its id";
+        IssuerUnreachable = "ISSUER_UNREACHABLE", 503,
+            "The signing keys of the token's issuer cannot be fetched, so the token cannot be checked",
+            "Retry after `Retry-After`";
+        JsonNumber = "JSON_NUMBER", 400,
+            "`id` was computed with another spelling of a number, which some JSON writers use: `0.00005` instead of `5e-05`. Protocol 2 accepts that if the number is sent as it was signed",
+            "Write the number at the path in `detail` as a string, or in a larger unit";
+        MediaType = "MEDIA_TYPE", 415,
+            "This route does not read this `Content-Type`",
+            "Send `application/json`, or `application/x-ndjson` for several transactions";
+        Method = "METHOD", 405,
+            "The path does not support this HTTP method",
+            "Use a method that `Allow` lists";
+        NotAValidator = "NOT_A_VALIDATOR", 503,
+            "This member was removed from the validators, or is not admitted yet; it serves reads only",
+            "Send writes to a validator";
+        NotCurrent = "NOT_CURRENT", 503,
+            "This validator may be behind the others and cannot answer reliably",
+            "Retry after `Retry-After`, or ask another validator";
+        NotFound = "NOT_FOUND", 404,
+            "The path, or the object that it names, does not exist",
+            "Check the id; for a recent write, add `min_height`";
+        NoQuorum = "NO_QUORUM", 503,
+            "The transaction was not decided in time; its outcome is unknown",
+            "Query the transaction by its id, or send the same transaction again";
+        OriginForbidden = "ORIGIN_FORBIDDEN", 403,
+            "A web page of an origin that `api.cors.origins` does not list sent a form or opened a WebSocket",
+            "Ask the validator's operator to add the page's origin to the list";
+        ParamInvalid = "PARAM_INVALID", 400,
+            "A parameter has an invalid value",
+            "Use a value as `detail` describes it";
+        ParamUnknown = "PARAM_UNKNOWN", 400,
+            "The route has no parameter of that name",
+            "Use a parameter that `detail` lists";
+        PoolFull = "POOL_FULL", 503,
+            "The mempool of this validator is full",
+            "Retry after `Retry-After`, or send to another validator";
+        QueryTooMuch = "QUERY_TOO_MUCH", 400,
+            "The query would examine too many rows",
+            "Narrow the query as `detail` suggests";
+        RateLimited = "RATE_LIMITED", 429,
+            "The client exceeds its rate, or the validator has too many requests in progress",
+            "Retry after `Retry-After`";
+        RequestTimeout = "REQUEST_TIMEOUT", 503,
+            "The request took longer than `api.limits.request_timeout_s`",
+            "Query the result of a write by its id; repeat a read";
+        Stopping = "STOPPING", 503,
+            "This validator is shutting down",
+            "Send the request to another validator";
+        StorageFull = "STORAGE_FULL", 507,
+            "The disk of this validator is full, or has less than 64 MiB free; it serves reads only",
+            "Send writes to another validator; its operator must free or add space";
+        StoreUnavailable = "STORE_UNAVAILABLE", 503,
+            "The store of this validator does not respond: TiKV is away, an index is being checked or rebuilt, or the validator joined from a snapshot and lacks earlier blocks",
+            "Retry after `Retry-After`, or ask another validator";
+        StreamsFull = "STREAMS_FULL", 503,
+            "The maximum number of streams is open",
+            "Retry after `Retry-After`, or connect to another validator";
+        InternalError = "TROUBLE", 500,
+            "This validator failed to process the request",
+            "Ask another validator; its operator finds `request_id` in the log";
+        TxNotDecided = "TX_NOT_DECIDED", 404,
+            "The transaction waits for a decision and has no receipt yet",
+            "Retry after the transaction is decided";
+        Unauthorized = "UNAUTHORIZED", 401,
+            "The request needs an API key or token, or the one that it has is invalid",
+            "Send a valid one as `Authorization: Bearer …`";
+        UpgradeRequired = "UPGRADE_REQUIRED", 426,
+            "The path is a WebSocket, and the request does not ask for one",
+            "Connect with a WebSocket client (RFC 6455, version 13)";
+    }
+
+    /// Codes of refused transactions, in alphabetical order. `cairn_ledger::refusal` decides which applies.
+    OF_REFUSALS {
+        AmountFormat = "AMOUNT_FORMAT", 400,
+            "An amount is not a string of decimal digits without leading zeros",
+            "Write the amount as `\"250\"`";
+        AmountMismatch = "AMOUNT_MISMATCH", 400,
+            "The inputs and the outputs of a TRANSFER have different sums",
+            "Add an output that returns the remainder to its owner";
+        AmountRange = "AMOUNT_RANGE", 400,
+            "An amount, or the sum of all outputs, is 0 or above 9,000,000,000,000,000,000",
+            "Use amounts within this range";
+        AssetMismatch = "ASSET_MISMATCH", 400,
+            "An input belongs to another asset than `asset.id` or the other inputs",
+            "Transfer each asset in a transaction of its own";
+        ChainMismatch = "CHAIN_MISMATCH", 400,
+            "An election or a registration of a consensus key names another chain, or none",
+            "Sign it for this chain: `detail` has the `chain_id`, which an election has in its metadata";
+        ConditionDupKey = "CONDITION_DUP_KEY", 400,
+            "A condition names a public key twice",
+            "Name each key once";
+        ConditionLimit = "CONDITION_LIMIT", 400,
+            "A condition is nested too deeply, has too many keys, or has a threshold that cannot be met",
+            "Use at most 4 levels, 32 keys, and a threshold that its keys can reach";
+        ConditionUri = "CONDITION_URI", 400,
+            "`condition.uri` does not match `condition.details`",
+            "Compute the URI from the details; `detail` has the expected one";
+        DoubleSpend = "DOUBLE_SPEND", 409,
+            "An input was already spent by another transaction",
+            "Spend an output that is unspent: `GET /api/v2/outputs?spent=false`";
+        ElectionChange = "ELECTION_CHANGE", 400,
+            "An election proposes a change of the validators that is not possible",
+            "Correct the field that `detail` names";
+        ElectionConclusionUnsupported = "ELECTION_CONCLUSION_UNSUPPORTED", 400,
+            "The vote could conclude an election, and the validators of a chain of protocol 1 do not change",
+            "Upgrade the chain with `cairn federation upgrade`, then propose the change again";
+        ElectionKey = "ELECTION_KEY", 400,
+            "The public key that an election proposes is not 32 bytes in the encoding that it names",
+            "Correct the key or its `type`";
+        ElectionOutputs = "ELECTION_OUTPUTS", 400,
+            "The outputs of an election do not match the validators",
+            "Add one output for each validator, with its member key and its voting power";
+        ElectionPower = "ELECTION_POWER", 400,
+            "An election proposes a third of the total voting power or more",
+            "Propose less";
+        ElectionProposer = "ELECTION_PROPOSER", 400,
+            "An election is not signed by exactly one validator",
+            "Sign it with the member key of one validator";
+        ElectionRate = "ELECTION_RATE", 409,
+            "A member has proposed too many elections since the last one concluded",
+            "Let another member propose the change, or wait for the block that `detail` names";
+        FieldMissing = "FIELD_MISSING", 400,
+            "A required field is missing",
+            "Add the field that `detail` names";
+        FieldType = "FIELD_TYPE", 400,
+            "A field has a value of the wrong type",
+            "Use the type that `detail` names";
+        FieldUnknown = "FIELD_UNKNOWN", 400,
+            "A field is not part of the transaction format",
+            "Remove it; your own data belongs in `asset.data` or `metadata`";
+        FieldValue = "FIELD_VALUE", 400,
+            "A field has a value that is not allowed",
+            "Use a value that `detail` allows";
+        FulfillmentFormat = "FULFILLMENT_FORMAT", 400,
+            "A fulfillment cannot be decoded",
+            "Sign the transaction again; a driver or `cairn` writes the correct encoding";
+        IdempotencyKeyUsed = "IDEMPOTENCY_KEY_USED", 409,
+            "A transaction with the same payer and idempotency key is committed",
+            "Send no further one: `GET /api/v2/idempotency-keys/{payer}/{key}` returns it";
+        InputDuplicate = "INPUT_DUPLICATE", 400,
+            "Two inputs spend the same output",
+            "Name each output once";
+        InputNotFound = "INPUT_NOT_FOUND", 400,
+            "An input names a transaction or an output that is not in the ledger",
+            "Check the id and the index; send the transaction after the one that it spends is committed";
+        JsonDuplicateKey = "JSON_DUPLICATE_KEY", 400,
+            "A JSON object has the same key twice",
+            "Write each key once";
+        JsonEmpty = "JSON_EMPTY", 400,
+            "The body is empty",
+            "Send the transaction or receipt as JSON";
+        JsonSyntax = "JSON_SYNTAX", 400,
+            "The body is not valid JSON, or not the kind of JSON value that is expected",
+            "Correct it as `detail` describes";
+        KeyFormat = "KEY_FORMAT", 400,
+            "A public key is not the base58 encoding of an ed25519 key",
+            "Use a key that `cairn key new` or a driver generated";
+        KeyName = "KEY_NAME", 400,
+            "A key in `asset.data` or `metadata` contains `.`, `$` or a null character",
+            "Rename the key";
+        KeyWeak = "KEY_WEAK", 400,
+            "A public key is of small order: anyone can forge its signatures",
+            "Generate another key";
+        Language = "LANGUAGE", 400,
+            "The value of a field `language` is not a language of MongoDB's text search, in a chain of protocol 1",
+            "Rename the field, for example to `lang`";
+        OperationUnsupported = "OPERATION_UNSUPPORTED", 400,
+            "The block that refused the transaction was decided by validators without support for elections",
+            "Send the election again";
+        OwnerMismatch = "OWNER_MISMATCH", 400,
+            "`owners_before` or `public_keys` are not the keys of the condition",
+            "List each key of the condition once";
+        SigInvalid = "SIG_INVALID", 400,
+            "A signature is invalid, or belongs to another condition than that of the output",
+            "Sign the unchanged transaction with the key of the output's owner";
+        TxDuplicate = "TX_DUPLICATE", 409,
+            "The transaction is already in the ledger",
+            "No action is needed; query it by its id";
+        TxIdMismatch = "TX_ID_MISMATCH", 400,
+            "`id` is not the SHA3-256 hash of the transaction",
+            "Compute the id after the last change; `detail` has the expected one";
+        TxLimit = "TX_LIMIT", 400,
+            "The transaction has more than 256 inputs or 256 outputs",
+            "Split it into several transactions";
+        TxTooLarge = "TX_TOO_LARGE", 413,
+            "The transaction is larger than 65,536 bytes",
+            "Store large data elsewhere, and its hash in the transaction";
+        UnknownRefusal = "UNKNOWN", 400,
+            "A later version of Cairn refused the transaction, for a reason that this version cannot name",
+            "Update this validator; the recorded text has the reason";
+    }
+}
+
+/// All codes, in alphabetical order.
+pub fn all() -> Vec<&'static Code> {
+    let mut codes: Vec<_> = OF_REQUESTS.iter().chain(OF_REFUSALS).collect();
+    codes.sort_unstable_by_key(|code| code.name);
+    codes
+}
+
+impl ErrorCode {
+    /// Its status, cause and remedy; `None` for a code of a later version.
+    pub fn description(&self) -> Option<&'static Code> {
+        OF_REQUESTS.iter().chain(OF_REFUSALS).find(|code| code.name == self.as_str())
+    }
+}
+
+impl fmt::Display for ErrorCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+impl Serialize for ErrorCode {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
+}
+
+impl<'de> Deserialize<'de> for ErrorCode {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self::named(&String::deserialize(deserializer)?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use cairn_ledger::refusal;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_codes_of_refusals_are_those_of_the_ledger() {
+        let mut refusals: BTreeSet<_> = refusal::codes().collect();
+        refusals.insert(refusal::RecordedRefusal { number: u16::MAX, text: String::new() }.code());
+        assert_eq!(OF_REFUSALS.iter().map(|code| code.name).collect::<BTreeSet<_>>(), refusals);
+    }
+
+    #[test]
+    fn every_name_is_read_and_responses_keep_their_spelling() {
+        let table = [
+            ("DOUBLE_SPEND", ErrorCode::DoubleSpend, "DOUBLE_SPEND"),
+            ("TROUBLE", ErrorCode::InternalError, "TROUBLE"),
+            ("INTERNAL_ERROR", ErrorCode::InternalError, "TROUBLE"),
+            ("SWAP_EXPIRED", ErrorCode::Other("SWAP_EXPIRED".to_owned()), "SWAP_EXPIRED"),
+        ];
+        for (read, code, written) in table {
+            assert_eq!(serde_json::from_value::<ErrorCode>(json!(read)).unwrap(), code);
+            assert_eq!(json!(code), written);
+        }
+    }
+
+    #[test]
+    fn each_code_is_listed_once_with_a_cause_and_a_remedy() {
+        let all = all();
+        assert!(all.windows(2).all(|pair| pair[0].name < pair[1].name));
+        for code in all {
+            for text in [code.cause, code.remedy] {
+                let sentence = text.starts_with(|c: char| c.is_uppercase() || c == '`');
+                assert!(sentence && !text.ends_with('.') && !text.contains('|'), "{}", code.name);
+            }
+        }
+    }
+}

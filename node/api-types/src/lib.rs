@@ -1,0 +1,46 @@
+//! The JSON of API v2 and of the admin port. The server writes these types; clients, the command and the
+//! operator read them.
+//!
+//! A reader works with validators of other versions. It ignores unknown fields, keeps an unknown code in
+//! [`ErrorCode::Other`] and an unknown operation in [`OperationName::Other`], and has defaults for exactly
+//! the fields that a released version lacks.
+//!
+//! The comments of types with `ToSchema` are the text of `docs/openapi.json`.
+
+mod admin;
+mod assets;
+mod blocks;
+pub mod codes;
+mod events;
+mod federation;
+mod operation;
+mod page;
+mod problem;
+mod receipts;
+pub mod schema;
+pub mod status;
+mod transactions;
+
+#[cfg(test)]
+mod tests;
+
+pub use admin::{ApprovalRequest, NodeIdentity, Recovered, RecoveryRequest, RecoveryStatus};
+pub use assets::{
+    Asset, AssetNow, DecisionTime, Holder, LastTransaction, Output, Raw, Reference, Step,
+    StepInput, StepOutput,
+};
+pub use blocks::{
+    BlockSummary, CertificateFields, DecidedTransaction, HeaderFields, ProvenHeader,
+    SignatureFields, WholeBlock,
+};
+pub use codes::ErrorCode;
+pub use events::{
+    BlockEvent, Event, EventId, EventKind, InvalidEventId, ProgressEvent, TransactionEvent,
+};
+pub use federation::{ElectionFields, Elections, Links, ValidatorFields, Validators};
+pub use operation::{OperationName, operation_named};
+pub use page::{Explain, Page};
+pub use problem::Problem;
+pub use receipts::{Fault, Proof, Recovery, Refusal, Verdict};
+pub use status::{NodeStatus, OpenElection, Phase, Status, Versions};
+pub use transactions::{Reason, Report, TransactionStatus};

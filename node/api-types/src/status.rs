@@ -1,0 +1,231 @@
+//! The status of a validator: [`NodeStatus`] on the admin port, and [`Status`] in API v2.
+//!
+//! A field has a default only if a released version lacks it.
+
+use std::collections::BTreeMap;
+
+use cairn_ledger::{
+    federation::Election,
+    genesis::Validator,
+    ids::{Height, PublicKey},
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::schema;
+
+/// Whether the validator's chain is founded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Phase {
+    /// The validator has generated its keys and waits for the genesis file that contains them.
+    #[default]
+    Founding,
+    /// The validator belongs to a chain.
+    Running,
+}
+
+/// An election that can still conclude.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenElection {
+    /// The name of the validator that it would change.
+    pub validator: String,
+    /// The voting power that it would give it; 0 to remove it.
+    pub power: u64,
+    /// The voting power of the votes for it.
+    pub votes: u64,
+}
+
+impl OpenElection {
+    /// The same for an election of the ledger.
+    pub fn of(election: &Election) -> Self {
+        let Validator { name, power, .. } = &election.change.validator;
+        Self { validator: name.clone(), power: *power, votes: election.votes }
+    }
+}
+
+/// The status of a validator: the response of `/status` on the admin port.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeStatus {
+    /// Whether the chain is founded.
+    pub phase: Phase,
+    /// The chain's id in hexadecimal; empty until the chain is founded.
+    pub chain_id: String,
+    /// This validator's name in the genesis.
+    pub validator: String,
+    /// Height of the last stored block.
+    pub height: u64,
+    /// Id of the last stored block in hexadecimal.
+    pub block: String,
+    /// Round of the height that is being decided.
+    pub round: u32,
+    /// Whether this validator votes: it may use its key and takes part in consensus.
+    pub voting: bool,
+    /// Why it does not vote, in one sentence; `None` if it does.
+    pub not_voting_because: Option<String>,
+    /// Whether it serves requests and is not far behind its peers.
+    pub ready: bool,
+    /// Why it is not ready, in one sentence; `None` if it is.
+    pub not_ready_because: Option<String>,
+    /// Why it takes no transactions and serves reads only; `None` if it takes them.
+    pub reads_only_because: Option<String>,
+    /// Names of the connected validators.
+    pub peers: Vec<String>,
+    /// The height that the chain is known to have: by a certificate, or by connected peers with more than a
+    /// third of the voting power.
+    pub best_peer: u64,
+    /// Whether `best_peer` includes enough validators. If false, so many are disconnected that they
+    /// may have decided more blocks.
+    #[serde(default)]
+    pub lag_known: bool,
+    /// Whether the federation can decide blocks, as seen from this validator: the reachable
+    /// validators that vote have more than two thirds of the voting power, and the leader of the
+    /// log is reachable.
+    pub quorum: bool,
+    /// Why there is no quorum, in one sentence; `None` if there is one.
+    pub no_quorum_because: Option<String>,
+    /// How many of the voting validators may fail, the greatest voting power first, before the
+    /// quorum is lost; -1 without a quorum.
+    #[serde(default)]
+    pub quorum_margin: i64,
+    /// Names of the reachable validators that vote, including this one.
+    #[serde(default)]
+    pub voting_validators: Vec<String>,
+    /// The voting power of each validator of the next block.
+    #[serde(default)]
+    pub voting_power: BTreeMap<String, u64>,
+    /// The protocol of the next block; 0 until the chain is open.
+    #[serde(default)]
+    pub protocol: u16,
+    /// The consensus keys of the connected peers that are no validators, by name.
+    #[serde(default)]
+    pub joining: BTreeMap<String, PublicKey>,
+    /// The open elections.
+    #[serde(default)]
+    pub elections: Vec<OpenElection>,
+    /// Why no election leads to the validators or the protocol that this organisation wants; `None`
+    /// if one does, or if the federation has them.
+    pub no_election_because: Option<String>,
+    /// The blocks with which the chain continued after the loss of a quorum.
+    #[serde(default)]
+    pub recoveries: Vec<u64>,
+    /// Whether this validator leads the log: as Raft's leader, or as the writer in TiKV.
+    pub leads: bool,
+    /// Role, leader and term of the log, in one line.
+    pub order: String,
+    /// Offset of this machine's clock from the median of its peers' clocks, in milliseconds;
+    /// negative if it is behind, `None` while no peer reports its time.
+    pub clock_offset_ms: Option<i64>,
+    /// Unix time in seconds at which the certificate of the API expires; 0 without TLS.
+    pub certificate_expiry: i64,
+    /// Why replaced files, of API keys or of TLS, are not in force as they are.
+    #[serde(default)]
+    pub rejected_files: Vec<String>,
+    /// Unix time in seconds at which everything in the store had last been read to find damage; `None`
+    /// before that.
+    pub scrubbed_at: Option<u64>,
+    /// Blocks, rows and files that were damaged or missing since the start.
+    #[serde(default)]
+    pub damaged: u64,
+    /// How many of them were replaced.
+    #[serde(default)]
+    pub repaired: u64,
+    /// The version of this program.
+    pub version: String,
+}
+
+/// The status of a validator.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Status {
+    /// The chain's id: hash of its genesis record.
+    #[schema(value_type = schema::Hash)]
+    pub chain_id: String,
+    /// The chain's name.
+    pub chain: String,
+    /// The protocol of the next block.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub protocol: u16,
+    /// Heights of the blocks with which the chain continued after the loss of a quorum.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub recoveries: Vec<u64>,
+    /// Why a change of the validators or of the protocol that this validator's member wants cannot go
+    /// on.
+    pub no_election_because: Option<String>,
+    /// The consensus keys of the connected peers that are no validators, by name.
+    #[schema(value_type = BTreeMap<String, schema::PublicKey>)]
+    #[serde(default)]
+    #[schema(required = true)]
+    pub joining: BTreeMap<String, PublicKey>,
+    /// Name of this validator.
+    pub validator: String,
+    /// Height of the last stored block; 0 before the first.
+    #[schema(value_type = u64)]
+    pub height: Height,
+    /// Id of the last stored block; before the first, the chain's id.
+    #[schema(value_type = schema::Hash)]
+    pub block_id: String,
+    /// Time of the last stored block in Unix milliseconds; 0 before the first.
+    pub time_ms: u64,
+    /// Names of the connected validators.
+    pub peers: Vec<String>,
+    /// How many blocks this validator is behind the best peer.
+    pub lag: u64,
+    /// Whether `lag` is reliable. If false, so many validators are disconnected that they may have
+    /// decided more blocks.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub lag_known: bool,
+    /// Whether it serves requests and is not far behind its peers.
+    pub ready: bool,
+    /// Why it is not ready.
+    pub not_ready_because: Option<String>,
+    /// Why it takes no transactions and serves reads only; null if it takes them.
+    pub reads_only_because: Option<String>,
+    /// Whether it votes: it may use its key and takes part in consensus.
+    pub voting: bool,
+    /// Why it does not vote.
+    pub not_voting_because: Option<String>,
+    /// Whether the federation can decide blocks, as seen from here: the reachable validators that
+    /// vote have enough voting power, and the leader of the log is reachable.
+    pub quorum: bool,
+    /// Why there is no quorum.
+    pub no_quorum_because: Option<String>,
+    /// How many of the voting validators may fail before the quorum is lost; -1 without a quorum.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub quorum_margin: i64,
+    /// Names of the reachable validators that vote, including this one.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub voting_validators: Vec<String>,
+    /// Whether this validator leads the log.
+    pub leads: bool,
+    /// Round of the height that is being decided.
+    pub round: u32,
+    /// Role, leader and term of the ordered log, in one line.
+    pub order: String,
+    /// Offset of this machine's clock from the median of its peers' clocks, in milliseconds;
+    /// negative if it is behind, null while no peer reports its time.
+    pub clock_offset_ms: Option<i64>,
+    /// Height up to which the search index has the blocks. Searches fail while it is checked or
+    /// built.
+    #[schema(value_type = u64)]
+    pub search_height: Height,
+    /// Number of transactions that are pending here.
+    pub pending: usize,
+    /// Versions of the validator and its APIs.
+    pub versions: Versions,
+}
+
+/// Versions of the validator and its APIs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Versions {
+    /// The version of Cairn.
+    pub cairn: String,
+    /// The served versions of the API.
+    pub api: Vec<String>,
+    /// The version of BigchainDB with the same API as v1.
+    pub bigchaindb: String,
+}
