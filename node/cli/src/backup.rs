@@ -1,35 +1,29 @@
 //! `cairn backup`: copies the blocks of a running validator to a directory or a bucket, and makes a data
 //! directory from them.
-//!
-//! A backup has `genesis.json`, compressed files of blocks with their certificates, and `manifest.json`, which
-//! lists them and is written last. A file is written again only if it is damaged. It has no keys and no signing state.
 
-mod certified;
 mod copy;
 mod create;
-mod credentials;
-mod damage;
 mod delete;
-mod findings;
-mod list;
-mod manifest;
-mod manifest_file;
-mod place;
-mod reader;
 mod rebuild;
+mod report;
 mod restore;
 mod source;
-mod survey;
-mod upstream;
-mod verify;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use cairn_archive::{
+    backup::{self, Listing, Manifest, Place},
+    ledger::was_imported,
+};
+use cairn_base::{clock::Stopwatch, exit::Failure};
 use clap::{Args, Subcommand};
 
-use self::{manifest::Manifest, place::Place, source::Source};
-use super::{Context, ledger::was_imported, print::Printed};
-use cairn_base::exit::Failure;
+use self::source::Source;
+use crate::{
+    Context,
+    archive::{Terminal, failure},
+    print::{Printed, out},
+};
 
 const PLACES: &str = "\
 PLACE is a directory or a URL: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX. Credentials\n\
@@ -115,7 +109,7 @@ pub(super) struct ResultFile {
 impl ResultFile {
     fn write(&self, manifest: &Manifest, place: &Place) -> Result<(), Failure> {
         let Some(path) = &self.result else { return Ok(()) };
-        let text = format!("{}\n", manifest.json(place));
+        let text = format!("{}\n", report::json(manifest, place));
         std::fs::write(path, text).map_err(|error| {
             Failure::general(format!("{} cannot be written: {error}", path.display()))
         })
@@ -125,8 +119,8 @@ impl ResultFile {
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Create(arguments) => create::run(arguments, context),
-        Command::List { from } => list::run(from, context),
-        Command::Verify { source, report } => verify::run(source, report),
+        Command::List { from } => list(from, context),
+        Command::Verify { source, report } => verify(source, report),
         Command::Restore { source, data, unless_exists: true } if was_imported(data) => {
             restore::keep(source, data)
         }
@@ -135,4 +129,34 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Rebuild(arguments) => rebuild::run(arguments),
         Command::Delete(arguments) => delete::run(arguments),
     }
+}
+
+fn open_place(name: &Path) -> Result<Place, Failure> {
+    Place::open(name, report::print_notice).map_err(failure)
+}
+
+fn list(from: &Path, context: &Context) -> Result<Printed, Failure> {
+    let place = open_place(from)?;
+    let Listing { manifest, seen } = backup::list(&place).map_err(failure)?;
+    let printed = report::printed("backup", &manifest, &place, &seen);
+    if manifest.damaged.is_empty() {
+        return Ok(printed);
+    }
+    out(&printed.text(context.output))?;
+    let remedy = format!("cairn backup create --to {place} repairs it from a validator");
+    Err(Failure::general(format!("{place} is damaged")).advise(&remedy))
+}
+
+fn verify(source: &Source, file: &ResultFile) -> Result<Printed, Failure> {
+    let backup = source.open()?;
+    let watch = Stopwatch::start();
+    let mut blocks = source.blocks(&backup)?;
+    let verified = blocks.verify(&Terminal::verifying()).map_err(failure)?;
+    let printed = source.summary("verified", &blocks, verified.audit(), watch.seconds());
+    let mut manifest = verified.record();
+    if file.result.is_some() {
+        backup::mark_visible(backup.place(), &mut manifest).map_err(failure)?;
+        file.write(&manifest, backup.place())?;
+    }
+    Ok(printed)
 }

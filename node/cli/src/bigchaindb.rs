@@ -12,6 +12,7 @@ use std::{
 };
 
 use cairn_ledger::limits::TRANSACTION_BYTES_MAX;
+use cairn_tables::items::ITEM_BYTES_MAX;
 use clap::Args;
 use serde_json::json;
 use ureq::Agent;
@@ -25,7 +26,6 @@ use super::{
     print::{Printed, out},
     profile::{Connection, source_url},
     progress::Progress,
-    transactions::items::ITEM_BYTES_MAX,
 };
 use cairn_base::exit::{ExitCode, Failure};
 

@@ -1,131 +1,158 @@
 //! `cairn export`, `cairn import` and `cairn verify ledger`: a ledger as a file that anyone can
 //! verify.
-//!
-//! There are two formats, distinguished by their first line. Each has that line, the chain id (32
-//! bytes), and every block in height order as a record: a length (u32, big-endian) and that many
-//! bytes.
-//!
-//! *Two files.* `FILE` has the blocks without their certificates. It is identical on every
-//! validator up to the same height. `FILE.certificates` has the certificates in the same format.
-//! They differ between validators, because each keeps the first quorum of votes that it received;
-//! each is a proof.
-//!
-//! *One stream*, for pipes: each block is followed by its certificate. The stream ends with an
-//! empty record and the height of the last block (u64, big-endian), so that a truncated one is
-//! detected.
 
-mod export;
-mod import;
-mod records;
-#[cfg(test)]
-mod tests;
-mod trusted;
-mod verify;
-
-use std::sync::Arc;
-
-use cairn_ledger::{
-    audit::{Audit, Totals},
-    block::Block,
-    ids::Height,
-    state::Changes,
+use std::{
+    io::{self, IsTerminal},
+    path::{Path, PathBuf},
+    sync::Arc,
 };
+
+use cairn_archive::{
+    Trusted,
+    ledger::{self, Exported, LedgerReader, certificates_of},
+};
+use cairn_base::{
+    clock::Stopwatch,
+    exit::{ExitCode, Failure},
+};
+use cairn_server::{config::Overrides, genesis_of, open_store};
+use clap::Args;
 use serde_json::json;
 
-pub(super) use self::{
-    export::{Export, export},
-    import::{Import, import, into_directory, was_imported},
-    records::LedgerReader,
-    trusted::Trusted,
-    verify::verify,
+use crate::{
+    archive::{Terminal, failure, read_trusted, summary},
+    interrupt::Interrupt,
+    print::Printed,
+    trust, validator_config,
 };
-use super::{dates, interrupt::Interrupt, print::Printed, progress::Progress};
-use cairn_base::exit::Failure;
 
-/// Why [`walk`] has stopped.
-#[derive(Debug)]
-pub(super) struct WalkError {
-    pub(super) failure: Failure,
-    /// The block that cannot be read or does not hold, if that is the reason.
-    pub(super) block: Option<Height>,
+/// Write the ledger of a validator, which must not be running, into a file
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The command verifies every certificate. FILE is identical on every validator up to the same height, byte
+for byte. FILE.certificates differs, because each validator keeps the first quorum of votes that it
+received; each version proves the chain. A stream (--out -) contains both. A failed export leaves no files.
+
+Examples:
+  cairn export --config validator-0/cairn.toml --out ledger.cairn
+  cairn verify ledger ledger.cairn --genesis genesis.json
+  cairn export --config validator-0/cairn.toml --out - | zstd > ledger.zst
+  zstd -dc ledger.zst | cairn import - --genesis genesis.json --data ./data")]
+pub(super) struct Export {
+    /// Configuration file of the validator
+    #[arg(long, env = "CAIRN_CONFIG", value_name = "FILE")]
+    config: PathBuf,
+    #[command(flatten)]
+    overrides: Overrides,
+    /// File for the chain; its certificates are written to FILE.certificates. An existing file is
+    /// not overwritten; - is stdout
+    #[arg(long, value_name = "FILE")]
+    out: PathBuf,
 }
 
-impl From<Failure> for WalkError {
-    fn from(failure: Failure) -> Self {
-        Self { failure, block: None }
+/// Create a validator's data directory from an exported ledger
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The command verifies every certificate, signature and rule. With a trust file the ledger must pass through
+its checkpoint and have only the recoveries that it names; with a genesis, recoveries are shown. The
+directory is created only when the import is complete; a failed import leaves no files.
+
+A ledger contains no keys. A validator that starts on an imported directory follows the chain and serves
+it. It does not sign, because it is unknown what its key has signed before: a new key must be registered.
+
+Examples:
+  cairn import ledger.cairn --genesis genesis.json --data ./data
+  zstd -dc ledger.zst | cairn import - --genesis genesis.json --data ./data")]
+pub(super) struct Import {
+    /// The exported ledger, with FILE.certificates beside it, or a stream; - is stdin
+    file: PathBuf,
+    /// Your trust file, or the genesis of the chain that you trust
+    #[arg(long, visible_alias = "trust", value_name = "FILE")]
+    genesis: PathBuf,
+    /// The data directory to create; it must be missing or empty
+    #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
+    data: PathBuf,
+}
+
+pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
+    let config = validator_config::load(&arguments.config, &arguments.overrides)?;
+    let genesis = Arc::new(genesis_of(&config)?);
+    if !config.data.join("store.json").exists() {
+        let data = config.data.display();
+        return Err(Failure::new(ExitCode::DataDirectory, format!("{data} holds no ledger")));
     }
+    let store = open_store(&config, &genesis)?;
+    let export = ledger::Export::new(&*store, &genesis, &config.data).map_err(failure)?;
+    let terminal = Terminal::writing("exporting", Interrupt::listen()?);
+    let printed = if arguments.out == Path::new("-") {
+        to_stdout(&export, &terminal)
+    } else {
+        to_files(&export, &arguments.out, &terminal)
+    };
+    store.stop();
+    printed
 }
 
-impl From<WalkError> for Failure {
-    fn from(error: WalkError) -> Self {
-        error.failure
+pub(super) fn import(arguments: &Import) -> Result<Printed, Failure> {
+    let trusted = read_trusted(&arguments.genesis)?;
+    let mut source = open(&arguments.file, &trusted)?;
+    let terminal = Terminal::reading("importing", Interrupt::listen()?);
+    let watch = Stopwatch::start();
+    let audit =
+        ledger::import(&mut source, &trusted, &arguments.data, &terminal).map_err(failure)?;
+    Ok(summary("imported", &audit, &trusted, watch.seconds()))
+}
+
+/// Verifies an exported ledger against a trust file or a genesis, which confirms no recovery.
+pub(super) fn verify(path: &Path, trust_file: &Path) -> Result<Printed, Failure> {
+    let trusted = Trusted::strictly(trust::read(trust_file)?.0);
+    let mut source = open(path, &trusted)?;
+    let watch = Stopwatch::start();
+    let audit = ledger::verify(&mut source, &trusted, &Terminal::verifying()).map_err(failure)?;
+    Ok(summary("verified", &audit, &trusted, watch.seconds()))
+}
+
+/// Opens a file, or stdin for `-`.
+fn open(path: &Path, trusted: &Trusted) -> Result<LedgerReader, Failure> {
+    let opened = if path == Path::new("-") {
+        LedgerReader::stream("stdin", Box::new(io::stdin().lock()), trusted.genesis())
+    } else {
+        LedgerReader::open(path, trusted.genesis())
+    };
+    opened.map_err(failure)
+}
+
+fn to_stdout(export: &ledger::Export<'_>, terminal: &Terminal) -> Result<Printed, Failure> {
+    let stdout = io::stdout().lock();
+    if stdout.is_terminal() {
+        return Err(Failure::general(
+            "an exported ledger is binary: redirect it to a file or a pipe",
+        ));
     }
+    let Exported { height, transactions, bytes, sha256 } =
+        export.to_stream(stdout, terminal).map_err(failure)?;
+    // Stdout has the ledger, so the summary goes to stderr.
+    note!("exported {height} blocks, {transactions} transactions, {bytes} bytes, sha-256 {sha256}");
+    Ok(Printed::nothing())
 }
 
-/// Verifies a ledger from the first block to the last, and passes each valid block to a function. They
-/// are those of the trusted chain only if it succeeds.
-pub(super) fn walk(
-    source: &mut LedgerReader,
-    trusted: &Trusted,
-    interrupt: &Interrupt,
-    progress: &Progress,
-    mut each: impl FnMut(Block, Changes) -> Result<(), Failure>,
-) -> Result<Audit, WalkError> {
-    let mut audit = Audit::new(Arc::clone(trusted.genesis()));
-    loop {
-        interrupt.check()?;
-        let height = audit.tip().height.next();
-        let invalid = |failure| WalkError { failure, block: Some(height) };
-        let whole = source.next(height).map_err(|why| invalid(source.fail(&why)))?;
-        let Some(whole) = whole else {
-            trusted.check_end(&audit).map_err(|why| source.fail(&why))?;
-            return Ok(audit);
-        };
-        let (block, changes) = audit.check(&whole).map_err(|error| {
-            invalid(source.fail(&format!("block {height} does not hold: {error}")))
-        })?;
-        trusted.check(&block.header).map_err(|why| source.fail(&why))?;
-        each(block, changes)?;
-        progress.at(source.bytes());
-    }
-}
-
-/// The summary of a verification.
-pub(super) fn printed(
-    did: &'static str,
-    audit: &Audit,
-    trusted: &Trusted,
-    seconds: f64,
-) -> Printed {
-    let Totals { blocks, committed, refused, signatures } = audit.totals();
-    let (tip, genesis) = (audit.tip(), trusted.genesis());
-    let rate = (committed + refused) as f64 / seconds.max(1e-9);
-    let mut fields = vec![
-        (did, format!("{blocks} blocks of {}, every certificate and every rule", genesis.name())),
-        (
-            "transactions",
-            format!("{committed} committed, {refused} refused, {signatures} signatures checked"),
-        ),
-        ("last block", dates::block_time(tip)),
-        ("state root", tip.state_root.to_string()),
-        ("took", format!("{seconds:.2} s, {rate:.0} transactions a second")),
+fn to_files(
+    export: &ledger::Export<'_>,
+    out: &Path,
+    terminal: &Terminal,
+) -> Result<Printed, Failure> {
+    let Exported { height, transactions, bytes, sha256 } =
+        export.to_files(out, terminal).map_err(failure)?;
+    let proof = certificates_of(out);
+    let fields = [
+        ("exported", format!("{height} blocks, {transactions} transactions, {bytes} bytes")),
+        ("sha-256", sha256.clone()),
+        ("chain", out.display().to_string()),
+        ("certificates", proof.display().to_string()),
     ];
-    let mut recoveries = Vec::new();
-    for recovery in audit.recoveries() {
-        let is_confirmed = trusted.confirms(recovery);
-        let remark = match is_confirmed {
-            true => "which your trust file confirms",
-            false => "NOT CONFIRMED: only member keys prove it and all after it; see cairn trust",
-        };
-        fields.push(("recovery", format!("{recovery}, {remark}")));
-        let (height, block_id) = (recovery.height, recovery.block_id);
-        recoveries.push(json!({"height": height, "block_id": block_id, "confirmed": is_confirmed}));
-    }
     let json = json!({
-        "blocks": blocks, "committed": committed, "refused": refused, "signatures": signatures,
-        "block": tip.block, "time_ms": tip.time_ms, "time": (tip.height.0 > 0).then(|| dates::utc(tip.time_ms)),
-        "state_root": tip.state_root, "seconds": seconds,
-        "recoveries": recoveries,
+        "blocks": height, "transactions": transactions, "bytes": bytes, "sha256": sha256,
+        "file": out, "certificates": proof,
     });
-    Printed::fields(&fields, json)
+    Ok(Printed::fields(&fields, json))
 }

@@ -11,6 +11,7 @@ macro_rules! note {
 }
 
 mod admin_port;
+mod archive;
 mod asset;
 mod backup;
 mod bigchaindb;
@@ -22,7 +23,6 @@ mod doctor;
 mod federation;
 mod genesis;
 mod interrupt;
-mod json;
 mod key;
 mod ledger;
 mod logs;
@@ -50,6 +50,7 @@ mod watch;
 
 use std::{io::Write, path::PathBuf};
 
+use cairn_tables::json;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};

@@ -1,7 +1,6 @@
 //! `cairn tx`: sends signed transactions and shows their state.
 
 mod cosign;
-pub(super) mod items;
 mod send;
 
 use std::path::PathBuf;

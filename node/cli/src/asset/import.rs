@@ -1,23 +1,7 @@
 //! `cairn asset import`: creates an asset from each row of a table.
-//!
-//! An asset is permanent, so the import converts only what cannot be anything else. [`plan`] collects all
-//! doubts about a file before the first write, each with the flags that decide it.
 
-mod cells;
-mod columns;
-mod days;
-mod delimited;
-mod header;
-mod names;
-mod numbers;
-mod options;
-mod plan;
+mod flags;
 mod preview;
-mod rows;
-mod sheet;
-mod totals;
-mod values;
-mod workbook;
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -25,13 +9,11 @@ use cairn_ledger::{
     signature::SigningKey,
     transaction::build::{self, Share},
 };
+use cairn_tables::{Asset, Doubts, Plan};
 use clap::Args;
 use sha2::{Digest, Sha256};
 
-use self::{
-    options::Options,
-    plan::{Asset, Plan},
-};
+use self::flags::TableFlags;
 use super::{json_text, recipient::Recipient, signers};
 use crate::{
     Context,
@@ -40,7 +22,7 @@ use crate::{
     interrupt::Interrupt,
     json::Json,
     number,
-    print::{Printed, Row, Rows, cell},
+    print::{Printed, Row, Rows, cell, harmless},
     profile::{Connection, Signer},
     progress::Progress,
 };
@@ -69,7 +51,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
-    options: Options,
+    table: TableFlags,
     /// Owner of the assets, as for `cairn asset create` [default: the issuer]
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]")]
     to: Vec<Recipient>,
@@ -93,9 +75,7 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let plan = sheet::content(&arguments.file).and_then(|it| Plan::of(it, &arguments.options));
-    let plan =
-        plan.map_err(|why| Failure::general(format!("{}: {why}", arguments.file.display())))?;
+    let plan = plan(arguments)?;
     if arguments.dry_run && !arguments.new {
         return Ok(preview::printed(&plan, None, arguments.all));
     }
@@ -106,6 +86,15 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         return Ok(preview::printed(&plan, Some(new), arguments.all));
     }
     send(&plan, issuer, &client, context)
+}
+
+/// Reads the file. The sentences that quote it are made safe for a terminal.
+fn plan(Arguments { file, table, .. }: &Arguments) -> Result<Plan, Failure> {
+    let plan = Plan::read(file, &table.options()).map_err(|Doubts(doubts)| {
+        let doubts = Doubts(doubts.iter().map(|doubt| harmless(doubt)).collect());
+        Failure::general(format!("{}: {doubts}", file.display()))
+    })?;
+    Ok(Plan { header: plan.header.as_deref().map(harmless), ..plan })
 }
 
 /// Signs the assets of a file, in the order of their rows.
@@ -216,6 +205,3 @@ fn line(item: &Item, report: &Json) -> Row {
         vec![item.from.to_string(), text(&report["id"]), status, cell(&report["height"]), reason];
     Row::line(cells, &json)
 }
-
-#[cfg(test)]
-mod tests;

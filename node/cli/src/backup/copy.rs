@@ -2,24 +2,20 @@
 
 use std::sync::Arc;
 
-use cairn_ledger::{
-    execution::Outcome,
-    transaction::{Operation, operation_of},
-};
+use cairn_archive::backup::Copied;
 use clap::Args;
 use serde_json::json;
 
 use super::source::Source;
 use crate::{
     Context,
+    archive::{Terminal, failure},
     bulk::{Bulk, Counts, Item},
     client::{Client, text},
     dates,
     interrupt::Interrupt,
-    ledger::walk,
     print::Printed,
     profile::Connection,
-    progress::Progress,
 };
 use cairn_base::exit::Failure;
 
@@ -33,9 +29,9 @@ pub(crate) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let client = Client::new(&arguments.connection, context)?;
-    let (place, manifest) = arguments.source.locate()?;
-    let mut opened = arguments.source.open(&place, &manifest)?;
-    let genesis = Arc::clone(opened.trusted.genesis());
+    let backup = arguments.source.open()?;
+    let mut blocks = arguments.source.blocks(&backup)?;
+    let genesis = Arc::clone(blocks.trusted().genesis());
     let status = client.get("/api/v2/status")?.success()?.json()?;
     let chain = text(&status["chain_id"]);
     if chain == genesis.chain().to_string() {
@@ -43,24 +39,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             "the federation at --url runs chain {chain}, of which this is the backup: name another one, such as that of cairn dev"
         )));
     }
-    let interrupt = Interrupt::listen_while_sending()?;
-    let progress = Progress::bytes("copying", opened.reader.size()).alone();
-    let (mut bulk, mut elections) = (Bulk::new(&client, None)?, 0_u64);
-    let audit = walk(&mut opened.reader, &opened.trusted, &interrupt, &progress, |block, _| {
-        let mut items = Vec::new();
-        for (bytes, outcome) in block.body.iter().zip(&block.outcomes) {
-            match operation_of(bytes) {
-                _ if *outcome != Outcome::Committed => {}
-                Some(Operation::Create | Operation::Transfer) => {
-                    items.push(Item { from: block.header.height.0, line: bytes.to_vec() });
-                }
-                _ => elections += 1,
-            }
-        }
-        bulk.send(&items, |_, _| {})
+    let terminal = Terminal::reading("copying", Interrupt::listen_while_sending()?);
+    let mut bulk = Bulk::new(&client, None)?;
+    let copied = blocks.copy(&terminal, |height, transactions| {
+        let item = |bytes: &&[u8]| Item { from: height.0, line: bytes.to_vec() };
+        Ok(bulk.send(&transactions.iter().map(item).collect::<Vec<_>>(), |_, _| {})?)
     });
-    let audit = audit.map_err(|error| opened.report(error))?;
-    progress.done();
+    let Copied { audit, elections } = copied.map_err(failure)?;
     let counts = &bulk.counts;
     let fields = [
         (
@@ -77,7 +62,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         "elections": elections, "chain_id": chain, "time_ms": audit.tip().time_ms,
     });
     let mut printed = Printed::fields(&fields, json);
-    arguments.source.warn_past_end(&opened, &audit, &mut printed);
+    arguments.source.warn_past_end(&blocks, &audit, &mut printed);
     match counts.refused() {
         0 => Ok(printed),
         _ => {

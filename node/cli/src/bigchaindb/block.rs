@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use crate::transactions::items::Items;
+use cairn_tables::items::Items;
 
 /// The content of a block.
 pub(super) struct BlockContent {
@@ -36,7 +36,7 @@ pub(super) fn read(text: &[u8]) -> Result<BlockContent, String> {
     let text = unescaped(block.transactions.get());
     let mut items = Items::up_to(text.len(), text.as_bytes());
     let (mut links, mut lines, mut elections) = (Vec::new(), Vec::new(), 0);
-    while let Some(line) = items.next().map_err(|error| error.to_string())? {
+    while let Some(line) = items.next_item().map_err(|error| error.to_string())? {
         let read: Links = serde_json::from_slice(&line).map_err(|error| error.to_string())?;
         if matches!(read.operation.as_str(), "CREATE" | "TRANSFER") {
             links.push(read);
@@ -99,7 +99,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::transactions::items::ITEM_BYTES_MAX;
+    use cairn_tables::items::ITEM_BYTES_MAX;
 
     #[test]
     fn a_transaction_of_any_size_is_read() {

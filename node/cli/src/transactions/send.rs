@@ -11,7 +11,6 @@ use cairn_ledger::transaction::claimed_id;
 use clap::Args;
 use flate2::bufread::MultiGzDecoder;
 
-use super::items::Items;
 use crate::{
     Context,
     asset::Wait,
@@ -24,6 +23,7 @@ use crate::{
     progress::Progress,
 };
 use cairn_base::exit::Failure;
+use cairn_tables::items::{ItemError, Items};
 
 /// Most transactions of one request; a limit of the API.
 const BATCH_MAX: u64 = 1000;
@@ -159,14 +159,11 @@ fn plain(mut reader: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
 }
 
 /// The next batch, and whether it is the last. Items before an invalid one are sent.
-fn gather<R: BufRead>(
-    items: &mut Items<R>,
-    most: u64,
-) -> (Vec<u8>, Result<bool, super::items::ItemError>) {
+fn gather<R: BufRead>(items: &mut Items<R>, most: u64) -> (Vec<u8>, Result<bool, ItemError>) {
     let mut batch = Vec::new();
     let end = items.found + most;
     while items.found < end && batch.len() < BATCH_BYTES_MAX {
-        match items.next() {
+        match items.next_item() {
             Ok(Some(item)) => {
                 batch.extend_from_slice(&item);
                 batch.push(b'\n');

@@ -1,8 +1,8 @@
 //! What `--dry-run` prints.
 
+use cairn_tables::{Asset, Plan};
 use serde_json::json;
 
-use super::plan::{Asset, Plan};
 use crate::{
     json::Json,
     print::{Printed, table},

@@ -1,0 +1,40 @@
+//! Copies the blocks of a running validator to a directory or a bucket, and reads them back.
+//!
+//! [`create`], [`list`], [`delete`] and [`Rebuild`] maintain the backup in a [`Place`]. [`Backup`] selects
+//! [`Blocks`], to verify, restore or copy them. Several processes may use one place at a time.
+
+mod certified;
+mod copy;
+mod create;
+mod credentials;
+mod damage;
+mod delete;
+mod findings;
+mod list;
+mod manifest;
+mod manifest_file;
+mod notice;
+mod place;
+mod reader;
+mod rebuild;
+mod source;
+mod survey;
+mod upstream;
+mod verify;
+
+pub(crate) use self::manifest::FORMAT;
+pub use self::{
+    copy::Copied,
+    create::create,
+    damage::mark_visible,
+    delete::{Deleted, delete},
+    list::{Listing, list},
+    manifest::{BlocksFile, GENESIS, MANIFEST, Manifest},
+    notice::Notice,
+    place::Place,
+    rebuild::{Rebuild, Rebuilt},
+    source::{Backup, Blocks, Until},
+    survey::{Exclusion, LeftOut},
+    upstream::{AdminPort, Upstream},
+    verify::Verified,
+};

@@ -1,0 +1,122 @@
+//! Decides what is at fault when a backup cannot be read, and records it in the manifest.
+
+use cairn_ledger::{block, genesis::Genesis};
+
+use super::{
+    certified::CertifiedChain,
+    manifest::{BlocksFile, Manifest, manifest_damaged},
+    manifest_file::ManifestFile,
+    place::Place,
+    reader::{pairs, summary, unpack},
+};
+use crate::{
+    Error,
+    error::{Diagnosis, FileFault, LedgerFault, ManifestDefect},
+};
+
+/// What the certificates say about a file that has failed a check.
+pub(super) enum Verdict {
+    FileDamaged,
+    /// Its blocks are certified, and the manifest has another hash for them.
+    ManifestWrong,
+    /// Its blocks are certified, and are those of the manifest.
+    Intact,
+}
+
+/// A backup, as a command has read its manifest.
+pub(super) struct Findings<'a> {
+    pub(super) place: &'a Place,
+    pub(super) read: &'a Manifest,
+}
+
+impl Findings<'_> {
+    /// Records the damage that an error proves, if the place can be written. Returns the error with its diagnosis.
+    pub(super) fn diagnose(&self, error: Error, genesis: Option<&Genesis>) -> Error {
+        let Some(name) = self.failed_file(&error) else { return error };
+        let file = self.read.files.iter().find(|it| it.name == name);
+        let verdict = file.zip(genesis).map(|(file, genesis)| self.judge(file, genesis));
+        if self.is_outdated() {
+            return self.outdated();
+        }
+        if matches!(verdict, Some(Ok(Verdict::ManifestWrong | Verdict::Intact))) {
+            // Ignore errors: the place may be read-only.
+            let _ = self.record(|it| it.mark_unverified(&name));
+        }
+        let diagnosis = match (verdict, file) {
+            (Some(Err(other)), _) => Diagnosis::Unknown(Box::new(other)),
+            (Some(Ok(Verdict::ManifestWrong)), Some(file)) => return self.wrong_about(file),
+            (Some(Ok(Verdict::Intact)), _) => Diagnosis::Intact,
+            _ => Diagnosis::Damaged {
+                unrecorded: self.record(|it| it.mark_damaged(&name)).err().map(Box::new),
+                earlier: file.filter(|it| it.first > 1).map(|it| it.first - 1),
+            },
+        };
+        Error::Diagnosed { place: self.place.to_string(), cause: Box::new(error), diagnosis }
+    }
+
+    /// The file that has failed a check. `None` if the backup may be whole, as after a network error.
+    fn failed_file(&self, error: &Error) -> Option<String> {
+        match error {
+            Error::Damaged { damage, .. } => Some(damage.file.clone()),
+            Error::NotImported(cause) => self.failed_file(cause),
+            Error::Ledger { block, fault, .. } => match &**fault {
+                // `BackupReader` passes its errors through `io::Read`.
+                LedgerFault::UnreadableBlock { source, .. } => {
+                    self.failed_file(source.get_ref()?.downcast_ref()?)
+                }
+                _ => Some(self.read.file_with((*block)?.0)?.name.clone()),
+            },
+            _ => None,
+        }
+    }
+
+    /// Checks the certificates from the genesis to the end of a file, whatever the manifest says of its hash.
+    pub(super) fn judge(&self, file: &BlocksFile, genesis: &Genesis) -> Result<Verdict, Error> {
+        let records_of = |file| match unpack(self.place, file) {
+            Ok(records) => Ok(Some(records)),
+            Err(error) => error.into_damage().map(|_| None),
+        };
+        let Some(records) = records_of(file)? else { return Ok(Verdict::FileDamaged) };
+        let mut chain = CertifiedChain::founded(genesis.clone());
+        for earlier in self.read.files.iter().take_while(|it| it.first < file.first) {
+            let after = records_of(earlier)?.and_then(|records| chain.after(&records).ok());
+            chain = after.ok_or_else(|| self.place.fail(&earlier.name, FileFault::Uncertified))?;
+        }
+        let Ok(chain) = chain.after(&records) else { return Ok(Verdict::FileDamaged) };
+        if summary(&records).1 == file.sha256 {
+            return Ok(Verdict::Intact);
+        }
+        // A file of another branch is certified, too.
+        let next = self.read.file_with(file.last + 1).map(records_of).transpose()?.flatten();
+        let next = next.and_then(|it| pairs(&it).next().and_then(|it| block::front(it.0).ok()));
+        let named = (self.read.certified == file.last).then_some(self.read.block);
+        let is_foreign = next.map(|it| it.parent).or(named).is_some_and(|id| id != chain.block());
+        Ok(if is_foreign { Verdict::FileDamaged } else { Verdict::ManifestWrong })
+    }
+
+    /// The error for a manifest that contradicts an intact file.
+    pub(super) fn wrong_about(&self, file: &BlocksFile) -> Error {
+        manifest_damaged(self.place, ManifestDefect::ContradictsFile(file.name.clone()))
+    }
+
+    /// Changes the manifest, if its files still are those that were read. It may have grown.
+    pub(super) fn record(&self, change: impl Fn(&mut Manifest)) -> Result<Manifest, Error> {
+        ManifestFile::update(self.place, |file| {
+            let manifest = file.manifest().filter(|now| now.continues(self.read));
+            let mut manifest = manifest.cloned().ok_or_else(|| self.outdated())?;
+            change(&mut manifest);
+            file.replace(&manifest)?;
+            Ok(manifest)
+        })
+    }
+
+    /// Whether another command has deleted, marked or repaired files since the manifest was read.
+    pub(super) fn is_outdated(&self) -> bool {
+        let now = ManifestFile::read(self.place);
+        now.is_ok_and(|now| !now.manifest().is_some_and(|now| now.continues(self.read)))
+    }
+
+    fn outdated(&self) -> Error {
+        Error::Outdated { place: self.place.to_string() }
+    }
+}

@@ -1,0 +1,305 @@
+//! `manifest.json`: what a backup has.
+
+use std::collections::BTreeSet;
+
+use cairn_base::clock;
+use cairn_ledger::{genesis::Genesis, ids::BlockId};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+
+use super::place::Place;
+use crate::{
+    Error,
+    error::{BackupFault, Damage, Defect, FileFault, ManifestDefect},
+};
+
+/// The name of the manifest.
+pub const MANIFEST: &str = "manifest.json";
+/// The name of the genesis, in a backup and in a restored data directory.
+pub const GENESIS: &str = "genesis.json";
+/// The names of the files that deletions have given up, one a line.
+pub(super) const DELETED: &str = "deleted.txt";
+/// The folder with the blocks.
+pub(super) const BLOCKS: &str = "blocks";
+
+/// The content of `manifest.json`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    format: u32,
+    /// The name in the genesis.
+    pub federation: String,
+    /// The id of the chain.
+    pub chain_id: String,
+    /// The last block.
+    pub height: u64,
+    /// Up to this block every hash and certificate was checked.
+    #[serde(default)]
+    pub certified: u64,
+    /// The id of that block.
+    #[serde(default)]
+    pub(super) block: BlockId,
+    /// The blocks up to it that changed the validators.
+    #[serde(default)]
+    pub(super) changes: Vec<u64>,
+    /// Up to this block everything was executed again.
+    #[serde(default)]
+    pub verified: u64,
+    /// A random id that changes whenever files are deleted, found damaged or written again.
+    #[serde(default)]
+    generation: String,
+    /// The files that were found damaged, and neither verified nor written since.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub damaged: BTreeSet<String>,
+    /// The files of blocks, in height order and without gaps.
+    pub files: Vec<BlocksFile>,
+    /// Whether the file has a checksum. Earlier versions write none.
+    #[serde(skip)]
+    has_checksum: bool,
+}
+
+/// A file with consecutive blocks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlocksFile {
+    /// The path within the place.
+    pub name: String,
+    pub(super) first: u64,
+    pub(super) last: u64,
+    /// Of the compressed file.
+    pub bytes: u64,
+    /// Of the blocks without their certificates, which differ between validators.
+    pub(super) sha256: String,
+}
+
+impl BlocksFile {
+    /// The files of blocks in a place, in the order of their first blocks, and without their hashes.
+    pub(super) fn found_in(place: &Place) -> Result<Vec<Self>, Error> {
+        let named = |(name, bytes): (String, u64)| {
+            let mut parts = name.strip_prefix(BLOCKS)?.strip_prefix('/')?.split('-');
+            let (first, last) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+            let file = Self { name, first, last, bytes, sha256: String::new() };
+            (file.has_valid_name() && (1..=last).contains(&first)).then_some(file)
+        };
+        Ok(place.list(BLOCKS)?.into_iter().filter_map(named).collect())
+    }
+
+    pub(super) fn damage(&self, defect: Defect) -> Damage {
+        Damage { file: self.name.clone(), blocks: Some((self.first, self.last)), defect }
+    }
+
+    fn has_valid_name(&self) -> bool {
+        let Self { name, first, last, .. } = self;
+        let hash = name.strip_prefix(&format!("{BLOCKS}/{first:012}-{last:012}-"));
+        let hash = hash.and_then(|rest| rest.strip_suffix(".gz"));
+        hash.is_some_and(|hash| hash.bytes().all(|digit| digit.is_ascii_hexdigit()))
+    }
+}
+
+/// The version of the format.
+pub(crate) const FORMAT: u32 = 1;
+/// The field with the hash of all other fields.
+const CHECKSUM: &str = "checksum";
+
+impl Manifest {
+    pub(super) fn new(genesis: &Genesis) -> Self {
+        Self {
+            format: FORMAT,
+            federation: genesis.name().to_owned(),
+            chain_id: genesis.chain().to_string(),
+            height: 0,
+            certified: 0,
+            block: BlockId::default(),
+            changes: Vec::new(),
+            verified: 0,
+            generation: new_generation(),
+            damaged: BTreeSet::new(),
+            files: Vec::new(),
+            has_checksum: true,
+        }
+    }
+
+    pub(super) fn parse(text: &[u8], place: &Place) -> Result<Self, Error> {
+        let fail = |defect| manifest_damaged(place, defect);
+        let mut fields: Value =
+            serde_json::from_slice(text).map_err(|it| fail(ManifestDefect::Syntax(it)))?;
+        check_format(&fields, place)?;
+        let stored = fields.as_object_mut().and_then(|it| it.remove(CHECKSUM));
+        let mut manifest =
+            Self::deserialize(&fields).map_err(|it| fail(ManifestDefect::Syntax(it)))?;
+        manifest.has_checksum = stored.is_some();
+        if stored.is_some_and(|stored| stored != checksum(fields)) {
+            return Err(fail(ManifestDefect::Checksum));
+        }
+        if manifest.format != FORMAT {
+            return Err(fail(ManifestDefect::Format(manifest.format)));
+        }
+        let mut next = 1;
+        for file in &manifest.files {
+            if file.first != next || file.last < file.first {
+                return Err(fail(ManifestDefect::Gap(next)));
+            }
+            // Files are written and removed by these names, and others may write to the place.
+            if !file.has_valid_name() {
+                return Err(fail(ManifestDefect::FileName(file.name.clone())));
+            }
+            next = file.last.saturating_add(1);
+        }
+        if manifest.height != next - 1 {
+            return Err(fail(ManifestDefect::Height { stated: manifest.height, end: next - 1 }));
+        }
+        manifest.verified = manifest.verified.min(manifest.height);
+        Ok(manifest)
+    }
+
+    /// The content of the file.
+    pub(super) fn text(&self) -> Vec<u8> {
+        let mut fields = serde_json::to_value(self).expect("all keys are strings");
+        if self.has_checksum {
+            fields[CHECKSUM] = checksum(fields.clone()).into();
+        }
+        format!("{fields:#}").into_bytes()
+    }
+
+    /// Adds a checksum. It must not cover an unchecked claim, so the certificates are checked again.
+    pub(super) fn add_checksum(&mut self) {
+        if !std::mem::replace(&mut self.has_checksum, true) {
+            self.forget_certificates();
+        }
+    }
+
+    /// Fails unless the backup is of the chain of a genesis.
+    pub(super) fn check_chain(&self, genesis: &Genesis, place: &Place) -> Result<(), Error> {
+        let (own, other) = (&self.chain_id, genesis.chain());
+        if *own == other.to_string() {
+            return Ok(());
+        }
+        let stored = place.get(GENESIS)?.filter(|_| !self.has_checksum);
+        let stored = stored.map(|it| Genesis::from_json(&String::from_utf8_lossy(&it.content)));
+        if matches!(stored, Some(Ok(stored)) if stored.chain() == other) {
+            return Err(manifest_damaged(place, ManifestDefect::OtherChain));
+        }
+        Err(place.fail_whole(BackupFault::OtherChain { found: own.clone(), expected: other }))
+    }
+
+    /// The name for a new file. No other generation has it, so a deletion that still runs spares it.
+    pub(super) fn name_for(&self, first: u64, last: u64, sha256: &str) -> String {
+        let hash = Sha256::new().chain_update(&self.generation).chain_update(sha256).finalize();
+        format!("{BLOCKS}/{first:012}-{last:012}-{}.gz", hex::encode(&hash[..8]))
+    }
+
+    /// The file that has a block.
+    pub(super) fn file_with(&self, height: u64) -> Option<&BlocksFile> {
+        self.files.iter().find(|file| (file.first..=file.last).contains(&height))
+    }
+
+    /// Whether the files of an earlier manifest are as they were then.
+    pub(super) fn continues(&self, earlier: &Self) -> bool {
+        (&self.chain_id, &self.generation) == (&earlier.chain_id, &earlier.generation)
+            && self.files.starts_with(&earlier.files)
+    }
+
+    /// Keeps the files that have blocks up to a height. The next backup checks their certificates again.
+    pub(super) fn truncate(&mut self, height: u64) {
+        self.files.retain(|file| file.first <= height);
+        let is_kept = |name: &str| name == GENESIS || self.files.iter().any(|it| it.name == name);
+        self.damaged.retain(|name| is_kept(name));
+        self.height = self.files.last().map_or(0, |file| file.last);
+        self.verified = self.verified.min(self.height);
+        if self.certified > self.height {
+            self.forget_certificates();
+        }
+        self.generation = new_generation();
+    }
+
+    /// Lowers the claims for a damaged file, so that the next backup checks all files again.
+    pub(super) fn mark_damaged(&mut self, name: &str) {
+        self.mark_unverified(name);
+        if self.damaged.insert(name.to_owned()) {
+            self.forget_certificates();
+            self.generation = new_generation();
+        }
+    }
+
+    /// Lowers `verified` to the block before a file.
+    pub(super) fn mark_unverified(&mut self, name: &str) {
+        let file = self.files.iter().find(|file| file.name == name);
+        self.verified = self.verified.min(file.map_or(0, |file| file.first - 1));
+    }
+
+    pub(super) fn mark_repaired(&mut self, name: &str) {
+        if self.damaged.remove(name) {
+            self.generation = new_generation();
+        }
+    }
+
+    /// Records that the genesis and the blocks up to a height were verified.
+    pub(super) fn mark_verified(&mut self, height: u64) {
+        self.verified = self.verified.max(height);
+        let read = self.files.iter().filter(|file| file.last <= height).map(|it| it.name.clone());
+        for name in read.chain([GENESIS.to_owned()]).collect::<Vec<_>>() {
+            self.mark_repaired(&name);
+        }
+    }
+
+    fn forget_certificates(&mut self) {
+        (self.certified, self.block, self.changes) = (0, BlockId::default(), Vec::new());
+    }
+
+    /// The size of all files of blocks.
+    pub fn bytes(&self) -> u64 {
+        self.files.iter().map(|file| file.bytes).sum()
+    }
+}
+
+/// The error for a manifest that cannot be used.
+pub(super) fn manifest_damaged(place: &Place, defect: ManifestDefect) -> Error {
+    place.fail(MANIFEST, FileFault::ManifestDamaged(defect))
+}
+
+/// Fails for the manifest of a later version.
+pub(super) fn check_format(fields: &Value, place: &Place) -> Result<(), Error> {
+    let Some(format) = fields["format"].as_u64().filter(|it| *it > u64::from(FORMAT)) else {
+        return Ok(());
+    };
+    Err(place.fail(MANIFEST, FileFault::FormatTooNew(format)))
+}
+
+/// The SHA-256 of compact JSON with sorted keys.
+fn checksum(mut fields: Value) -> String {
+    fields.sort_all_objects();
+    hex::encode(Sha256::digest(fields.to_string()))
+}
+
+fn new_generation() -> String {
+    hex::encode(clock::random::<8>())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_manifest_names_only_files_of_blocks() {
+        let place = Place::open(&std::env::temp_dir(), |_, _| {}).unwrap();
+        #[rustfmt::skip]
+        let table = [
+            ("blocks/000000000001-000000000002-0a.gz",         true),
+            ("blocks/000000000001-000000000003-0a.gz",         false),
+            ("blocks/000000000001-000000000002-/../../../a.gz", false),
+            ("../member.key",                                  false),
+            ("/etc/cairn/member.key",                          false),
+            ("genesis.json",                                   false),
+        ];
+        for (name, is_valid) in table {
+            let file = json!({"name": name, "first": 1, "last": 2, "bytes": 1, "sha256": ""});
+            let text = json!({"format": 1, "federation": "", "chain_id": "", "height": 2, "files": [file]});
+            assert_eq!(
+                Manifest::parse(text.to_string().as_bytes(), &place).is_ok(),
+                is_valid,
+                "{name}"
+            );
+        }
+    }
+}

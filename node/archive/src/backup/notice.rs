@@ -1,0 +1,29 @@
+//! Events that do not stop a call, and that its user should see at once.
+
+#![expect(missing_docs, reason = "the comment on a variant describes its fields")]
+
+use std::path::Path;
+
+use super::LeftOut;
+use crate::{Error, error::Defect};
+
+/// An event at a place.
+#[derive(Clone, Copy, Debug)]
+pub enum Notice<'a> {
+    /// The server has no conditional writes, so calls that run at once may undo each other.
+    NoConditionalWrites,
+    /// The same for a file system that cannot lock this file.
+    NoLocks(&'a Path),
+    /// The place has no manifest, and the backup continues after this block of its files.
+    ContinuesAfter(u64),
+    /// A damaged file was written again.
+    Rewritten { file: &'a str, defect: &'a Defect },
+    /// A rebuilt manifest does not list this file.
+    LeftOut(&'a LeftOut),
+    /// A deletion keeps this file, which the manifest lacks, because it has blocks that are to stay.
+    UnlistedFileKept(&'a str),
+    /// The names of deleted files could not be written.
+    DeletionUnrecorded(&'a Error),
+    /// The manifest does not say that the backup was verified.
+    VerificationUnrecorded(&'a Error),
+}

@@ -1,0 +1,172 @@
+//! Where a backup is: a directory, or a part of a bucket in S3, Google Cloud Storage or Azure.
+
+mod bucket;
+mod directory;
+
+use std::{
+    collections::BTreeMap,
+    fmt, fs,
+    io::{self, ErrorKind},
+    path::{Path, PathBuf},
+};
+
+use object_store::UpdateVersion;
+
+use self::{
+    bucket::{Bucket, reason},
+    directory::Draft,
+};
+use super::Notice;
+use crate::{
+    Error,
+    error::{BackupFault, FileFault},
+};
+
+/// Where a backup is. It is displayed as a path or a URL.
+pub struct Place {
+    location: Location,
+    on_notice: Box<OnNotice>,
+}
+
+type OnNotice = dyn Fn(&Place, Notice<'_>) + Send + Sync;
+
+enum Location {
+    Directory(PathBuf),
+    Bucket(Bucket),
+}
+
+/// A file as it was read or written.
+pub(super) struct FileVersion {
+    pub(super) content: Vec<u8>,
+    /// The name that a bucket has for this version.
+    tag: Option<UpdateVersion>,
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.location {
+            Location::Directory(directory) => directory.display().fmt(f),
+            Location::Bucket(bucket) => f.write_str(&bucket.url),
+        }
+    }
+}
+
+impl Place {
+    /// Opens a directory, or a URL like `s3://bucket/prefix`. `on_notice` gets the notices of all calls that
+    /// use the place.
+    pub fn open(
+        name: &Path,
+        on_notice: impl Fn(&Self, Notice<'_>) + Send + Sync + 'static,
+    ) -> Result<Self, Error> {
+        let url = name.to_str().filter(|name| name.contains("://"));
+        let location = match url.map(|url| url.strip_prefix("file://").ok_or(url)) {
+            None => Location::Directory(name.to_owned()),
+            Some(Ok(directory)) => Location::Directory(directory.into()),
+            Some(Err(url)) => Location::Bucket(Bucket::open(url)?),
+        };
+        Ok(Self { location, on_notice: Box::new(on_notice) })
+    }
+
+    pub(super) fn notify(&self, notice: Notice<'_>) {
+        (self.on_notice)(self, notice);
+    }
+
+    /// An error that names a file.
+    pub(super) fn fail(&self, file: &str, fault: FileFault) -> Error {
+        Error::File { place: self.to_string(), file: file.to_owned(), fault: Box::new(fault) }
+    }
+
+    /// An error about the backup as a whole.
+    pub(super) fn fail_whole(&self, fault: BackupFault) -> Error {
+        Error::Backup { place: self.to_string(), fault }
+    }
+
+    /// `None` if the file is not there.
+    pub(super) fn get(&self, file: &str) -> Result<Option<FileVersion>, Error> {
+        let found = match &self.location {
+            Location::Directory(directory) => {
+                directory::unless_missing(fs::read(directory.join(file)))
+                    .map(|found| found.map(|content| FileVersion { content, tag: None }))
+                    .map_err(|error| error.to_string())
+            }
+            Location::Bucket(bucket) => bucket.get(file).map_err(|error| reason(&error)),
+        };
+        found.map_err(|why| self.fail(file, FileFault::Unreadable(why)))
+    }
+
+    /// Writes a file durably, whole or not at all.
+    pub(super) fn put(&self, file: &str, content: &[u8]) -> Result<(), Error> {
+        match &self.location {
+            Location::Directory(directory) => Draft::write(directory.join(file), content)
+                .and_then(Draft::publish)
+                .map_err(|it| self.unwritable(file, it)),
+            Location::Bucket(bucket) => {
+                bucket.put(file, content).map_err(|it| self.refused(file, &it))
+            }
+        }
+    }
+
+    /// The same, if the file still is as `expected`, where `None` is no file. Returns `None` if it is not.
+    pub(super) fn put_if(
+        &self,
+        file: &str,
+        content: Vec<u8>,
+        expected: Option<&FileVersion>,
+    ) -> Result<Option<FileVersion>, Error> {
+        let notify = |notice: Notice<'_>| self.notify(notice);
+        match &self.location {
+            Location::Directory(directory) => {
+                let expected = expected.map(|it| &*it.content);
+                let is_written = Draft::write(directory.join(file), &content)
+                    .and_then(|draft| draft.publish_if(expected, directory, notify));
+                let is_written = is_written.map_err(|error| self.unwritable(file, error))?;
+                Ok(is_written.then_some(FileVersion { content, tag: None }))
+            }
+            Location::Bucket(bucket) => bucket
+                .put_if(file, content, expected, notify)
+                .map_err(|error| self.refused(file, &error)),
+        }
+    }
+
+    /// Removes a file, if it is there.
+    pub(super) fn remove(&self, file: &str) -> Result<(), Error> {
+        let fail = |why: String| self.fail(file, FileFault::Unremovable(why));
+        match &self.location {
+            Location::Directory(directory) => match fs::remove_file(directory.join(file)) {
+                Err(error) if error.kind() != ErrorKind::NotFound => Err(fail(error.to_string())),
+                Ok(()) | Err(_) => Ok(()),
+            },
+            Location::Bucket(bucket) => bucket.remove(file).map_err(|error| fail(reason(&error))),
+        }
+    }
+
+    /// The files in a folder: their names, which begin with the folder, and their sizes in bytes.
+    pub(super) fn list(&self, folder: &str) -> Result<BTreeMap<String, u64>, Error> {
+        let found = match &self.location {
+            Location::Directory(directory) => {
+                directory::list(directory, folder).map_err(|error| error.to_string())
+            }
+            Location::Bucket(bucket) => bucket.list(folder).map_err(|error| reason(&error)),
+        };
+        found.map_err(|why| self.fail(folder, FileFault::Unlistable(why)))
+    }
+
+    /// The size of a file in bytes; `None` if it is not there.
+    pub(super) fn size(&self, file: &str) -> Result<Option<u64>, Error> {
+        let found = match &self.location {
+            Location::Directory(directory) => {
+                directory::size(&directory.join(file)).map_err(|error| error.to_string())
+            }
+            Location::Bucket(bucket) => bucket.size(file).map_err(|error| reason(&error)),
+        };
+        found.map_err(|why| self.fail(file, FileFault::Unreadable(why)))
+    }
+
+    fn unwritable(&self, file: &str, error: io::Error) -> Error {
+        Error::unwritable(format!("{self}/{file}"), error)
+    }
+
+    fn refused(&self, file: &str, error: &object_store::Error) -> Error {
+        self.fail(file, FileFault::Unwritable(reason(error)))
+    }
+}

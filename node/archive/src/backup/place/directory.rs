@@ -1,0 +1,122 @@
+//! The files of a backup in a directory.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    io::{self, ErrorKind, Write},
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
+
+use cairn_base::{clock, files::sync_directory_of};
+use rustix::io::Errno;
+
+use crate::backup::Notice;
+
+/// The file that is locked between the comparison and the renaming of a conditional write.
+const LOCK: &str = "manifest.lock";
+
+pub(super) fn list(directory: &Path, folder: &str) -> io::Result<BTreeMap<String, u64>> {
+    let mut files = BTreeMap::new();
+    for entry in unless_missing(fs::read_dir(directory.join(folder)))?.into_iter().flatten() {
+        let entry = entry?;
+        let name = format!("{folder}/{}", entry.file_name().to_string_lossy());
+        files.extend(size(&entry.path())?.map(|bytes| (name, bytes)));
+    }
+    Ok(files)
+}
+
+pub(super) fn size(path: &Path) -> io::Result<Option<u64>> {
+    Ok(unless_missing(fs::metadata(path))?.map(|found| found.len()))
+}
+
+pub(super) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// A synced file under a temporary name. It is removed when dropped, unless it was published.
+pub(super) struct Draft {
+    path: PathBuf,
+    target: PathBuf,
+}
+
+impl Draft {
+    pub(super) fn write(target: PathBuf, content: &[u8]) -> io::Result<Self> {
+        target.parent().map_or(Ok(()), fs::create_dir_all)?;
+        // Several validators may write at once, and in containers they have the same process id.
+        let ending = format!("{}.part", hex::encode(clock::random::<8>()));
+        let draft = Self { path: target.with_added_extension(ending), target };
+        let mut file = File::create(&draft.path)?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        Ok(draft)
+    }
+
+    /// Returns whether the target was as expected, and is written. Writers lock a file in `directory`.
+    pub(super) fn publish_if(
+        self,
+        expected: Option<&[u8]>,
+        directory: &Path,
+        notify: impl Fn(Notice<'_>),
+    ) -> io::Result<bool> {
+        let path = directory.join(LOCK);
+        let lock = WriteLock::take(path.clone())?;
+        if lock.is_none() {
+            notify(Notice::NoLocks(&path));
+        }
+        if unless_missing(fs::read(&self.target))?.as_deref() != expected {
+            return Ok(false);
+        }
+        self.publish().map(|()| true)
+    }
+
+    pub(super) fn publish(self) -> io::Result<()> {
+        fs::rename(&self.path, &self.target)?;
+        sync_directory_of(&self.target)
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.path);
+    }
+}
+
+/// Excludes other writers until it is dropped, or the process ends. NFS locks files, and no directories.
+struct WriteLock {
+    path: PathBuf,
+    _file: File,
+}
+
+impl WriteLock {
+    /// `None` on a file system without locks.
+    fn take(path: PathBuf) -> io::Result<Option<Self>> {
+        loop {
+            let opened = File::options().write(true).create(true).truncate(false).open(&path);
+            // The file may belong to another user.
+            let file = opened.or_else(|error| File::open(&path).map_err(|_| error))?;
+            if let Err(error) = file.lock() {
+                let lacks_locks = error.kind() == ErrorKind::Unsupported
+                    || Errno::from_io_error(&error) == Some(Errno::NOLCK);
+                if !lacks_locks {
+                    return Err(error);
+                }
+                return Ok(None);
+            }
+            // The previous holder has removed the file that it locked.
+            let (locked, named) = (file.metadata(), fs::metadata(&path));
+            if matches!((locked, named), (Ok(locked), Ok(named)) if locked.ino() == named.ino()) {
+                return Ok(Some(Self { path, _file: file }));
+            }
+        }
+    }
+}
+
+impl Drop for WriteLock {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.path);
+    }
+}

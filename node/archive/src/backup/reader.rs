@@ -1,0 +1,144 @@
+//! Reads the blocks of a backup as one exported stream.
+
+use std::{
+    io::{self, Cursor, Read},
+    sync::Arc,
+};
+
+use cairn_ledger::block;
+use flate2::bufread::GzDecoder;
+use sha2::{Digest, Sha256};
+
+use super::{
+    damage::damaged,
+    manifest::{BlocksFile, Manifest},
+    place::Place,
+};
+use crate::{
+    Error,
+    error::{BackupFault, Defect},
+};
+
+/// More than any file that is written.
+const FILE_BYTES_MAX: u64 = 1 << 30;
+
+pub(super) struct BackupReader {
+    place: Arc<Place>,
+    manifest: Manifest,
+    next: usize,
+    part: Cursor<Vec<u8>>,
+    ended: bool,
+}
+
+impl BackupReader {
+    pub(super) fn new(place: Arc<Place>, manifest: Manifest) -> Self {
+        Self { place, manifest, next: 0, part: Cursor::default(), ended: false }
+    }
+
+    /// The next part of the stream; `None` at its end.
+    fn part(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let Some(file) = self.manifest.files.get(self.next) else {
+            // An empty record and the last height, as the first page of this crate describes it.
+            let end = [&[0; 4][..], &self.manifest.height.to_be_bytes()].concat();
+            return Ok((!std::mem::replace(&mut self.ended, true)).then_some(end));
+        };
+        self.next += 1;
+        let mut records = content(&self.place, file).map_err(io::Error::other)?;
+        if file.last > self.manifest.height {
+            keep_blocks(&mut records, self.manifest.height + 1 - file.first);
+        }
+        Ok(Some(records))
+    }
+}
+
+impl Read for BackupReader {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let count = self.part.read(to)?;
+            if count > 0 || to.is_empty() {
+                return Ok(count);
+            }
+            match self.part()? {
+                Some(part) => self.part = Cursor::new(part),
+                None => return Ok(0),
+            }
+        }
+    }
+}
+
+/// The last block with an earlier time. Times grow from block to block.
+pub(super) fn height_before(place: &Place, manifest: &Manifest, ms: u64) -> Result<u64, Error> {
+    let files = &manifest.files;
+    let time = |(chain, _): (&[u8], &[u8])| block::front(chain).map_or(0, |header| header.time_ms);
+    let read = |file| content(place, file);
+    // The last file that begins before it.
+    let (mut low, mut high) = (0, files.len());
+    while high - low > 1 {
+        let middle = low + (high - low) / 2;
+        let is_before = pairs(&read(&files[middle])?).next().is_some_and(|it| time(it) < ms);
+        if is_before { low = middle } else { high = middle }
+    }
+    let Some(file) = files.get(low) else { return Ok(0) };
+    let records = read(file)?;
+    let before = pairs(&records).take_while(|pair| time(*pair) < ms).count() as u64;
+    match file.first - 1 + before {
+        0 => {
+            let first_ms = pairs(&records).next().map_or(0, time);
+            Err(place.fail_whole(BackupFault::BeginsLater { first_ms }))
+        }
+        height => Ok(height),
+    }
+}
+
+/// The records of a file, after a comparison with the manifest.
+pub(super) fn content(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error> {
+    let records = unpack(place, file)?;
+    if summary(&records).1 != file.sha256 {
+        return Err(damaged(place, file, Defect::Changed));
+    }
+    Ok(records)
+}
+
+/// The records of a file, if it has as many blocks as its name says.
+pub(super) fn unpack(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error> {
+    let BlocksFile { name, first, last, .. } = file;
+    let fail = |defect| damaged(place, file, defect);
+    let packed = place.get(name)?.ok_or_else(|| fail(Defect::Missing))?.content;
+    let (mut records, mut rest) = (Vec::new(), &*packed);
+    let unpacked = GzDecoder::new(&mut rest).take(FILE_BYTES_MAX).read_to_end(&mut records);
+    unpacked.map_err(|error| fail(Defect::Compression(error)))?;
+    if pairs(&records).count() as u64 != last - first + 1 || !rest.is_empty() {
+        return Err(fail(Defect::Changed));
+    }
+    Ok(records)
+}
+
+/// The number of blocks, and their hash without certificates.
+pub(super) fn summary(records: &[u8]) -> (u64, String) {
+    let (mut count, mut hash) = (0, Sha256::new());
+    for (chain, _) in pairs(records) {
+        hash.update(chain);
+        count += 1;
+    }
+    (count, hex::encode(hash.finalize()))
+}
+
+/// Removes the records after a number of blocks.
+pub(super) fn keep_blocks(records: &mut Vec<u8>, count: u64) {
+    let kept = pairs(records).take(usize::try_from(count).unwrap_or(usize::MAX));
+    let end = kept.map(|(chain, certificate)| 8 + chain.len() + certificate.len()).sum();
+    records.truncate(end);
+}
+
+/// Blocks and their certificates, up to the first record that is cut short.
+pub(super) fn pairs(mut records: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    std::iter::from_fn(move || {
+        let mut record = || {
+            let (length, rest) = records.split_first_chunk::<4>()?;
+            let (record, rest) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)?;
+            records = rest;
+            Some(record)
+        };
+        Some((record()?, record()?))
+    })
+}

@@ -1,0 +1,124 @@
+//! Opens a backup, and selects the blocks to read.
+
+use std::{path::Path, sync::Arc};
+
+use cairn_ledger::audit::Audit;
+
+use super::{
+    damage::stored_genesis,
+    findings::Findings,
+    manifest::{GENESIS, Manifest},
+    manifest_file::ManifestFile,
+    place::Place,
+    reader::{BackupReader, height_before},
+};
+use crate::{
+    Error, Monitor, Trusted,
+    error::{BackupFault, FileFault},
+    ledger::{LedgerReader, import},
+};
+
+/// A backup, as its manifest was when it was opened.
+pub struct Backup {
+    place: Arc<Place>,
+    manifest: Manifest,
+}
+
+/// The last block to read.
+#[derive(Clone, Copy, Debug)]
+pub enum Until {
+    /// The last block of the backup.
+    End,
+    /// The block at this height.
+    Height(u64),
+    /// The last block before this time, in milliseconds since 1970.
+    Before(u64),
+}
+
+/// Blocks of a backup, from the first one on. They can be read once.
+pub struct Blocks<'a> {
+    pub(super) backup: &'a Backup,
+    pub(super) reader: LedgerReader,
+    pub(super) trusted: Trusted,
+    height: u64,
+}
+
+impl Backup {
+    /// Reads the manifest.
+    pub fn open(place: Place) -> Result<Self, Error> {
+        let manifest = ManifestFile::read(&place)?.existing()?;
+        Ok(Self { place: Arc::new(place), manifest })
+    }
+
+    /// Where the backup is.
+    pub fn place(&self) -> &Place {
+        &self.place
+    }
+
+    /// What the backup has.
+    pub fn manifest(&self) -> &Manifest {
+        &self.manifest
+    }
+
+    /// Fails unless the backup is of the trusted chain.
+    pub fn check_chain(&self, trusted: &Trusted) -> Result<(), Error> {
+        self.manifest.check_chain(trusted.genesis(), &self.place)
+    }
+
+    /// Trusts the genesis in the backup. Fails if `chain` is the id of another chain.
+    pub fn trust_own_genesis(&self, chain: Option<&str>) -> Result<Trusted, Error> {
+        let genesis = stored_genesis(&self.place, &self.manifest);
+        let genesis = genesis.map_err(|error| self.findings().diagnose(error, None))?;
+        let found = &self.manifest.chain_id;
+        if let Some(expected) = chain.filter(|it| !it.eq_ignore_ascii_case(found)) {
+            let (found, expected) = (found.clone(), expected.to_owned());
+            return Err(self.place.fail(GENESIS, FileFault::NotOfNamedChain { found, expected }));
+        }
+        Ok(Trusted::of(Arc::new(genesis)))
+    }
+
+    /// Selects blocks, which must be those of the trusted chain.
+    pub fn blocks(&self, trusted: Trusted, until: Until) -> Result<Blocks<'_>, Error> {
+        let Self { place, manifest } = self;
+        let height = match until {
+            Until::End => manifest.height,
+            Until::Height(height) => height,
+            Until::Before(ms) => height_before(place, manifest, ms)
+                .map_err(|error| self.findings().diagnose(error, Some(trusted.genesis())))?,
+        };
+        if height > manifest.height {
+            return Err(place.fail_whole(BackupFault::EndsAt(manifest.height)));
+        }
+        let mut manifest = manifest.clone();
+        manifest.height = height;
+        manifest.files.retain(|file| file.first <= height);
+        let reader = BackupReader::new(Arc::clone(place), manifest);
+        let reader = LedgerReader::records(place.to_string(), Box::new(reader));
+        Ok(Blocks { backup: self, reader, trusted, height })
+    }
+
+    pub(super) fn findings(&self) -> Findings<'_> {
+        Findings { place: &self.place, read: &self.manifest }
+    }
+}
+
+impl Blocks<'_> {
+    /// Verifies the blocks, and creates a data directory from them. A failed restore leaves no files.
+    pub fn restore(&mut self, data: &Path, monitor: &dyn Monitor) -> Result<Audit, Error> {
+        import(&mut self.reader, &self.trusted, data, monitor).map_err(|error| self.diagnose(error))
+    }
+
+    /// The chain that the blocks must be.
+    pub fn trusted(&self) -> &Trusted {
+        &self.trusted
+    }
+
+    /// Whether the last block of the backup is among them.
+    pub fn reach_end(&self) -> bool {
+        self.height == self.backup.manifest.height
+    }
+
+    pub(super) fn diagnose(&self, error: Error) -> Error {
+        self.backup.findings().diagnose(error, Some(self.trusted.genesis()))
+    }
+}

@@ -1,0 +1,59 @@
+//! Reads a backup whole, and records the result in its manifest.
+
+use cairn_ledger::audit::Audit;
+
+use super::{
+    Backup, Blocks, Notice,
+    damage::stored_genesis,
+    manifest::{Manifest, manifest_damaged},
+};
+use crate::{Error, Monitor, error::ManifestDefect, ledger::walk};
+
+/// A verification that has succeeded.
+pub struct Verified<'a> {
+    backup: &'a Backup,
+    audit: Audit,
+}
+
+impl<'a> Blocks<'a> {
+    /// Verifies every certificate, signature and rule, and the claims of the manifest.
+    pub fn verify(&mut self, monitor: &dyn Monitor) -> Result<Verified<'a>, Error> {
+        let backup = self.backup;
+        let (place, manifest) = (backup.place(), backup.manifest());
+        let (mut last, mut changes) = (None, Vec::new());
+        let audit = walk(&mut self.reader, &self.trusted, monitor, |block, _| {
+            let header = &block.header;
+            if header.height.0 <= manifest.certified {
+                changes.extend(header.changes_federation().then_some(header.height.0));
+                last = (header.height.0 == manifest.certified).then(|| header.id());
+            }
+            Ok(())
+        });
+        let audit = audit.map_err(|error| self.diagnose(error))?;
+        // A restore without a trusted genesis needs it.
+        stored_genesis(place, manifest).map_err(|error| backup.findings().diagnose(error, None))?;
+        let is_wrong = last.is_some_and(|id| id != manifest.block || changes != manifest.changes);
+        if is_wrong || manifest.certified > manifest.height {
+            return Err(manifest_damaged(place, ManifestDefect::ContradictsBlocks));
+        }
+        Ok(Verified { backup, audit })
+    }
+}
+
+impl Verified<'_> {
+    /// What was verified.
+    pub fn audit(&self) -> &Audit {
+        &self.audit
+    }
+
+    /// Records the verification, if the place can be written. Returns the manifest with it.
+    pub fn record(&self) -> Manifest {
+        let (backup, height) = (self.backup, self.audit.tip().height.0);
+        backup.findings().record(|it| it.mark_verified(height)).unwrap_or_else(|error| {
+            backup.place().notify(Notice::VerificationUnrecorded(&error));
+            let mut manifest = backup.manifest().clone();
+            manifest.mark_verified(height);
+            manifest
+        })
+    }
+}

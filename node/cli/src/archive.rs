@@ -1,0 +1,106 @@
+//! Connects `cairn-archive` to the terminal: progress bars, Ctrl-C, trust files and summaries.
+
+mod failures;
+
+use std::{cell::RefCell, path::Path, sync::Arc};
+
+use cairn_archive::{Monitor, Trusted};
+use cairn_base::exit::Failure;
+use cairn_ledger::{
+    audit::{Audit, Totals},
+    trust::is_trust_file,
+};
+use serde_json::json;
+
+pub(super) use self::failures::{failure, failure_naming_chain, sentence};
+use crate::{dates, interrupt::Interrupt, print::Printed, progress::Progress, trust};
+
+/// Shows a progress bar from the first report on, and passes on Ctrl-C.
+pub(super) struct Terminal {
+    doing: &'static str,
+    new_bar: fn(&'static str, Option<u64>) -> Progress,
+    bar: RefCell<Option<Progress>>,
+    interrupt: Interrupt,
+}
+
+impl Terminal {
+    /// For a call that reads an export or a backup.
+    pub(super) fn reading(doing: &'static str, interrupt: Interrupt) -> Self {
+        Self { doing, new_bar: Progress::bytes, bar: RefCell::default(), interrupt }
+    }
+
+    /// For a call that writes one.
+    pub(super) fn writing(doing: &'static str, interrupt: Interrupt) -> Self {
+        let new_bar = |doing, total: Option<u64>| Progress::blocks(doing, total.unwrap_or(0));
+        Self { doing, new_bar, bar: RefCell::default(), interrupt }
+    }
+
+    /// For a verification. It has nothing to clean up, so signals may end the process at once.
+    pub(super) fn verifying() -> Self {
+        Self::reading("verifying", Interrupt::default())
+    }
+}
+
+impl Monitor for Terminal {
+    fn progress(&self, done: u64, total: Option<u64>) {
+        let new_bar = || (self.new_bar)(self.doing, total).alone();
+        self.bar.borrow_mut().get_or_insert_with(new_bar).at(done);
+    }
+
+    fn finish(&self) {
+        self.bar.take();
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.interrupt.check().is_err()
+    }
+}
+
+/// Reads a trust file, which must confirm every recovery, or a genesis.
+pub(super) fn read_trusted(path: &Path) -> Result<Trusted, Failure> {
+    let (trust, text) = trust::read(path)?;
+    Ok(match is_trust_file(&text) {
+        true => Trusted::strictly(trust),
+        false => Trusted::of(Arc::clone(trust.genesis())),
+    })
+}
+
+/// The summary of a verification.
+pub(super) fn summary(
+    did: &'static str,
+    audit: &Audit,
+    trusted: &Trusted,
+    seconds: f64,
+) -> Printed {
+    let Totals { blocks, committed, refused, signatures } = audit.totals();
+    let (tip, genesis) = (audit.tip(), trusted.genesis());
+    let rate = (committed + refused) as f64 / seconds.max(1e-9);
+    let mut fields = vec![
+        (did, format!("{blocks} blocks of {}, every certificate and every rule", genesis.name())),
+        (
+            "transactions",
+            format!("{committed} committed, {refused} refused, {signatures} signatures checked"),
+        ),
+        ("last block", dates::block_time(tip)),
+        ("state root", tip.state_root.to_string()),
+        ("took", format!("{seconds:.2} s, {rate:.0} transactions a second")),
+    ];
+    let mut recoveries = Vec::new();
+    for recovery in audit.recoveries() {
+        let is_confirmed = trusted.confirms(recovery);
+        let remark = match is_confirmed {
+            true => "which your trust file confirms",
+            false => "NOT CONFIRMED: only member keys prove it and all after it; see cairn trust",
+        };
+        fields.push(("recovery", format!("{recovery}, {remark}")));
+        let (height, block_id) = (recovery.height, recovery.block_id);
+        recoveries.push(json!({"height": height, "block_id": block_id, "confirmed": is_confirmed}));
+    }
+    let json = json!({
+        "blocks": blocks, "committed": committed, "refused": refused, "signatures": signatures,
+        "block": tip.block, "time_ms": tip.time_ms, "time": (tip.height.0 > 0).then(|| dates::utc(tip.time_ms)),
+        "state_root": tip.state_root, "seconds": seconds,
+        "recoveries": recoveries,
+    });
+    Printed::fields(&fields, json)
+}

@@ -1,0 +1,334 @@
+//! Decides the field and the kind of each column, and makes the data of an asset from a row.
+
+use std::collections::BTreeMap;
+
+use cairn_base::text::is_disruptive;
+
+use super::{
+    cells::{Cell, Origin, Reading, Row},
+    days::DateOrder,
+    names::{Meaning, meaning},
+    numbers::Decimal,
+    options::{Hidden, Options, named_rows, quoted, row_list},
+    sheet::Table,
+    values::{Doubt, Hints, Kind, is_missing, kind_of, may_be_codes, orders_of},
+};
+use crate::json::Json;
+
+/// A column that becomes a field.
+pub struct Column {
+    at: usize,
+    /// How flags name it.
+    pub name: String,
+    /// The names of the field and of the levels above it.
+    pub path: Vec<String>,
+    kind: Kind,
+    /// Its kind, as the dry run shows it.
+    pub kind_name: &'static str,
+}
+
+/// What flags say about a column.
+#[derive(Clone, Default)]
+struct Stated {
+    path: Option<Vec<String>>,
+    choice: Option<Choice>,
+    order: Option<DateOrder>,
+    has_missing: bool,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Choice {
+    Text,
+    Number,
+    Link,
+}
+
+/// The columns without doubts. The messages about the others are added to `doubts`.
+pub(super) fn decide(
+    table: &mut Table,
+    options: &Options,
+    doubts: &mut Vec<String>,
+) -> Result<Vec<Column>, String> {
+    let (stated, mut columns) = (stated(table, options)?, Vec::new());
+    let common = options.date.iter().rfind(|it| it.column.is_none()).map(|it| it.order);
+    let (date_columns, has_codes) = survey_dates(table, &stated);
+    let names_column = date_columns > 1 || common.is_some() || table.grid.sheet.is_some();
+    for (at, flags @ Stated { path, choice, order, .. }) in stated.iter().enumerate() {
+        let is_hidden = table.grid.hidden_columns.contains(&at) && path.is_none();
+        let is_empty = table.grid.rows.iter().all(|row| *row.cell(at) == Cell::Empty);
+        let is_left_out = path.as_ref().is_some_and(Vec::is_empty);
+        if is_empty || is_left_out || (is_hidden && options.hidden == Some(Hidden::Skip)) {
+            continue;
+        }
+        let name = name_for_flags(table, at);
+        let mut whys = Vec::new();
+        if is_hidden && options.hidden.is_none() {
+            whys.push("hidden in the workbook: --hidden skip leaves out what is hidden, --hidden keep imports it".to_owned());
+        }
+        let own = || own_field(table, at, &stated).map(|field| vec![field]);
+        let path = path.clone().map_or_else(own, Ok).map_err(|why| whys.push(why));
+        let hints = Hints {
+            decimal: options.decimal,
+            date: order.or(common),
+            keeps_timestamps: order.is_none() && !has_codes,
+            is_date: order.is_some(),
+            meaning: meaning(&table.names[at]),
+            is_number: *choice == Some(Choice::Number),
+        };
+        whys.extend(settle(
+            &mut table.grid.rows,
+            at,
+            flags,
+            (hints.meaning, options.hidden),
+            &name,
+        ));
+        let cells = table.grid.rows.iter().map(|row| (row.number, row.cell(at)));
+        let cells: Vec<_> = cells.filter(|(_, cell)| **cell != Cell::Empty).collect();
+        let kind = match choice {
+            Some(Choice::Text | Choice::Link) => Ok(Kind::Text),
+            _ => kind_of(&cells, hints)
+                .map_err(|doubt| whys.push(with_flags(&doubt, &name, names_column))),
+        };
+        let label = if name == table.place(at) { name.clone() } else { format!("column {name:?}") };
+        doubts.extend(whys.iter().map(|why| format!("{label}, {why}")));
+        if let (Ok(path), Ok(kind)) = (path, kind) {
+            columns.push(Column { at, name, path, kind, kind_name: kind_name(kind, &cells) });
+        }
+    }
+    Ok(columns)
+}
+
+/// How many columns have dates as texts, and whether one of them may have codes instead.
+fn survey_dates(table: &Table, stated: &[Stated]) -> (usize, bool) {
+    let (mut count, mut has_codes) = (0, false);
+    for (at, name) in table.names.iter().enumerate() {
+        let texts = table.grid.rows.iter().filter_map(|row| match row.cell(at) {
+            Cell::Text(text, _) => Some((row.number, text.as_str())),
+            _ => None,
+        });
+        let texts: Vec<_> = texts.collect();
+        count += usize::from(!orders_of(&texts[..texts.len().min(1)]).is_empty());
+        let is_open = stated[at].choice.is_none() && stated[at].order.is_none();
+        has_codes |= is_open && may_be_codes(&texts, meaning(name));
+    }
+    (count, has_codes)
+}
+
+/// The data of the row's asset.
+pub(super) fn data(columns: &[Column], row: &Row) -> Result<Json, String> {
+    let mut data = Json::Object(Vec::new());
+    for Column { at, path, kind, .. } in columns {
+        if let Some(value) = kind.json(row.cell(*at)) {
+            put(&mut data, path, value)?;
+        }
+    }
+    Ok(data)
+}
+
+fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
+    let all = 0..table.names.len();
+    let find = |name: &str| {
+        let by_name = table.names.iter().position(|other| other == name);
+        by_name.or_else(|| all.clone().find(|at| table.place(*at) == name)).ok_or_else(|| {
+            let names: Vec<String> = all.clone().map(|at| name_for_flags(table, at)).collect();
+            format!("there is no column {name:?}, only {}", names.join(", "))
+        })
+    };
+    let mut stated = vec![Stated::default(); all.len()];
+    for mapping in &options.field {
+        let (column, path) = mapping
+            .rsplit_once('=')
+            .ok_or_else(|| format!("--field {mapping:?} must be COLUMN=PATH"))?;
+        let path = path.split('.').filter(|part| !part.is_empty()).map(str::to_owned);
+        stated[find(column)?].path = Some(path.collect());
+    }
+    for name in &options.empty {
+        stated[find(name)?].has_missing = true;
+    }
+    for date in &options.date {
+        if let Some(name) = &date.column {
+            stated[find(name)?].order = Some(date.order);
+        }
+    }
+    let choices = [
+        (&options.text, Choice::Text),
+        (&options.number, Choice::Number),
+        (&options.link, Choice::Link),
+    ];
+    for (names, choice) in choices {
+        for name in names {
+            if stated[find(name)?].choice.replace(choice).is_some_and(|other| other != choice) {
+                return Err(format!(
+                    "column {name:?} can have only one of --text, --number and --link"
+                ));
+            }
+        }
+    }
+    Ok(stated)
+}
+
+/// The name of a column, or its place if it has no name of its own that a message can show.
+fn name_for_flags(table: &Table, at: usize) -> String {
+    let name = &table.names[at];
+    if name.is_empty() || name.contains(is_disruptive) || table.names[..at].contains(name) {
+        table.place(at)
+    } else {
+        name.clone()
+    }
+}
+
+/// The field of a column that `--field` does not name.
+fn own_field(table: &Table, at: usize, stated: &[Stated]) -> Result<String, String> {
+    let (name, flag) = (&table.names[at], name_for_flags(table, at));
+    let flags = |field: &str| {
+        let (rename, omit) = (quoted(&format!("{flag}={field}")), quoted(&format!("{flag}=")));
+        format!("--field {rename} names its field, --field {omit} leaves it out")
+    };
+    let allowed = name.replace(['.', '\0'], " ").trim_start_matches('$').replace('=', " ");
+    let allowed = allowed.split_whitespace().collect::<Vec<_>>().join(" ");
+    let allowed = if allowed.is_empty() { table.place(at) } else { allowed };
+    if table.head.is_none() {
+        Ok(flag.clone())
+    } else if name.is_empty() {
+        let filled = table.grid.rows.iter().filter(|row| *row.cell(at) != Cell::Empty);
+        let rows: Vec<u64> = filled.map(|row| row.number).collect();
+        let is_beyond =
+            table.names[at..].iter().all(String::is_empty) && table.grid.sheet.is_none();
+        let cause = if table.lost_names.contains(&at) {
+            " (its name is a formula without a result: recalculate the file, and save it again)"
+        } else if is_beyond {
+            " (a separator within a value needs quotation marks around the value)"
+        } else {
+            ""
+        };
+        Err(format!("{}: it has values and no name{cause}: {}", named_rows(&rows), flags("NAME")))
+    } else if (0..at).any(|other| table.names[other] == *name && stated[other].path.is_none()) {
+        Err(format!("two columns are named {name:?}: {}", flags(&format!("{allowed} {}", at + 1))))
+    } else if name.starts_with('$') || name.contains(['.', '\0']) {
+        Err(format!("the name of a field has no point, and no $ at its start: {}", flags(&allowed)))
+    } else {
+        Ok(name.clone())
+    }
+}
+
+/// Gives each twofold cell of a column the reading that flags choose, and empties the undecided and the
+/// lost cells. Returns the messages about those.
+fn settle(
+    rows: &mut [Row],
+    at: usize,
+    stated: &Stated,
+    (meaning, hidden): (Meaning, Option<Hidden>),
+    name: &str,
+) -> Vec<String> {
+    let (flag, omit) = (quoted(name), quoted(&format!("{name}=")));
+    let (mut lost, mut undecided) = (BTreeMap::<String, Vec<u64>>::new(), None);
+    for row in rows {
+        let number = row.number;
+        let mut cell = match row.cell(at) {
+            Cell::Text(text, _) if stated.has_missing && is_missing(text) => Cell::Empty,
+            cell @ (Cell::Twofold(_) | Cell::Lost(_)) => cell.clone(),
+            _ => continue,
+        };
+        while let Cell::Twofold(twofold) = cell {
+            let (value, reading) = *twofold;
+            cell = match (reading, stated.choice) {
+                (
+                    Reading::Code(text) | Reading::Padded(text),
+                    Some(Choice::Text | Choice::Link),
+                )
+                | (Reading::Link(text), Some(Choice::Link)) => Cell::of(&text, Origin::Formatted),
+                (Reading::Hidden, _) if hidden == Some(Hidden::Skip) => Cell::Empty,
+                (Reading::Hidden, _) if hidden.is_some() => value,
+                (Reading::Padded(_), None) if meaning != Meaning::Identifier => value,
+                (reading, Some(_)) if reading != Reading::Hidden => value,
+                (reading, _) => {
+                    let why =
+                        || format!("row {number}: {}", reading_doubt(&value, &reading, &flag));
+                    undecided.get_or_insert_with(why);
+                    Cell::Empty
+                }
+            };
+        }
+        if let Cell::Lost(why) = cell {
+            lost.entry(why).or_default().push(number);
+            cell = Cell::Empty;
+        }
+        row.set(at, cell);
+    }
+    let message = |(why, rows): (String, Vec<u64>)| {
+        let (named, list) = (named_rows(&rows), row_list(&rows));
+        format!("{named}: {why}; --field {omit} leaves the column out, --skip {list} the rows")
+    };
+    lost.into_iter().map(message).chain(undecided).collect()
+}
+
+fn reading_doubt(value: &Cell, reading: &Reading, flag: &str) -> String {
+    let value = value.shown();
+    match reading {
+        Reading::Hidden => {
+            "its format hides the value: --hidden skip leaves out what is hidden, --hidden keep imports it".to_owned()
+        }
+        Reading::Code(shown) | Reading::Padded(shown) => format!(
+            "the number {value} is shown as {shown:?}: --text {flag} takes what is shown, --number {flag} the number"
+        ),
+        Reading::Link(target) => format!(
+            "{value:?} is a link to {target}: --link {flag} takes the targets, --text {flag} the texts"
+        ),
+        Reading::Uncomputed => format!(
+            "no formula has a result other than 0 or nothing, as if none was computed: recalculate the file in a \
+             spreadsheet program, and save it again; --number {flag} takes the results as they are"
+        ),
+    }
+}
+
+/// `names_column` says that `--date` needs the column, because it would also affect others.
+fn with_flags(doubt: &Doubt, name: &str, names_column: bool) -> String {
+    let (flag, mut message) = (quoted(name), doubt.why.clone());
+    let date = |order: &DateOrder| match names_column {
+        true => format!("--date {}", quoted(&format!("{name}={}", order.name()))),
+        false => format!("--date {}", order.name()),
+    };
+    if !doubt.orders.is_empty() {
+        let flags: Vec<String> = doubt.orders.iter().map(date).collect();
+        message.push_str(&format!(": {} makes dates", flags.join(" or ")));
+    }
+    if doubt.may_be_empty {
+        message.push_str(&format!(": --empty {flag} leaves such cells out"));
+    }
+    message.push_str(&format!("; --text {flag} keeps the values as text"));
+    if doubt.may_be_number {
+        message.push_str(&format!(", --number {flag} makes numbers"));
+    }
+    message
+}
+
+fn kind_name(kind: Kind, cells: &[(u64, &Cell)]) -> &'static str {
+    match (kind, cells.first()) {
+        (Kind::Number(Decimal::Comma), _) => "number with decimal comma",
+        (Kind::Number(_), _) | (Kind::Own, Some((_, Cell::Typed(Json::Number(_))))) => "number",
+        (Kind::Boolean, _) | (Kind::Own, Some((_, Cell::Typed(Json::Bool(_))))) => "boolean",
+        (Kind::Own, Some((_, cell))) if cell.shown().get(4..5) != Some("-") => "time",
+        (Kind::Date(_), _) | (Kind::Own, Some(_)) => "date",
+        (Kind::Text | Kind::Own, _) => "text",
+    }
+}
+
+/// Adds a value below a path of names.
+fn put(data: &mut Json, path: &[String], value: Json) -> Result<(), String> {
+    let [name, rest @ ..] = path else { return Ok(()) };
+    if rest.is_empty() {
+        if !data[name.as_str()].is_null() {
+            return Err(format!("two columns become the field {name:?}: change --field"));
+        }
+        data.set(name, value);
+        return Ok(());
+    }
+    let mut inner = match &data[name.as_str()] {
+        Json::Null => Json::Object(Vec::new()),
+        inner @ Json::Object(_) => inner.clone(),
+        _ => return Err(format!("{name:?} is a field and a level of others: change --field")),
+    };
+    put(&mut inner, rest, value)?;
+    data.set(name, inner);
+    Ok(())
+}

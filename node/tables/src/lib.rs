@@ -1,0 +1,38 @@
+//! Reads a table as the data of assets, one JSON object for each row. The file may be CSV with any
+//! separator, an Excel or OpenDocument workbook, or JSON.
+//!
+//! An asset is permanent, so only values that cannot be anything else are converted. [`Plan::read`]
+//! returns all assets of a file, or all [`Doubts`] about it. Each doubt names the [`Options`] that decide
+//! it, as the flags of `cairn asset import` spell them.
+//!
+//! `sheet` recognises the format, and `delimited` or `workbook` reads the cells. `header` finds the names of
+//! the columns, `rows` selects the rows, `columns` decides the type of each column, and `plan` checks the
+//! assets by the rules of the ledger.
+
+mod cells;
+mod columns;
+mod days;
+mod delimited;
+mod header;
+pub mod items;
+pub mod json;
+mod names;
+mod numbers;
+mod options;
+mod plan;
+mod rows;
+mod sheet;
+#[cfg(test)]
+mod tests;
+mod totals;
+mod values;
+mod workbook;
+
+pub use self::{
+    columns::Column,
+    days::DateOrder,
+    delimited::{Quotes, Separator},
+    numbers::Decimal,
+    options::{Hidden, Options, RowRange, StatedOrder},
+    plan::{Asset, Doubts, Plan},
+};

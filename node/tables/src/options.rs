@@ -1,0 +1,122 @@
+//! Options that say what a table does not show.
+
+use std::{ops::RangeInclusive, str::FromStr};
+
+use super::{
+    days::DateOrder,
+    delimited::{Quotes, Separator},
+    numbers::Decimal,
+};
+
+/// What the user says about a file. Columns are named as in the file, and rows by their numbers in it.
+#[derive(Debug, Default, PartialEq)]
+pub struct Options {
+    /// The fields of columns, as `COLUMN=PATH` with dots between levels. An empty path leaves the column out.
+    pub field: Vec<String>,
+    /// The columns that stay text.
+    pub text: Vec<String>,
+    /// The columns of numbers.
+    pub number: Vec<String>,
+    /// The columns whose links replace their texts.
+    pub link: Vec<String>,
+    /// The columns in which `NULL`, `n/a` and the like are empty cells.
+    pub empty: Vec<String>,
+    /// The decimal separator.
+    pub decimal: Option<Decimal>,
+    /// The orders of dates.
+    pub date: Vec<StatedOrder>,
+    /// The row with the names of the columns.
+    pub header: Option<u64>,
+    /// Whether no row has names.
+    pub no_header: bool,
+    /// The last row with an asset.
+    pub last: Option<u64>,
+    /// The rows to leave out.
+    pub skip: Vec<RowRange>,
+    /// The rows that are assets, also if they look like totals or notes.
+    pub keep: Vec<RowRange>,
+    /// The treatment of hidden rows and columns.
+    pub hidden: Option<Hidden>,
+    /// The sheet of a workbook.
+    pub sheet: Option<String>,
+    /// The separator of a text file.
+    pub separator: Option<Separator>,
+    /// The meaning of its quotation marks.
+    pub quotes: Option<Quotes>,
+}
+
+/// What becomes of the hidden rows and columns of a workbook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hidden {
+    /// Leave them out
+    Skip,
+    /// Import them
+    Keep,
+}
+
+/// Consecutive rows, parsed from `5` or `9-12`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowRange(RangeInclusive<u64>);
+
+/// The order of the dates in one column, or in all, parsed from `[COLUMN=]ORDER`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct StatedOrder {
+    pub(super) column: Option<String>,
+    pub(super) order: DateOrder,
+}
+
+impl FromStr for StatedOrder {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (column, order) = text.rsplit_once('=').map_or((None, text), |it| (Some(it.0), it.1));
+        let order = DateOrder::ALL
+            .into_iter()
+            .find(|it| it.name() == order)
+            .ok_or("year-month-day, day-month-year or month-day-year is expected")?;
+        Ok(Self { column: column.map(str::to_owned), order })
+    }
+}
+
+impl Options {
+    /// Whether `--skip` or `--last` leaves the row out.
+    pub(super) fn skips(&self, row: u64) -> bool {
+        self.last.is_some_and(|last| row > last) || self.skip.iter().any(|it| it.0.contains(&row))
+    }
+
+    /// Whether `--keep` names the row.
+    pub(super) fn keeps(&self, row: u64) -> bool {
+        self.keep.iter().any(|it| it.0.contains(&row))
+    }
+}
+
+impl FromStr for RowRange {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (first, last) = text.split_once('-').unwrap_or((text, text));
+        match (first.trim().parse(), last.trim().parse()) {
+            (Ok(first), Ok(last)) if first <= last => Ok(Self(first..=last)),
+            _ => Err("a row such as 5 is expected, or a range such as 9-12"),
+        }
+    }
+}
+
+/// Ascending rows as `--skip` takes them: `5,9-12`.
+pub(super) fn row_list(rows: &[u64]) -> String {
+    let run = |run: &[u64]| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        _ => run[0].to_string(),
+    };
+    rows.chunk_by(|row, next| row + 1 == *next).map(run).collect::<Vec<_>>().join(",")
+}
+
+/// `row 5` or `rows 5,9-12`.
+pub(super) fn named_rows(rows: &[u64]) -> String {
+    format!("row{} {}", if rows.len() == 1 { "" } else { "s" }, row_list(rows))
+}
+
+/// The value of a flag, quoted for a shell.
+pub(super) fn quoted(value: &str) -> String {
+    format!("'{}'", value.replace('\'', r"'\''"))
+}

@@ -1,0 +1,139 @@
+//! Makes the assets of a file, or reports all that is doubtful in it.
+
+use std::{collections::BTreeMap, fmt, path::Path};
+
+use cairn_ledger::{
+    json::Strictness,
+    refusal::Refusal,
+    signature::SigningKey,
+    transaction::{
+        self,
+        build::{self, Share},
+    },
+};
+
+use super::{
+    columns::{self, Column},
+    options::{Options, named_rows, row_list},
+    rows,
+    sheet::{self, Sheet, Table},
+};
+
+/// What an import would create.
+#[derive(Default)]
+pub struct Plan {
+    /// Says which sheet and which row of a table name the columns.
+    pub header: Option<String>,
+    /// The columns that become fields; none for JSON.
+    pub columns: Vec<Column>,
+    /// The assets, in the order of their rows.
+    pub assets: Vec<Asset>,
+}
+
+/// The asset of a row.
+pub struct Asset {
+    /// The number of the row in the file.
+    pub row: u64,
+    /// A JSON object.
+    pub data: String,
+}
+
+/// Why a file makes no assets: a sentence for each thing that the user has to decide or correct. They quote
+/// the file, also its control characters.
+#[derive(Debug)]
+pub struct Doubts(pub Vec<String>);
+
+impl fmt::Display for Doubts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0[..] {
+            [doubt] => f.write_str(doubt),
+            all => write!(f, "{} things have to be decided:\n  {}", all.len(), all.join("\n  ")),
+        }
+    }
+}
+
+impl std::error::Error for Doubts {}
+
+impl Plan {
+    /// Reads a file, whose format is recognised by its content.
+    pub fn read(path: &Path, options: &Options) -> Result<Self, Doubts> {
+        Self::of(sheet::content(path).map_err(|why| Doubts(vec![why]))?, options)
+    }
+
+    pub(super) fn of(content: Vec<u8>, options: &Options) -> Result<Self, Doubts> {
+        let mut doubts = Vec::new();
+        let plan = Sheet::read(content, options).and_then(|sheet| match sheet {
+            Sheet::Table(table) => Self::of_table(table, options, &mut doubts),
+            Sheet::Objects(objects) => Self::of_objects(objects, options),
+        });
+        let plan = plan.map_err(|why| doubts.push(why)).unwrap_or_default();
+        doubts.extend(refusals(&plan));
+        if doubts.is_empty() { Ok(plan) } else { Err(Doubts(doubts)) }
+    }
+
+    fn of_objects(objects: Vec<(u64, String)>, options: &Options) -> Result<Self, String> {
+        let columns =
+            [&options.field, &options.text, &options.number, &options.link, &options.empty];
+        if columns.iter().any(|flag| !flag.is_empty()) || options.last.is_some() {
+            return Err(
+                "--field, --text, --number, --link, --empty and --last are for tables, not for JSON"
+                    .to_owned(),
+            );
+        }
+        let assets = objects.into_iter().map(|(row, data)| Asset { row, data });
+        Ok(Self { assets: assets.collect(), ..Self::default() })
+    }
+
+    fn of_table(
+        mut table: Table,
+        options: &Options,
+        doubts: &mut Vec<String>,
+    ) -> Result<Self, String> {
+        doubts.extend(rows::select(&mut table, options));
+        let columns = columns::decide(&mut table, options, doubts)?;
+        if table.grid.rows.is_empty() && doubts.is_empty() {
+            return Err("--last, --skip or --hidden leaves no row with an asset".to_owned());
+        }
+        let (mut assets, mut empty) = (Vec::with_capacity(table.grid.rows.len()), Vec::new());
+        for row in &table.grid.rows {
+            let data = columns::data(&columns, row);
+            let data = data.map_err(|why| format!("row {}: {why}", row.number))?.to_string();
+            empty.extend((data == "{}" && !options.keeps(row.number)).then_some(row.number));
+            assets.push(Asset { row: row.number, data });
+        }
+        if doubts.is_empty() && !empty.is_empty() {
+            let (rows, list) = (named_rows(&empty), row_list(&empty));
+            doubts.push(format!(
+                "{rows}: all values are in columns that are left out: --skip {list} leaves out the rows, \
+                 --keep {list} makes empty assets"
+            ));
+        }
+        let names: Vec<&str> = table.names.iter().map(String::as_str).collect();
+        let sheet = table.grid.sheet.map(|name| format!(" of sheet {name:?}")).unwrap_or_default();
+        let header = |head| format!("row {head}{sheet} names the columns: {}", names.join(", "));
+        Ok(Self { header: table.head.map(header), columns, assets })
+    }
+}
+
+/// Checks the assets by the rules of the ledger. Returns a message for each kind of refusal.
+fn refusals(plan: &Plan) -> Vec<String> {
+    let key = SigningKey::from_seed([1; 32]);
+    let mut found = BTreeMap::<_, (String, Vec<u64>)>::new();
+    for Asset { row, data } in &plan.assets {
+        let made = build::create(data, "null", &[Share::to(key.public(), 1)], &key);
+        let (code, why) = match made.map(|it| transaction::parse(it.into(), Strictness::Strict)) {
+            Ok(Ok(_)) => continue,
+            Ok(Err(refusal @ Refusal::KeyName { .. })) if !plan.columns.is_empty() => {
+                let advice = "--field 'COLUMN=name' gives a column another name";
+                (Some(refusal.code()), format!("{}; {advice}", refusal.detail()))
+            }
+            Ok(Err(refusal)) => (Some(refusal.code()), refusal.detail().to_string()),
+            Err(error) => (None, error.to_string()),
+        };
+        found.entry(code).or_insert((why, Vec::new())).1.push(*row);
+    }
+    let message = |(why, rows): (String, Vec<u64>)| {
+        format!("{}: {why}; --skip {} leaves out the rows", named_rows(&rows), row_list(&rows))
+    };
+    found.into_values().map(message).collect()
+}
