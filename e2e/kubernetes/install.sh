@@ -52,7 +52,7 @@ cluster_runs() { "$scripts/cluster.sh" exec cp true >/dev/null 2>&1; }
 own_cluster() {
   if [ "${CI:-}" = true ]; then "$scripts/packages.sh" --install; fi
   "$scripts/cluster.sh" check "${NODES:-3}" || exit
-  step "building the cluster's programs: etcd, API server, kubelet, CoreDNS, kubectl, helm, ... (16 minutes the first time)"
+  step "the cluster's programs: etcd, API server, kubelet, CoreDNS, kubectl, helm, ... (without micromamba, 16 minutes the first time)"
   "$scripts/build.sh" --nodes >/dev/null
   if cluster_runs; then
     step "the cluster runs already"

@@ -2,8 +2,8 @@
 # version.sh VERSION    builds kube-apiserver, kube-controller-manager and kubectl of another Kubernetes than that of
 #                       build.sh, such as 1.33.13, and prints their folder
 #
-# The folder also has build.sh's etcd and helm. With CAIRN_KUBERNETES_PROGRAMS=FOLDER the operator's tests use it.
-# A version takes about 7 minutes on two cores the first time.
+# The folder also has etcd and helm. With CAIRN_KUBERNETES_PROGRAMS=FOLDER the operator's tests use it.
+# A version that conda-forge lacks takes about 7 minutes on two cores the first time.
 set -euo pipefail
 version=${1:-}
 [[ $version =~ ^1\.([0-9]+)\.[0-9]+$ ]] || {
@@ -14,8 +14,18 @@ minor=${BASH_REMATCH[1]}
 usual=$("$(dirname "$0")/build.sh" | tail -n 1)
 out=$(dirname "$usual")/kubernetes-$version
 mkdir -p "$out"
-ln -sf "$usual/etcd" "$usual/helm" "$out/"
+ln -sf "$usual/helm" "$out/"
+# Always from source: new versions of Kubernetes are not tested with an etcd as old as conda-forge's.
+[ -x "$out/etcd" ] || {
+  rm -f "$out/etcd"
+  CGO_ENABLED=0 GOWORK=off go build -C "$(dirname "$0")/etcd" -mod=readonly -buildvcs=false -trimpath \
+    -ldflags "-s -w" -o "$out/etcd" go.etcd.io/etcd/server/v3
+}
 
+if [ ! -e "$out/stamp" ] && "$(dirname "$0")/../prebuilt.sh" "$out" \
+  "kubernetes-server=$version kubernetes-client=$version" kube-apiserver kube-controller-manager kubectl; then
+  echo "$version" >"$out/stamp"
+fi
 if [ ! -e "$out/stamp" ]; then
   echo "building Kubernetes $version ..." >&2
   export CGO_ENABLED=0 GOWORK=off GOFLAGS=-mod=mod

@@ -60,6 +60,7 @@ async fn the_first_steps_of_the_guide_work() {
     servers.kubectl_with(&["apply", "-f", "-"], &class.to_string()).unwrap();
     install_optional_kinds(servers);
     let _kubelet = Kubelet::start(client.clone(), "default");
+    let version = client.apiserver_version().await.unwrap();
     let mut stale = Vec::new();
     let mut operator = None;
     for (name, commands) in TRANSCRIPTS {
@@ -71,8 +72,8 @@ async fn the_first_steps_of_the_guide_work() {
                 operator = Some(run_operator(servers, &client).await);
             }
         }
-        // In a refusal, 1.33 prints the type of a value where later versions print the value.
-        if *name == "refused" && client.apiserver_version().await.unwrap().minor == "33" {
+        // In a refusal, 1.33 and 1.34 print the type of a value, and later versions the value.
+        if *name == "refused" && ["33", "34"].contains(&version.minor.as_str()) {
             assert_eq!(timeless(&text), timeless(include_str!("refused-1.33.txt")));
             continue;
         }
