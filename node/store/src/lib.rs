@@ -1,7 +1,7 @@
 //! Stores decided blocks and the state after them. One block is one atomic write.
 //!
 //! [`embedded`] stores blocks in files on the validator's volume and unspent outputs in memory;
-//! `tikv` (a feature) stores blocks in TiKV, for ledgers that outgrow one machine; [`memory`] is
+//! `tikv` stores blocks in TiKV, for ledgers that outgrow one machine; [`memory`] is
 //! for tests and simulation. [`retrying`] wraps a store and waits while its backend does not answer.
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};

@@ -2,7 +2,7 @@
 //! run as in memory, to the last message, whatever happens to the calls.
 //!
 //! `CAIRN_TIKV_SEEDS=100` runs that many seeds, `CAIRN_SIM_SEED=17` repeats one: `cargo test
-//! --features tikv --test sim in_tikv`. Virtual time stands still during a call, so only the order
+//! --workspace --test sim in_tikv`. Virtual time stands still during a call, so only the order
 //! of calls counts: the timing of the store's own threads depends on the machine, and must not
 //! change the result. Every other seed has its log in TiKV as well.
 
@@ -126,6 +126,9 @@ impl Drop for Cluster {
 
 #[test]
 fn one_seed_is_the_same_run_in_tikv_and_on_memory() {
+    if crate::servers::skipped() {
+        return;
+    }
     let cluster = Arc::new(Cluster::start());
     if let Some(seed) = asked("CAIRN_SIM_SEED") {
         return cluster.compare(seed);
@@ -133,7 +136,7 @@ fn one_seed_is_the_same_run_in_tikv_and_on_memory() {
     let seeds = asked("CAIRN_TIKV_SEEDS").unwrap_or(SEEDS);
     if let Some((seed, why)) = first_failure(THREADS, 0..seeds, &|seed| cluster.compare(seed)) {
         panic!(
-            "seed {seed}: {why}\nrepeat it: CAIRN_SIM_SEED={seed} cargo test --features tikv \
+            "seed {seed}: {why}\nrepeat it: CAIRN_SIM_SEED={seed} cargo test --workspace \
              --test sim in_tikv"
         );
     }

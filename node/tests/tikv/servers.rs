@@ -4,7 +4,7 @@
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
 use std::{
-    io::{BufRead, BufReader},
+    io::{BufRead, BufReader, Write},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::Duration,
@@ -16,6 +16,13 @@ use serde_json::Value;
 /// Interval and number of polls: one minute in all.
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
 const POLLS_MAX: usize = 2_000;
+
+/// Names another `cairn-tikv-dev` than the one that `build.sh` builds.
+const PROGRAM_VARIABLE: &str = "CAIRN_TIKV_DEV";
+const NOT_BUILT: &str = "PD and the TiKV stores are not built: `make tikv-build` does that";
+/// Test programs that are skipped as a whole without the servers. In any other program, a test
+/// that starts them calls [`skipped`] first.
+const PROGRAMS_WITH_SERVERS: [&str; 3] = ["cluster", "tikv_federation", "tikv_servers"];
 
 /// PD and stores, supervised by `cairn-tikv-dev up`.
 pub(crate) struct Servers {
@@ -155,21 +162,39 @@ fn send(pid: i32, signal: Signal) {
     kill_process(pid, signal).expect("it takes signals");
 }
 
-/// The path of the program: from the environment, or where `build.sh` puts it.
+/// Whether a test has to return because the servers are not built. It prints SKIPPED then, and
+/// panics in continuous integration.
+pub(crate) fn skipped() -> bool {
+    if std::env::var_os(PROGRAM_VARIABLE).is_some() || path().exists() {
+        return false;
+    }
+    assert!(!std::env::var("CI").is_ok_and(|value| value == "true"), "{NOT_BUILT}");
+    // Written to stderr directly: the test harness hides the output of `eprintln!` if a test
+    // passes.
+    let _ = writeln!(std::io::stderr(), "SKIPPED, not tested: TiKV, because {NOT_BUILT}");
+    true
+}
+
 fn program() -> PathBuf {
-    // Tests of several packages use these servers.
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .ancestors()
-        .find(|folder| folder.join("e2e/tikv/build.sh").exists())
-        .expect("a package of this repository");
-    let path = std::env::var_os("CAIRN_TIKV_DEV").map_or_else(
-        || {
-            let build = Command::new(root.join("e2e/tikv/build.sh")).arg("--where").output();
-            let built = build.expect("build.sh runs").stdout;
-            Path::new(String::from_utf8_lossy(&built).trim()).join("cairn-tikv-dev")
-        },
-        PathBuf::from,
-    );
-    assert!(path.exists(), "PD and the TiKV stores are not built: make tikv-build does that");
+    if PROGRAMS_WITH_SERVERS.contains(&env!("CARGO_CRATE_NAME")) && skipped() {
+        std::process::exit(0);
+    }
+    let path = path();
+    assert!(path.exists(), "{} does not exist: {NOT_BUILT}", path.display());
     path
+}
+
+/// The path of the program: from the environment, or where `build.sh` puts it.
+fn path() -> PathBuf {
+    if let Some(path) = std::env::var_os(PROGRAM_VARIABLE) {
+        return path.into();
+    }
+    // Tests of several packages use these servers.
+    let script = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .map(|folder| folder.join("e2e/tikv/build.sh"))
+        .find(|script| script.exists())
+        .expect("a package of this repository");
+    let folder = Command::new(script).arg("--where").output().expect("build.sh runs").stdout;
+    Path::new(String::from_utf8_lossy(&folder).trim()).join("cairn-tikv-dev")
 }

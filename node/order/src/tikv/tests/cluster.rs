@@ -35,6 +35,9 @@ async fn nodes(client: &Client, name: &str, count: u16) -> Nodes {
 /// One test, because starting the servers takes several seconds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_on_servers_fulfils_the_contract() {
+    if crate::servers::skipped() {
+        return;
+    }
     let directory = Directory::new();
     let servers = tokio::task::block_in_place(|| Servers::start(&directory.0));
     let client = Client::open(Settings::of(vec![servers.pd.clone()])).unwrap();

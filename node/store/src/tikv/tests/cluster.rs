@@ -37,6 +37,9 @@ pub(super) fn space(servers: &Servers, genesis: &Genesis) -> Space {
 
 #[test]
 fn with_servers_the_store_fulfils_the_contract() {
+    if crate::servers::skipped() {
+        return;
+    }
     let cluster = cluster();
     let scratch = Scratch::new();
     let number = std::cell::Cell::new(0);
@@ -70,6 +73,9 @@ fn write(client: &Client, write: cairn_tikv::Write) {
 
 #[test]
 fn with_servers_forged_and_removed_rows_are_restored() {
+    if crate::servers::skipped() {
+        return;
+    }
     let (cluster, scratch, federation) = (cluster(), Scratch::new(), Federation::new(4));
     let space = space(&cluster.servers, &federation.genesis);
     let genesis = Arc::clone(&federation.genesis);
@@ -113,6 +119,9 @@ fn with_servers_forged_and_removed_rows_are_restored() {
 
 #[test]
 fn calls_time_out_while_all_servers_are_down() {
+    if crate::servers::skipped() {
+        return;
+    }
     let scratch = [Scratch::new(), Scratch::new()];
     let servers = Servers::start(&scratch[0].0);
     let federation = Federation::new(1);
@@ -154,7 +163,7 @@ fn print_times(what: &str, mut times: Vec<f64>) {
     println!("{what}: p50 {:.1} ms, p99 {:.1} ms", at(0.5), at(0.99));
 }
 
-/// Benchmarks, on demand: `cargo test --features tikv --lib -- --ignored --nocapture figures`.
+/// Benchmarks, on demand: `cargo test --workspace --lib -- --ignored --nocapture figures`.
 #[test]
 #[ignore = "measures, asserts nothing"]
 fn figures() {

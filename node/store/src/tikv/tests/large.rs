@@ -1,5 +1,5 @@
 //! Measures a ledger that outgrows memory, on real servers. Not part of the usual tests: `cargo
-//! test --features tikv --lib -- --ignored --nocapture outputs_by_the_million`.
+//! test --workspace --lib -- --ignored --nocapture outputs_by_the_million`.
 //!
 //! `CAIRN_OUTPUTS` sets the number of outputs. The blocks contain no real transactions: their
 //! contents do not matter to a store, and signing so many takes longer than storing them.
