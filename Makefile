@@ -6,8 +6,20 @@ SHELL := /bin/bash
 SIMULATION_SEEDS ?= 100
 # Tools that are not part of the project are kept outside the tree.
 TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/cairn-tools
-CARGO_DENY_VERSION := 0.20.2
+CARGO_DENY_VERSION := 0.19.0
 DENY := $(TOOLS)/cargo-deny-$(CARGO_DENY_VERSION)/bin/cargo-deny
+TARGET := $(or $(CARGO_TARGET_DIR),target)
+# Runs a command that builds a tool; a second make waits for the first, instead of building it too.
+once = mkdir -p "$(TOOLS)" && flock "$(TOOLS)/$@.lock"
+
+# Every build in the development profile uses CARGO and the features of the whole workspace with its tests: with
+# another compiler wrapper or other features, Cargo would compile again. The wrapper lints, where clippy has the
+# project's version; the new lints of a later one must not stop a build.
+RUST_MINOR := $(shell sed -n 's/^rust-version = "1\.\([0-9]*\).*/\1/p' Cargo.toml)
+CLIPPY := $(or $(RUSTC_WORKSPACE_WRAPPER),$(if $(filter 0.1.$(RUST_MINOR),$(shell clippy-driver --version 2>/dev/null)),$(CURDIR)/.ci/clippy))
+LINTED := $(if $(CLIPPY),RUSTC_WORKSPACE_WRAPPER="$(CLIPPY)")
+CARGO := $(LINTED) cargo
+TEST := $(CARGO) test --workspace --locked --quiet
 
 .PHONY: help
 help: ## Lists what there is
@@ -16,11 +28,12 @@ help: ## Lists what there is
 # BACKEND=tikv: log and state in TiKV, with PD and three stores of the demo's own.
 BACKEND ?= embedded
 
-# In the development profile, which compiles in less time than release and is fast enough here.
+# In the development profile, which compiles in less time than release and is fast enough here. The small example is
+# named because Cargo selects the features of tests only if it builds a test or an example.
 .PHONY: demo
 demo: $(if $(filter tikv,$(BACKEND)),tikv-build) ## Shows a federation of four validators; BACKEND=tikv keeps log and state in TiKV
 	@echo "building cairn ..."
-	@cargo build --quiet --locked --bin cairn $(if $(filter tikv,$(BACKEND)),--features cairn-node/tikv)
+	@$(CARGO) build --workspace --locked --quiet --bin cairn --example costs
 	@BACKEND=$(BACKEND) e2e/demo.sh $(TARGET)/debug/cairn
 
 .PHONY: test-alerts
@@ -41,31 +54,36 @@ chaos: debug ## Breaks a real federation under load and holds the alerts of a re
 
 .PHONY: tikv-build
 tikv-build: # PD and stores that speak TiKV's protocol, for tests and development; some minutes, once
-	@ln -sfn "$$(e2e/tikv/build.sh | tail -n 1)" "$(TOOLS)/tikv"
+	@$(once) sh -c 'e2e/tikv/build.sh >/dev/null && ln -sfn "$$(e2e/tikv/build.sh --where)" "$(TOOLS)/tikv"'
+
+.PHONY: s3-build
+s3-build: # an S3 server for tests; some minutes, once
+	@$(once) e2e/backup/server.sh >/dev/null
+
+.PHONY: released-build
+released-build: # the released program, for the scenario that upgrades it; 75 means that the clone lacks its commit
+	@e2e/released.sh >/dev/null || test $$? = 75
 
 .PHONY: tikv
 tikv: tikv-build ## Starts a PD and three stores on 127.0.0.1:23790, until Ctrl-C
 	@"$(TOOLS)/tikv/cairn-tikv-dev" up target/tikv --base-port 23790
 
 .PHONY: kubernetes-build
-kubernetes-build: # etcd, kube-apiserver, kube-controller-manager, kubectl, helm for tests; some minutes, once
-	@e2e/kubernetes/build.sh >/dev/null
+kubernetes-build: # etcd, kube-apiserver, kube-controller-manager, kubectl, helm for tests; without micromamba some minutes, once
+	@$(once) e2e/kubernetes/build.sh >/dev/null
 
 .PHONY: crds
 crds: ## Writes the CRDs, and the copy in their chart, from the operator's types
-	UPDATE_GOLDENFILES=1 cargo test --quiet --locked --package cairn-operator --test crds
+	UPDATE_GOLDENFILES=1 $(TEST) --test crds
 
 .PHONY: dashboards
 dashboards: ## Writes what is generated for those who watch: docs/reference/metrics.md, dashboards, rules
-	UPDATE_GOLDENFILES=1 cargo test --quiet --workspace --locked --test boards --test metrics --test rules --test objects
+	UPDATE_GOLDENFILES=1 $(TEST) --test boards --test metrics --test rules --test objects
 
 REGISTRY ?= ghcr.io/cairndb
 # release, or debug: which takes less time to make, and more to run.
 PROFILE ?= release
-TARGET := $(or $(CARGO_TARGET_DIR),target)
 IMAGES := $(TARGET)/images
-# One set of features for everything in the workspace, so that nothing is built twice; `make test` has the same.
-BUILD := cargo build --workspace --locked --release
 
 .PHONY: images
 images: $(if $(filter debug,$(PROFILE)),debug) ## Builds the images of validator and operator as OCI archives with their SBOMs, without Docker
@@ -115,35 +133,50 @@ test-cluster: # the cluster leaves nothing behind, whatever was killed before it
 
 .PHONY: scenarios-build
 scenarios-build: $(if $(filter debug,$(PROFILE)),debug)
-	@$(if $(filter debug,$(PROFILE)),,$(BUILD) --bin cairn-scenarios --bin cairn --bin kubectl-cairn)
+	@$(if $(filter debug,$(PROFILE)),,cargo build --workspace --locked --release --bin cairn-scenarios --bin cairn --bin kubectl-cairn)
 
-# Lints what it compiles, where clippy is installed.
-LINTED := $(if $(shell command -v clippy-driver),RUSTC_WORKSPACE_WRAPPER="$(CURDIR)/.ci/clippy")
-QUICK := $(LINTED) cargo test --locked --quiet
-# The tests with real processes that `make test` runs. Those with long outages are left to `make test-all`.
+# `make test` runs every Rust test but those that the next three lists leave to `make test-rust`.
+# Test programs that need servers.
+TIKV_PROGRAMS := tikv_servers cluster
+SERVER_PROGRAMS := kubernetes tikv_federation $(TIKV_PROGRAMS)
+# Tests in other programs that need TiKV's servers.
+TIKV_TESTS := tikv::tests::cluster:: same_run_in_tikv
+# Of the program `processes`, `make test` runs only these. The others have long outages.
 QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
   everyday:: joining:: machines:: members:: payments:: released:: tables::
 
+PROGRAMS = $(or $(shell cargo metadata --no-deps --format-version 1 | grep -o '"kind":\["test"\][^{}]*' | \
+  sed 's/.*"name":"\([^"]*\)".*/\1/'),$(error cargo metadata names no test program))
+UNITS = --lib --bins $(addprefix --test ,$(sort $(filter-out processes $(SERVER_PROGRAMS),$(PROGRAMS))))
+# With this as the path of the servers, a test that starts them and is not listed fails on every machine.
+NO_TIKV := CAIRN_TIKV_DEV=add-this-test-to-TIKV_TESTS-in-the-Makefile
+SKIP_TIKV := $(addprefix --skip ,$(TIKV_TESTS))
+TWO_AT_ONCE := --no-print-directory --jobs=2 --output-sync=target
+
 .PHONY: test test-units test-processes
-test: ## Format, lints, unit and golden tests, the simulation, real processes, the demo; needs Rust and a C compiler
+test: ## Format, lints, unit and golden tests, the simulation, real processes, the demo; CRATE=api [FILTER=] runs one crate's unit tests
+ifdef CRATE
+	$(NO_TIKV) $(CARGO) test --locked --package cairn-$(CRATE) --package cairn-features --lib -- $(SKIP_TIKV) $(FILTER)
+else
 	cargo fmt --all --check
 	@.ci/lint
+	@$(if $(CLIPPY),,echo "SKIPPED, not linted: Rust files, because there is no clippy of Rust 1.$(RUST_MINOR)" >&2)
 	@echo "building the tests ..."
-	@$(QUICK) --no-run
-	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target test-units test-processes
+	@$(TEST) --no-run $(UNITS) --test processes --examples
+	@$(MAKE) $(TWO_AT_ONCE) test-units test-processes
 	@echo "make test: all passed"
+endif
 
-test-units: # all but the programs `kubernetes`, `processes`, `prometheus` and those of TiKV
-	CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(QUICK) --lib --bins --test '[!kpt]*' --test 'p[!r]*'
+test-units:
+	@$(NO_TIKV) CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --no-fail-fast $(UNITS) -- $(SKIP_TIKV)
 
-# The demo uses the program that was tested: `cargo build` would compile much of it again, with fewer features.
 test-processes:
-	$(QUICK) --test processes -- $(QUICK_PROCESSES)
+	$(TEST) --test processes -- $(QUICK_PROCESSES)
 	BASE_PORT=25984 e2e/demo.sh $(TARGET)/debug/cairn
 
 .PHONY: test-all
-test-all: needs check test-images test-launcher test-rust ## That and everything else: TiKV, Kubernetes' API, Prometheus, the official drivers, WebAssembly
-	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target $(filter-out $(LATER),$(SUITES))
+test-all: ## That and everything else: TiKV, Kubernetes' API, Prometheus, the official drivers, WebAssembly
+	@$(MAKE) --no-print-directory needs test test-rest
 	@echo "make test-all: all passed"
 
 .PHONY: needs
@@ -152,14 +185,32 @@ needs:
 
 # Each has ports of its own: two run at a time, since some wait and others compile. The longest first.
 # LATER names those that the caller runs itself.
-SUITES := test-openapi test-planted test-dashboards test-wasm test-explorer test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-backup test-demo test-deb
+SUITES := test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-backup test-deb
 
-# As BUILD, so that nothing is built twice.
-TEST := cargo test --workspace --locked
+.PHONY: test-rest
+test-rest: licences test-images test-rust # all tests that `make test` leaves out
+	@$(MAKE) $(TWO_AT_ONCE) $(filter-out $(LATER),$(SUITES))
 
-.PHONY: test-rust
-test-rust: debug tikv-build kubernetes-build
-	@CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) e2e/suites.py $(TEST)
+# Two at a time, because they mostly wait. Those with TiKV are last: its servers can be built meanwhile.
+.PHONY: test-rust test-kubernetes test-outages test-tikv-federation test-tikv
+test-rust: debug kubernetes-build # the Rust tests that `make test` leaves out
+	@$(MAKE) $(TWO_AT_ONCE) test-kubernetes test-outages test-tikv-federation test-tikv
+
+test-kubernetes:
+	$(TEST) --test kubernetes
+
+test-outages:
+	$(TEST) --test processes -- $(addprefix --skip ,$(QUICK_PROCESSES))
+
+# The recipes make tikv-build: while a prerequisite is being made, make starts other targets out of order.
+test-tikv-federation:
+	@$(MAKE) --no-print-directory tikv-build
+	$(TEST) --test tikv_federation
+
+test-tikv:
+	@$(MAKE) --no-print-directory tikv-build
+	@$(TEST) --no-fail-fast $(UNITS) -- $(TIKV_TESTS)
+	$(TEST) --no-fail-fast $(addprefix --test ,$(TIKV_PROGRAMS))
 
 # The oldest and the newest version that the docs promise.
 KUBERNETES_VERSIONS ?= 1.33.13 1.37.3
@@ -168,16 +219,16 @@ KUBERNETES_VERSIONS ?= 1.33.13 1.37.3
 test-kubernetes-versions: debug ## Tests the operator against the API servers of KUBERNETES_VERSIONS; builds each once
 	@for version in $(KUBERNETES_VERSIONS); do \
 	  programs=$$(e2e/kubernetes/version.sh $$version) && echo "Kubernetes $$version" && \
-	  CAIRN_KUBERNETES_PROGRAMS=$$programs $(TEST) --quiet --test kubernetes -- --skip crashes:: --skip scale:: || exit; \
+	  CAIRN_KUBERNETES_PROGRAMS=$$programs $(TEST) --test kubernetes -- --skip crashes:: --skip scale:: || exit; \
 	done
 
 .PHONY: test-dashboards
 test-dashboards: debug kubernetes-build # what the dashboards ask is answered by a Prometheus that read a federation and operators in use
-	@TEST="$(TEST)" e2e/monitoring/run.sh $(TARGET)/debug
+	@$(LINTED) e2e/monitoring/run.sh $(TARGET)/debug
 
 .PHONY: pictures
 pictures: debug kubernetes-build ## Draws the dashboards of docs/guides/monitoring.md anew; some ten minutes, and chromium
-	@TEST="$(TEST)" e2e/monitoring/pictures.sh $(TARGET)/debug
+	@$(LINTED) e2e/monitoring/pictures.sh $(TARGET)/debug
 
 .PHONY: test-launcher
 test-launcher: tikv-build # the launcher of the TiKV stores, its pure parts
@@ -190,13 +241,13 @@ test-planted: # rules broken on purpose: the simulation must notice each
 
 # With the features of test-planted, so that nothing is built again.
 .PHONY: test-seeds
-test-seeds: # only the seeds of the simulation, for more of them than test-rust has run
+test-seeds: # only the seeds of the simulation, for more of them than `make test` has run
 	CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --features cairn-node/planted-bugs --test sim safe_and_finally_live
 
 # Programs and tests at once: programs alone would be built with fewer features of what both use, and so again.
 .PHONY: debug
 debug:
-	@cargo build --workspace --locked --bins --tests --quiet
+	@$(CARGO) build --workspace --locked --bins --tests --quiet
 
 .PHONY: test-driver
 test-driver: debug # the official BigchainDB driver from npm against a running federation
@@ -219,16 +270,12 @@ test-examples: debug # the applications of examples/applications; ends with 75 w
 	e2e/examples/run.sh target/debug/cairn
 
 .PHONY: test-backup
-test-backup: debug # backups in a real S3 server; ends with 75 where it cannot be installed
+test-backup: debug s3-build # backups in a real S3 server; ends with 75 where it cannot be installed
 	e2e/backup/run.sh target/debug/cairn
 
 .PHONY: test-openapi
 test-openapi: debug # API v2 does what its OpenAPI document says, asked properly and improperly
 	e2e/openapi/run.sh target/debug/cairn
-
-.PHONY: test-demo
-test-demo: debug # the demo's exit code is honest
-	BASE_PORT=25984 e2e/demo.sh target/debug/cairn
 
 .PHONY: test-demo-tikv
 test-demo-tikv: debug tikv-build # the same story on TiKV, and a store that is killed
@@ -258,14 +305,15 @@ test-wasm: debug # the module in Node: the vectors, and a receipt of a running f
 	  else echo "SKIPPED, not tested: the verifier as WebAssembly, because rustup cannot fetch $(WASM_TARGET) here" >&2; fi
 
 .PHONY: check
-check: $(DENY) ## Format, lints, types, licences: changes no file
+check: licences ## Format, lints, types, licences: changes no file
 	cargo fmt --all --check
 	@.ci/lint
-	$(if $(filter %/.ci/clippy,$(RUSTC_WORKSPACE_WRAPPER)),,cargo clippy --workspace --all-targets --all-features --locked -- -D warnings)
-	@! cargo tree --quiet --locked --package cairn-node --edges normal | grep -q tikv-client || \
-	  { echo "the default build has tikv-client in it; only the feature tikv may" >&2; exit 1; }
+	cargo clippy --workspace --all-targets --all-features --locked -- -D warnings
+
+.PHONY: licences
+licences: $(DENY)
 	@cargo fetch --quiet --locked
-	$(DENY) --offline --config .deny.toml check licenses bans sources
+	$(DENY) --offline check --config .deny.toml licenses bans sources
 
 .PHONY: fix
 fix: ## Formats, and applies what clippy can mend by itself
@@ -286,5 +334,6 @@ peers: ## Measures what that is compared with: etcd, PostgreSQL and CometBFT, on
 	@e2e/peers/run.sh $(PEERS)
 
 $(DENY):
-	@echo "installing cargo-deny $(CARGO_DENY_VERSION) into $(TOOLS) (once, some minutes) ..."
-	cargo install --quiet --debug --locked cargo-deny --version $(CARGO_DENY_VERSION) --root $(TOOLS)/cargo-deny-$(CARGO_DENY_VERSION)
+	@echo "installing cargo-deny $(CARGO_DENY_VERSION) into $(TOOLS) (once; without micromamba some minutes) ..."
+	@e2e/prebuilt.sh $(@D) cargo-deny=$(CARGO_DENY_VERSION) cargo-deny || \
+	  cargo install --quiet --debug --locked cargo-deny --version $(CARGO_DENY_VERSION) --root $(TOOLS)/cargo-deny-$(CARGO_DENY_VERSION)

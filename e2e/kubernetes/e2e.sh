@@ -61,6 +61,12 @@ trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
+is_chosen() { # SCENARIO
+  local chosen=${SCENARIO:-${STORY:-}} prefix
+  for prefix in ${chosen:-$1}; do [[ $1 != "$prefix"* ]] || return 0; done
+  return 1
+}
+
 # Loads further images onto the nodes: those that scenarios upgrade to, and on a new cluster TiKV, Prometheus, an S3
 # server and the released program.
 load_images() {
@@ -81,7 +87,10 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     "$scripts/image.py" --at /prometheus cairn.test/prometheus:1 "$work/prometheus.tar" "$prometheus"
     s3=$(e2e/backup/server.sh)
     "$scripts/image.py" cairn.test/versitygw:1 "$work/versitygw.tar" "$s3"
-    if released=$(e2e/released.sh); then
+    # It takes minutes to build, and only one scenario runs it.
+    if ! is_chosen protocol; then
+      :
+    elif released=$(e2e/released.sh); then
       export CAIRN_RELEASED_REPOSITORY=cairn.test/cairn
       "$scripts/image.py" --at /usr/local/bin/cairn "$CAIRN_RELEASED_REPOSITORY:released" "$work/released.tar" "$released"
     else
