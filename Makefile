@@ -337,3 +337,20 @@ $(DENY):
 	@echo "installing cargo-deny $(CARGO_DENY_VERSION) into $(TOOLS) (once; without micromamba some minutes) ..."
 	@e2e/prebuilt.sh $(@D) cargo-deny=$(CARGO_DENY_VERSION) cargo-deny || \
 	  cargo install --quiet --debug --locked cargo-deny --version $(CARGO_DENY_VERSION) --root $(TOOLS)/cargo-deny-$(CARGO_DENY_VERSION)
+
+CARGO_FUZZ_VERSION := 0.13.2
+CARGO_FUZZ := $(TOOLS)/cargo-fuzz-$(CARGO_FUZZ_VERSION)/bin/cargo-fuzz
+PARSER ?= json
+FUZZ_SECONDS ?= 600
+CORPUS = $(abspath $(TARGET))/fuzz/corpus/$(PARSER)
+
+# The workspace forbids unsafe code, so no sanitizer is needed, and with it no nightly compiler.
+.PHONY: fuzz
+fuzz: $(CARGO_FUZZ) ## Fuzzes PARSER=json, conditions, frames, blocks, journal, receipts or filters for FUZZ_SECONDS=600; needs a C++ compiler
+	@cp Cargo.lock node/fuzz/targets/ && mkdir -p "$(CORPUS)"
+	CAIRN_FUZZ_CORPUS="$(CORPUS)" $(CARGO_FUZZ) run --fuzz-dir node/fuzz/targets --target-dir "$(TARGET)/fuzz" \
+	  --dev --sanitizer none $(if $(filter blocks filters journal,$(PARSER)),--features storage) $(PARSER) "$(CORPUS)" \
+	  -- -max_total_time=$(FUZZ_SECONDS) -max_len=16384 -timeout=60 -print_final_stats=1
+
+$(CARGO_FUZZ):
+	cargo install --quiet --debug --locked cargo-fuzz --version $(CARGO_FUZZ_VERSION) --root $(TOOLS)/cargo-fuzz-$(CARGO_FUZZ_VERSION)

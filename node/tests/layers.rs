@@ -21,6 +21,7 @@ const LAYERS: &[&[&str]] = &[
     &["explorer"],
     &["server"],
     &["cli"],
+    &["fuzz"],
 ];
 
 /// The size of a crate without its tests, in lines.

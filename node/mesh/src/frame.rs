@@ -41,21 +41,29 @@ pub(super) enum Kind {
 
 /// One message between validators.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Frame {
+pub struct Frame {
     pub(super) channel: Channel,
     pub(super) kind: Kind,
     /// The same for a request and its answer; 0 for the other kinds.
     pub(super) id: u64,
-    pub(super) payload: Bytes,
+    /// The bytes for the service of the channel.
+    pub payload: Bytes,
 }
 
 /// A malformed frame. The connection is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum FrameError {
+pub enum FrameError {
+    /// The length is out of range.
     #[error("a frame of {0} bytes; {HEAD_BYTES} to {FRAME_BYTES_MAX} are allowed")]
     Length(u32),
+    /// The channel or the kind is unknown.
     #[error("a frame of the unknown channel {channel} or kind {kind}")]
-    Kind { channel: u8, kind: u8 },
+    Kind {
+        /// The byte of the channel.
+        channel: u8,
+        /// The byte of the kind.
+        kind: u8,
+    },
 }
 
 impl Frame {
@@ -72,7 +80,7 @@ impl Frame {
     ///
     /// # Panics
     /// When the payload is larger than [`PAYLOAD_BYTES_MAX`], which senders check.
-    pub(super) fn head(&self) -> [u8; LENGTH_BYTES + HEAD_BYTES] {
+    pub fn head(&self) -> [u8; LENGTH_BYTES + HEAD_BYTES] {
         assert!(self.payload.len() <= PAYLOAD_BYTES_MAX, "the sender checks the payload's size");
         let length = u32::try_from(HEAD_BYTES + self.payload.len()).expect("checked just above");
         let mut head = [0; LENGTH_BYTES + HEAD_BYTES];
@@ -110,7 +118,7 @@ pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), most: usize) -> 
 ///
 /// The length is checked before memory is reserved, and at most [`READ_AHEAD_BYTES`] are reserved ahead of
 /// the received bytes.
-pub(super) fn take(arrived: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
+pub fn take(arrived: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
     let Some(length) = arrived.first_chunk::<LENGTH_BYTES>() else {
         return Ok(None);
     };

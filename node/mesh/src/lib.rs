@@ -58,6 +58,9 @@ use cairn_ledger::{
 };
 use tokio::sync::{broadcast, watch};
 
+// For `cairn-fuzz`.
+#[doc(hidden)]
+pub use self::frame::{Frame, FrameError, take as take_frame};
 pub use self::{
     counters::Counters,
     duplicate::DuplicateReports,

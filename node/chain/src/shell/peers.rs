@@ -158,7 +158,8 @@ impl Request {
         writer.finish().into()
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+    /// Reads the request of a peer.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("block request", bytes);
         let request = match reader.u8()? {
             0 => Self::BlocksFrom(Height(reader.u64()?)),

@@ -1,0 +1,153 @@
+//! Whole transactions, signed and prepared.
+
+use std::sync::LazyLock;
+
+use cairn_ledger::{
+    block::Parts,
+    condition::Condition,
+    execution::Outcome,
+    federation::Member,
+    ids::{OutputReference, PublicKey, TransactionId},
+    json::{self, Spelling, Strictness, Value},
+    limits::{AMOUNT_MAX, TRANSACTION_BYTES_MAX},
+    refusal::Refusal,
+    transaction::{
+        self, Parsed,
+        build::{self, Share, Spend},
+        prepared::Prepared,
+    },
+};
+use sha3::{Digest, Sha3_256};
+
+use super::spelled;
+use crate::{
+    bounded,
+    federation::{GENESIS, KEYS},
+};
+
+/// All texts that [`KEYS`] have signed.
+static SIGNED: LazyLock<Vec<Vec<u8>>> =
+    LazyLock::new(|| seeds().iter().map(|seed| signed_text(seed)).collect());
+
+/// `value` is the input as JSON, if it is JSON.
+pub(super) fn check(input: &[u8], value: Option<Value<'_>>) {
+    check_prepared(input);
+    check_signed(input).ok();
+    // Nearly every mutation changes the id. With the new id, it reaches the checks behind that one.
+    let Some((id, text)) = value.and_then(with_own_id) else { return };
+    match check_signed(&text) {
+        Ok(parsed) => assert_eq!(parsed, id),
+        Err(refusal) => assert!(!matches!(refusal, Refusal::IdMismatch { .. }), "{refusal}"),
+    }
+}
+
+pub(super) fn seeds() -> Vec<Vec<u8>> {
+    const VALID: &str = "the seed is valid";
+    let [alice, bob, carol, _] = &*KEYS;
+    let owners = vec![alice.public(), bob.public(), carol.public()];
+    let subconditions = vec![Condition::Ed25519(owners[0]), Condition::all_of(&owners[1..])];
+    let condition = Condition::Threshold { threshold: 1, subconditions };
+    let shares = [Share::to(owners[0], 1), Share { amount: 20, condition: condition.clone() }];
+    let data = r#"{"kg":0.50,"language":"en","parts":[{"n":1}]}"#;
+    let create = build::create(data, r#"{"note":"é"}"#, &shares, alice).expect(VALID);
+
+    let asset = transaction::claimed_id(&create).expect(VALID);
+    let spends =
+        [Spend { output: OutputReference { transaction: asset, index: 1 }, condition, owners }];
+    let payer = bob.public();
+    let metadata =
+        format!(r#"{{"$cairn":{{"idempotency":{{"key":"{asset}","payer":"{payer}"}}}}}}"#);
+    let transfer = build::transfer(asset, &metadata, &spends, &shares[..1], &[bob, carol]);
+    let mut prepared = build::prepare(asset, "null", &spends, &shares[..1]).expect(VALID);
+    let unsigned = prepared.to_json();
+    prepared.sign(&[bob]);
+
+    let voters = &GENESIS.validators()[..2];
+    let change = Member { validator: voters[1].clone(), address: "peer:9987".to_owned() };
+    let election = build::proposal(&change, "seed", (GENESIS.chain(), voters), alice).expect(VALID);
+    let ballot = Spend::of(payer, OutputReference { transaction: asset, index: 0 });
+    let vote = build::vote(asset, &[ballot], &[Share::vote_for(asset, 4)], &[bob]).expect(VALID);
+
+    let signed = [create, transfer.expect(VALID), election, vote];
+    for seed in &signed {
+        transaction::parse(seed.as_slice().into(), Strictness::Strict).expect(VALID);
+    }
+    signed.into_iter().chain([unsigned, prepared.to_json()]).collect()
+}
+
+fn check_prepared(input: &[u8]) {
+    let Ok(prepared) = bounded(input, || Prepared::read(input)) else { return };
+    if input.len() <= TRANSACTION_BYTES_MAX {
+        assert_eq!(Prepared::read(&prepared.to_json()).as_ref(), Ok(&prepared));
+    }
+    assert_eq!(prepared.signed().is_some(), prepared.missing().is_none());
+}
+
+/// Returns the id of a transaction that the strict rules accept.
+fn check_signed(input: &[u8]) -> Result<TransactionId, Refusal> {
+    let parse = |strictness| bounded(input, || transaction::parse(input.into(), strictness));
+    let lenient = parse(Strictness::Lenient);
+    let strict = parse(Strictness::Strict)?;
+    let lenient = lenient.expect("the strict rules only add checks");
+    assert_eq!((strict.inputs(), strict.outputs()), (lenient.inputs(), lenient.outputs()));
+
+    let id = strict.id();
+    assert_eq!(transaction::claimed_id(input), Some(id));
+    assert_eq!(transaction::operation_of(input), Some(strict.operation()));
+    let total: u128 = strict.outputs().iter().map(|output| u128::from(output.amount)).sum();
+    assert!((1..=u128::from(AMOUNT_MAX)).contains(&total), "the outputs have {total}");
+    check_parts(input);
+    check_signatures(strict);
+    Ok(id)
+}
+
+/// A leaf finds the free-form data with `serde_json`, and must find what the ledger's parser does.
+fn check_parts(input: &[u8]) {
+    let mut expected = read(input);
+    if let Some(data) = member(&mut expected, "asset").and_then(|asset| member(asset, "data")) {
+        *data = Value::Null;
+    }
+    if let Some(metadata) = member(&mut expected, "metadata") {
+        *metadata = Value::Null;
+    }
+    assert_eq!(read(&Parts::of(input, &Outcome::Committed).rest), expected);
+}
+
+/// A transaction that is admitted with the signature of a known key is one that the key has signed.
+fn check_signatures(parsed: Parsed) {
+    let is_known = |signer: &PublicKey| KEYS.iter().any(|key| key.public() == *signer);
+    for admitted in transaction::admit(vec![parsed]).into_iter().flatten() {
+        if (0..admitted.inputs().len()).any(|input| admitted.signers(input).any(is_known)) {
+            assert!(SIGNED.contains(&signed_text(admitted.bytes())), "nobody has signed this");
+        }
+    }
+}
+
+/// The canonical form without id and fulfillments.
+fn signed_text(transaction: &[u8]) -> Vec<u8> {
+    let mut value = read(transaction);
+    *member(&mut value, "id").expect("a transaction has an id") = Value::Null;
+    if let Some(Value::Array(inputs)) = member(&mut value, "inputs") {
+        for fulfillment in inputs.iter_mut().filter_map(|input| member(input, "fulfillment")) {
+            *fulfillment = Value::Null;
+        }
+    }
+    spelled(&value, Spelling::Python)
+}
+
+/// The id by its definition, and the text with that id. `None` if the value has no member `id`.
+fn with_own_id(mut value: Value<'_>) -> Option<(TransactionId, Vec<u8>)> {
+    *member(&mut value, "id")? = Value::Null;
+    let id = TransactionId(Sha3_256::digest(spelled(&value, Spelling::Python)).into());
+    *member(&mut value, "id")? = Value::String(id.to_string().into());
+    Some((id, spelled(&value, Spelling::Written)))
+}
+
+fn read(transaction: &[u8]) -> Value<'_> {
+    json::parse(transaction, Strictness::Strict).expect("a transaction is JSON")
+}
+
+fn member<'v, 'a>(object: &'v mut Value<'a>, name: &str) -> Option<&'v mut Value<'a>> {
+    let Value::Object(members) = object else { return None };
+    members.iter_mut().find_map(|(key, value)| (key == name).then_some(value))
+}
