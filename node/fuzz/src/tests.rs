@@ -24,42 +24,42 @@ fn findings(target: &str) -> Vec<Vec<u8>> {
     }
 }
 
-// The numbers of mutations are chosen so that all tests together take less than a minute of one core.
+// The numbers of mutations are chosen so that all tests together take about half a minute of one core.
 
 #[test]
 fn json_is_read_as_by_serde_and_only_signed_transactions_are_admitted() {
-    run(crate::json::TARGET, 10_000);
+    run(crate::json::TARGET, 100_000);
 }
 
 #[test]
 fn a_fulfillment_has_one_spelling_and_the_fingerprint_of_its_condition() {
-    run(crate::conditions::TARGET, 10_000);
+    run(crate::conditions::TARGET, 100_000);
 }
 
 #[test]
 fn frames_are_read_as_sent_and_only_signed_messages_verify() {
-    run(crate::frames::TARGET, 10_000);
+    run(crate::frames::TARGET, 100_000);
 }
 
 #[test]
 fn a_changed_receipt_proves_no_other_fact() {
-    run(crate::receipts::TARGET, 2_000);
+    run(crate::receipts::TARGET, 20_000);
 }
 
 #[test]
 #[cfg(feature = "storage")]
 fn a_block_has_one_encoding_and_only_decided_ones_verify() {
-    run(crate::blocks::TARGET, 10_000);
+    run(crate::blocks::TARGET, 100_000);
 }
 
 #[test]
 #[cfg(feature = "storage")]
 fn a_journal_gives_only_records_that_were_written() {
-    run(crate::journal::TARGET, 5_000);
+    run(crate::journal::TARGET, 100_000);
 }
 
 #[test]
 #[cfg(feature = "storage")]
 fn a_filter_means_the_same_in_other_spellings() {
-    run(crate::filters::TARGET, 10_000);
+    run(crate::filters::TARGET, 100_000);
 }
