@@ -141,9 +141,7 @@ impl State {
             let (last, is_old) = (member.last(), member.is_forgetful);
             let Some(recovery) = &mut member.recovery else { continue };
             for (other, answer) in answers {
-                if !recovery.knows_of(other) {
-                    recovery.answered(other, Some(answer));
-                }
+                recovery.answered(other, Some(answer));
             }
             if waits && !is_old {
                 recovery.waited();
@@ -240,18 +238,13 @@ impl State {
         let is_elsewhere = copies.clone().any(|(_, it)| it.entries.starts_with(&self.committed));
         let others_know = copies.clone().all(|(_, it)| it.knows_its_log());
         let all_are_members = copies.clone().all(|(_, it)| !it.is_outside);
-        // A member that recovers asks each other one only once. If it waits for an entry that only this
-        // one has, and that is lost now, it waits until it is restarted. Runs leave that case out.
-        let newest_elsewhere = copies.clone().filter_map(|(_, it)| it.last()).max();
-        let mut recoveries = copies.clone().filter_map(|(_, it)| it.recovery.as_ref());
-        let is_awaited = recoveries.any(|it| it.knows_of(who) && it.had() > newest_elsewhere);
         let record = self.random.pick(&[Record::Exact, Record::Exact, Record::Lost, Record::Old]);
         let record = if others_know { record } else { Record::Exact };
         let cut = self.random.pick(&[0, 0, 1, 3, usize::MAX]);
         let validators = u16::try_from(self.members.len()).unwrap();
         let member = self.of(who);
         let had = member.newest;
-        if is_elsewhere && all_are_members && !is_awaited {
+        if is_elsewhere && all_are_members {
             member.entries.truncate(member.entries.len().saturating_sub(cut));
         }
         if record != Record::Exact {

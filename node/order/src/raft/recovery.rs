@@ -34,6 +34,9 @@
 //! An entry that no member has any more is lost: once all others have answered and none has it, the
 //! newest entry that is left takes its place. After [`WAIT`] it is enough that those who may have had
 //! the entry are no majority: then it was not committed.
+//!
+//! Another member may lose entries after it has answered. So the requests are repeated until the
+//! log is complete, and all answers are collected again when a log has become shorter.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -84,7 +87,17 @@ impl<E: Copy + Ord> Recovery<E> {
     }
 
     /// Adds the answer of another member; `None` if its version does not know the request.
+    ///
+    /// The first answer of a member stays while its log does not become shorter: later entries were
+    /// not committed with this member's earlier help.
     pub fn answered(&mut self, by: Peer, answer: Option<Answer<E>>) {
+        if let Some(Some(first)) = self.answers.get(&by) {
+            if answer.is_none_or(|answer| answer.last >= first.last) {
+                return;
+            }
+            // The other answers are outdated too: a member may have received the lost entries since.
+            self.answers.clear();
+        }
         self.had = self.had.max(answer.and_then(|answer| answer.had));
         self.answers.insert(by, answer);
     }
@@ -267,6 +280,26 @@ mod tests {
             recovery.answered(peer, Some(Answer { last: Some(5), ..Answer::default() }));
         }
         assert!(recovery.permits(Some(5)), "no member has it any more");
+    }
+
+    #[test]
+    fn an_entry_is_given_up_when_its_last_copy_is_lost_after_the_answer() {
+        let ends_at = |last| Some(Answer { last: Some(last), ..Answer::default() });
+        for (second, given_up) in [(7, Some(9)), (9, None)] {
+            let mut recovery = recovery(3, Some(9), &[(9, 0), (7, 0)]);
+            recovery.answered(1, ends_at(7));
+            assert_eq!(recovery.give_up_lost(), None, "the second may have received it since");
+            recovery.answered(2, ends_at(second));
+            assert_eq!(recovery.give_up_lost(), given_up);
+        }
+    }
+
+    #[test]
+    fn later_answers_of_growing_logs_require_nothing_more() {
+        let mut recovery = recovery(3, Some(0), &[(7, 0), (7, 0)]);
+        recovery.answered(1, Some(Answer { last: Some(9), had: Some(8), ..Answer::default() }));
+        recovery.answered(2, None);
+        assert!(recovery.is_over(Some(7)));
     }
 
     #[test]

@@ -136,10 +136,9 @@ impl Inquiry {
         self.member.participation.0.lock().recovery.as_mut().map(look)
     }
 
-    /// Sends requests to the members that have not answered yet.
+    /// Sends a request to all other members. One that has answered may have lost entries since.
     async fn ask(&self) {
-        let unknown = |peer: &Peer| self.with(|it| !it.knows_of(*peer)).unwrap_or_default();
-        let mut asking = self.others.ask(&Request::Recover, self.others.peers().filter(unknown));
+        let mut asking = self.others.ask(&Request::Recover, self.others.peers());
         while let Some(answered) = asking.join_next().await {
             match answered {
                 Ok((peer, Ok(answer))) => {
