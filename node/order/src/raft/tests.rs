@@ -1,3 +1,6 @@
+//! Groups in one process, on real files. The clock is paused, and stands still while a thread waits
+//! for the disk. So a busy machine causes no timeout and no election.
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -180,7 +183,7 @@ async fn append_surely(view: &Arc<dyn Order>, batch: &Batch) -> Position {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn raft_keeps_the_promises() {
     contract::suite(async |count: usize| {
         let cluster = Cluster::new(u16::try_from(count).unwrap()).await;
@@ -190,7 +193,7 @@ async fn raft_keeps_the_promises() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn what_was_acknowledged_survives_leaders_and_restarts() {
     let mut cluster = Cluster::new(3).await;
     let mut acknowledged = Vec::new();
@@ -227,7 +230,7 @@ async fn what_was_acknowledged_survives_leaders_and_restarts() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn who_lost_sight_of_the_leader_deposes_nobody() {
     let (cluster, leader) = Cluster::settled().await;
     let (away, term) = ((leader + 1) % 3, cluster.view(leader).term());
@@ -241,7 +244,7 @@ async fn who_lost_sight_of_the_leader_deposes_nobody() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn nobody_waits_for_a_leader_that_hangs_and_was_replaced() {
     let (cluster, leader) = Cluster::settled().await;
     let other = cluster.nodes[usize::from((leader + 1) % 3)].clone().unwrap();
@@ -253,7 +256,7 @@ async fn nobody_waits_for_a_leader_that_hangs_and_was_replaced() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_follower_behind_the_cut_gets_the_pointer_and_goes_on() {
     let cluster = Cluster::new(3).await;
     append(&cluster.view(0), &batch(1, 1, 1)).await;
@@ -286,7 +289,7 @@ async fn a_follower_behind_the_cut_gets_the_pointer_and_goes_on() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_is_no_member_appends_through_the_others_and_hears_their_leader() {
     let mut cluster = Cluster::new(3).await;
     append(&cluster.view(0), &batch(1, 1, 1)).await;

@@ -12,7 +12,8 @@ fn copy(from: &Path, to: &Path) {
         let to = to.join(path.file_name().unwrap());
         if path.is_dir() {
             copy(&path, &to);
-        } else {
+        } else if path.extension() != Some("making".as_ref()) {
+            // A running member renames an incomplete spare segment at any time.
             fs::copy(&path, to).unwrap();
         }
     }
@@ -58,7 +59,7 @@ const LOSSES: [(&str, Loss); 8] = [
     }),
 ];
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_gets_back_what_its_log_lost_and_is_of_use_again() {
     let mut cluster = Cluster::new(3).await;
     let before = Directory::new();
@@ -112,7 +113,7 @@ async fn a_member_gets_back_what_its_log_lost_and_is_of_use_again() {
 
 /// Two of three members have an entry. One of them loses it, and the other one is unreachable. The
 /// third one lacks it and must not lead.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn nobody_leads_without_an_entry_that_a_voter_lost() {
     for has_record in [true, false] {
         let (mut cluster, leader) = Cluster::settled().await;
@@ -143,7 +144,38 @@ async fn nobody_leads_without_an_entry_that_a_voter_lost() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// Only the leader has the entry that a follower lost. It answers the follower, and loses it too.
+#[tokio::test(start_paused = true)]
+async fn a_member_stops_waiting_for_an_entry_whose_last_copy_is_lost() {
+    let (mut cluster, leader) = Cluster::settled().await;
+    let (victim, third) = ((leader + 1) % 3, (leader + 2) % 3);
+    cluster.kill(third).await;
+    let position = append_surely(&cluster.view(leader), &batch(7, 1, 100)).await;
+    reach(&cluster.view(victim), position).await;
+    cluster.kill(victim).await;
+    cluster.kill(leader).await;
+    let logs = [victim, leader].map(|peer| cluster.directories[usize::from(peer)].0.join("raft"));
+
+    fs::remove_dir_all(&logs[0]).unwrap();
+    cluster.start(victim, true).await;
+    cluster.start(leader, true).await;
+    // Long enough for the answer, and too short for an election by two.
+    tokio::time::sleep(recovery::WAIT / 2).await;
+    assert!(cluster.view(victim).describe().contains("elects no leader"));
+
+    cluster.kill(leader).await;
+    fs::remove_dir_all(&logs[1]).unwrap();
+    cluster.start(leader, true).await;
+    cluster.start(third, true).await;
+    // Long enough for the next answers.
+    tokio::time::sleep(PAUSE * 4).await;
+    // Now a majority needs the follower's vote.
+    cluster.kill(leader).await;
+    append_surely(&cluster.view(third), &batch(8, 1, 100)).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn positions_that_are_in_blocks_are_not_given_again_when_all_lost_the_log() {
     for count in [1, 3] {
         for name in ["raft", "raft.newest"] {
@@ -173,7 +205,7 @@ async fn positions_that_are_in_blocks_are_not_given_again_when_all_lost_the_log(
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_restarted_leader_leads_in_a_new_term_or_not_at_all() {
     let (mut cluster, leader) = Cluster::settled().await;
     let before = cluster.view(leader).term();
@@ -187,7 +219,7 @@ async fn a_restarted_leader_leads_in_a_new_term_or_not_at_all() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders() {
     // The others' blocks end at 20. This member may have more blocks, or fewer although it led
     // later.
@@ -233,6 +265,7 @@ async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders()
     }
 }
 
+/// With the real clock: a paused one would wait for the work in the background.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_member_changes_no_file() {
     for _ in 0..5 {

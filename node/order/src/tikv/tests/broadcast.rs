@@ -3,7 +3,7 @@
 use super::{fake_keys::Faults, *};
 use crate::tikv::slot::Slot;
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_follower_uses_slots_from_the_writer() {
     let fake_keys = FakeKeys::new(20);
     let nodes = over(&fake_keys, 2);
@@ -43,7 +43,7 @@ async fn a_slot_received_during_a_read_is_no_gap() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_the_next_slot_of_the_writer_is_accepted() {
     let fake_keys = FakeKeys::new(21);
     let nodes = over(&fake_keys, 3);
