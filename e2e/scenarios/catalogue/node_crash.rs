@@ -54,10 +54,8 @@ fn one_validator(
         );
         Ok(())
     })?;
-    ensure!(
-        federation.condition(scenario, "Available")?["status"] == "True",
-        "the federation is not available"
-    );
+    // If alice led the log, the status may be from the time before the next leader.
+    federation.wait_for(scenario, "Available", "True")?;
     client.wait_for_commits(20, TIMEOUT).context("one validator of four is down")?;
     scenario
         .print(format!("longest silence meanwhile: {:.1} s", client.silence(since).as_secs_f64()));

@@ -52,7 +52,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     client.excuse(since);
     for validator in &federation.validators {
         scenario.until(&format!("{validator} votes"), || federation.votes(scenario, validator))?;
-        let recoveries = federation.status(scenario, validator)?["recoveries"].take();
+        let recoveries = federation.status_when_ready(scenario, validator)?["recoveries"].take();
         ensure!(recoveries.as_array().is_some_and(|it| it.len() == 1), "{validator}: {recoveries}");
     }
     federation.wait_for(scenario, "Ready", "True")?;

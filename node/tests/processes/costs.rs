@@ -41,6 +41,14 @@ fn a_block_is_synced_three_times_and_written_twice() {
     let node = &mut federation.nodes[0];
     node.start_and_serve();
     node.commits();
+    // One sync of a spare segment may stall for so long that the process looks idle.
+    until("the blocks have their spare segment", || {
+        node.data().join("blocks/00000001.seg").exists().then_some(())
+    });
+    until("the log has its spare segment", || {
+        let mut files = fs::read_dir(node.data().join("raft")).unwrap().flatten();
+        files.find(|file| file.path().extension() == Some("spare".as_ref()))
+    });
     let count = |node: &Node| (written_bytes(node), CLASSES.map(|class| syncs(node, class)));
     let (client, key) = (Client::new(), SigningKey::from_seed([7; 32]));
     let (written, synced) = count(node);

@@ -41,12 +41,8 @@ fn a_killed_validator_catches_up_and_nothing_is_lost() {
         further(&load, 10);
     }
     let acknowledged = load.stop();
+    federation.nodes.iter().for_each(Node::votes_again);
     federation.agrees_on(&acknowledged);
-    // All of them vote again.
-    for node in &federation.nodes {
-        let status = node.status().unwrap();
-        assert_eq!(status["voting"], true, "{status}");
-    }
     federation.nothing_alarming();
 }
 
@@ -204,7 +200,10 @@ fn three_of_four_decide_and_two_do_not() {
     }
     // The pending transaction is still in the mempool.
     until("what waited is decided", || federation.nodes[0].has(&id_of(&create)).then_some(()));
-    let answer = client.commit(federation.nodes[0].api, &of_unknown).unwrap();
+    // Each of the three has a second to confirm the height.
+    let answer = until("a quorum confirms the height", || {
+        client.commit(federation.nodes[0].api, &of_unknown).filter(|it| it.0 != 503)
+    });
     assert!(answer.0 == 400 && answer.1.contains("InputDoesNotExist"), "{answer:?}");
     federation.nodes[3].start_and_serve();
     acknowledged.push(federation.nodes[3].commits());

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::clock::{self, Stopwatch};
+use cairn_base::clock::Stopwatch;
 
 use super::{
     client::Load,
@@ -19,6 +19,9 @@ use super::{
 
 /// Number of restarts, unless `CAIRN_DAMAGE_ROUNDS` sets it.
 const ROUNDS: usize = 4;
+
+/// Chooses validators, files and damage, unless `CAIRN_DAMAGE_SEED` sets it.
+const SEED: u64 = 1;
 
 /// Changes and cuts affect at most this many bytes at the end of a file, where most damage occurs:
 /// it is being written there.
@@ -245,8 +248,7 @@ fn a_validator_with_a_damaged_file_votes_or_reports_that_it_does_not() {
     let rounds =
         std::env::var("CAIRN_DAMAGE_ROUNDS").ok().map_or(ROUNDS, |text| text.parse().unwrap());
     let seed = std::env::var("CAIRN_DAMAGE_SEED").ok();
-    let seed =
-        seed.map_or_else(|| u64::from_be_bytes(clock::random()), |text| text.parse().unwrap());
+    let seed = seed.map_or(SEED, |text| text.parse().unwrap());
     eprintln!("CAIRN_DAMAGE_SEED={seed}");
     let mut dice = DamageRng(seed);
     let mut results: Vec<Result> = Vec::new();

@@ -1,13 +1,13 @@
 //! Members vote by command.
 
-use std::{fs, io::Write};
+use std::fs;
 
-use cairn_store::replace;
+use serde_json::json;
 
 use super::{
     commands::Shell,
-    federation::{Federation, Node, until},
-    members::validators,
+    federation::{Federation, until},
+    members::{validators, write_members},
 };
 
 #[test]
@@ -18,8 +18,8 @@ fn commands_see_each_change_at_once_and_keep_the_quorum() {
     federation.nodes[2].kill();
     until("three vote", || {
         let status = federation.nodes[0].status()?;
-        (status["voting_validators"].as_array()?.len() == 3 && status["quorum"] == true)
-            .then_some(())
+        let three = json!(["validator-0", "validator-1", "validator-3"]);
+        (status["voting_validators"] == three && status["quorum"] == true).then_some(())
     });
     let key = |at: usize| format!("validator-{at}/member.key");
     let all_but_the_last = |name: &str| {
@@ -54,23 +54,20 @@ fn a_change_that_others_do_not_want_stays_open_and_holds_up_no_other() {
     let mut federation = Federation::found_changing("members-cancelled", 4, 4);
     let three = "[validator-0]\n[validator-1]\n[validator-2]\n";
     let all = format!("{three}[validator-3]\n");
-    let want = |node: &Node, members: &str| {
-        replace(&node.directory.join("members.toml"), |file| file.write_all(members.as_bytes()))
-            .unwrap();
-    };
+
     for node in &federation.nodes {
         let text = fs::read_to_string(node.config()).unwrap();
         fs::write(node.config(), format!("federation.members = 'members.toml'\n{text}")).unwrap();
-        want(node, &all);
+        write_members(node, &all);
     }
     federation.start_all();
     let nodes = &federation.nodes;
-    nodes[..2].iter().for_each(|node| want(node, three));
+    nodes[..2].iter().for_each(|node| write_members(node, three));
     let votes = || nodes[0].status()?["elections"][0]["votes"].as_u64();
     until("two of four have voted", || (votes()? == 2).then_some(()));
 
     // All have the name again, and want another change, which ends the election.
-    nodes.iter().for_each(|node| want(node, &format!("{all}power = 2\n")));
+    nodes.iter().for_each(|node| write_members(node, &format!("{all}power = 2\n")));
     until("the power has changed", || (validators(&nodes[0]).get(3)?.power == 2).then_some(()));
     until("no election is open", || votes().is_none().then_some(()));
     nodes[3].commits();
@@ -84,7 +81,7 @@ fn a_file_proposes_and_a_member_approves_by_hand() {
         let members = format!(
             "[validator-0]\n[validator-1]\n[validator-2]\n[validator-3]\npower = {power}\n"
         );
-        fs::write(federation.nodes[0].directory.join("members.toml"), members).unwrap();
+        write_members(&federation.nodes[0], &members);
     };
     let config = federation.nodes[0].config();
     let text = fs::read_to_string(&config).unwrap();

@@ -284,11 +284,15 @@ fn what_is_not_decided_yet_can_be_spent() {
         chain.push(transfer);
         last = next;
     }
+    // The one request must not spend its time on the first election.
+    node.commits();
+    let before = node.end().unwrap();
     let reports = client.commit_many(node.api, &chain).unwrap();
     let reports: Vec<Value> = serde_json::from_str(&reports).unwrap();
     let other = reports.iter().find(|report| report["status"] != "committed");
     assert_eq!((reports.len(), other), (1000, None));
-    assert!(node.end().unwrap() < 10, "a thousand transfers took {:?} blocks", node.end());
+    let blocks = node.end().unwrap() - before;
+    assert!(blocks < 10, "a thousand transfers took {blocks} blocks");
 
     // One request after the other, without waiting for a decision.
     for _ in 0..100 {

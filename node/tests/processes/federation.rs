@@ -49,7 +49,7 @@ pub(crate) fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// Consecutive free ports below the range that the operating system uses for outgoing connections, so that a
+/// Consecutive free ports outside the range that the operating system uses for outgoing connections, so that a
 /// validator finds its ports free after a restart.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
     static NEXT: AtomicU16 = AtomicU16::new(0);
@@ -69,14 +69,14 @@ pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
 }
 
 /// The number of ports of each test process.
-const PORTS: u16 = 2000;
+const PORTS: u16 = 1750;
 
 /// The first port of a range that no other test process uses, and the locked file that reserves it.
 fn range_of_ports() -> (u16, File) {
-    // A stored federation has a fixed port in the range that is left out.
-    let ranges =
-        (15_000..32_000 - PORTS).step_by(usize::from(PORTS)).filter(|first| *first != 25_000);
-    let mut free = ranges.filter_map(|first| {
+    // TiKV's servers choose any ports from 10,000 to 32,000 on which nothing listens at the moment,
+    // also those of a stopped validator.
+    let ranges = [8_200, 6_450, 4_700, 2_950, 1_200, 61_000, 62_750];
+    let mut free = ranges.into_iter().filter_map(|first| {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("ports-{first}"));
         let file = File::create(path).unwrap();
         file.try_lock().ok().map(|()| (first, file))
@@ -89,7 +89,10 @@ pub(crate) struct Scratch(pub PathBuf);
 
 impl Scratch {
     pub(crate) fn new(test: &str) -> Self {
-        let name = format!("cairn-processes-{test}-{}", std::process::id());
+        // Tests that run at the same time may use the same name.
+        static NEXT: AtomicU16 = AtomicU16::new(0);
+        let number = NEXT.fetch_add(1, Ordering::Relaxed);
+        let name = format!("cairn-processes-{test}-{}-{number}", std::process::id());
         let path = std::env::temp_dir().join(name);
         let _ = fs::remove_dir_all(&path);
         fs::create_dir_all(&path).unwrap();
@@ -290,6 +293,18 @@ impl Node {
         until(&format!("{} commits", self.name), || self.tries_to_commit())
     }
 
+    /// Waits until it reports that it is ready and votes. Commits meanwhile: a validator that has missed
+    /// some blocks reports so until it signs again.
+    pub(crate) fn votes_again(&self) {
+        until(&format!("{} is ready and votes", self.name), || {
+            let is_back = self.status().filter(|it| it["ready"] == true && it["voting"] == true);
+            if is_back.is_none() {
+                self.tries_to_commit();
+            }
+            is_back
+        });
+    }
+
     /// Sends one new transaction. Returns its id if it was committed.
     pub(crate) fn tries_to_commit(&self) -> Option<TransactionId> {
         let [create, _] = asset_and_transfer(0);
@@ -419,16 +434,17 @@ impl Federation {
         copy
     }
 
-    /// The index of the log's leader, once all running validators report the same.
+    /// The index of the log's leader, once all validators that know of one report the same.
     pub(crate) fn leader(&self) -> usize {
         until("there is a leader", || {
-            let said = self.nodes.iter().filter_map(Node::status).find_map(|status| {
+            let mut named = self.nodes.iter().filter_map(Node::status).filter_map(|status| {
                 let order = status["order"].as_str()?;
                 let (_, rest) = LEADERS
                     .iter()
                     .find_map(|leader| order.split_once(&format!("{leader} validator ")))?;
                 rest.split(',').next()?.parse::<usize>().ok()
-            })?;
+            });
+            let said = named.next().filter(|first| named.all(|other| other == *first))?;
             let name = &self.genesis.validators()[said].name;
             self.nodes.iter().position(|node| node.name == *name)
         })

@@ -4,6 +4,7 @@
 use std::{
     fmt::Write as _,
     fs,
+    io::Read,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
     process::Command,
@@ -51,30 +52,23 @@ fn committed_segment(data: &Path) -> PathBuf {
     data.join(format!("search/{id}.store"))
 }
 
-/// A kind of damage. The position is in the first half of what the file contains.
-type Harm = (&'static str, fn(&Path, usize));
+/// A kind of damage. It gets a position in the first half of what the file contains, and its byte.
+type Harm = (&'static str, fn(&Path, &fs::File, (u64, u8)));
 
 const HARMS: [Harm; 3] = [
-    ("one byte changed", |path, at| {
-        let byte = fs::read(path).unwrap()[at] ^ 0x55;
-        fs::File::options()
-            .write(true)
-            .open(path)
-            .unwrap()
-            .write_all_at(&[byte], at as u64)
-            .unwrap();
-    }),
-    ("end cut off", |path, at| {
-        fs::File::options().write(true).open(path).unwrap().set_len(at as u64).unwrap();
-    }),
-    ("removed", |path, _| fs::remove_file(path).unwrap()),
+    ("one byte changed", |_, file, (at, byte)| file.write_all_at(&[byte ^ 0x55], at).unwrap()),
+    ("end cut off", |_, file, (at, _)| file.set_len(at).unwrap()),
+    ("removed", |path, _, _| drop(fs::remove_file(path))),
 ];
 
-/// A file that is missing or has no content is damaged already.
+/// A file that is missing or has no content is damaged already. The file is opened once, because a
+/// running validator may replace or remove it at any time.
 fn harm(path: &Path, harm: Harm) {
-    let bytes = fs::read(path).unwrap_or_default();
+    let Ok(mut file) = fs::File::options().read(true).write(true).open(path) else { return };
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes).unwrap();
     let Some(used) = bytes.iter().rposition(|byte| *byte != 0) else { return };
-    harm.1(path, used / 3);
+    harm.1(path, &file, ((used / 3) as u64, bytes[used / 3]));
 }
 
 /// Every kind of damage for each kind of file, if `CAIRN_HEAL_ALL` is set; otherwise one.

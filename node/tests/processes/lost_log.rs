@@ -113,9 +113,10 @@ fn a_validator_whose_log_lost_entries_votes_again() {
         // The entries that it has when it is level for the first time are synced before the second.
         for _ in 0..2 {
             further(&load, 15);
-            let goal = end_of_log(&federation.nodes[(victim + 1) % 4]);
+            let other = &federation.nodes[(victim + 1) % 4];
+            let goal = until("the other log is complete", || end_of_log(other));
             until("its log is newer than the copy", || {
-                (end_of_log(&federation.nodes[victim])? >= goal?).then_some(())
+                (end_of_log(&federation.nodes[victim])? >= goal).then_some(())
             });
         }
         federation.nodes[victim].kill();
@@ -123,8 +124,8 @@ fn a_validator_whose_log_lost_entries_votes_again() {
         further(&load, 10);
         federation.nodes[victim].start_and_serve();
         let (node, other) = (&federation.nodes[victim], (victim + 1 + round % 3) % 4);
-        let goal = end_of_log(&federation.nodes[other]);
-        until("its log is level", || (end_of_log(node)? >= goal?).then_some(()));
+        let goal = until("the other log is complete", || end_of_log(&federation.nodes[other]));
+        until("its log is level", || (end_of_log(node)? >= goal).then_some(()));
         // Three of four are enough if the victim participates.
         federation.nodes[other].kill();
         further(&load, 10);

@@ -27,8 +27,15 @@ pub(crate) fn want(nodes: &[Node], members: &str) {
 pub(crate) fn want_protocol(nodes: &[Node], protocol: u16, members: &str) {
     let text = format!("protocol = {protocol}\n{members}");
     for node in nodes {
-        fs::write(node.directory.join("members.toml"), &text).unwrap();
+        write_members(node, &text);
     }
+}
+
+/// Replaces the file of members as a whole, because a running validator reads it at any time.
+pub(crate) fn write_members(node: &Node, text: &str) {
+    let draft = node.directory.join("members.draft");
+    fs::write(&draft, text).unwrap();
+    fs::rename(draft, node.directory.join("members.toml")).unwrap();
 }
 
 pub(crate) fn votes(node: &Node) -> Option<()> {

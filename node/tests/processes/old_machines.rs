@@ -3,13 +3,13 @@
 use std::{fs, path::PathBuf};
 
 use cairn_node::keys;
-use serde_json::Value;
 
 use super::{
     client::{Client, asset_and_transfer},
     commands::Shell,
     federation::{Federation, Node, copy_directory, until},
     members::{validators, votes},
+    recovery::all_see_no_quorum,
 };
 
 /// Four validators that vote, and have the same blocks.
@@ -56,10 +56,7 @@ fn replace(federation: &mut Federation, at: usize) -> Node {
 fn recover(federation: &Federation, running: &[usize]) {
     let nodes: Vec<_> = running.iter().map(|at| &federation.nodes[*at]).collect();
     let height = nodes[0].end().unwrap();
-    let is_level = |status: &Value| status["height"] == height && status["quorum"] == false;
-    for node in &nodes {
-        until("it follows and sees no quorum", || node.status().filter(is_level));
-    }
+    all_see_no_quorum(&nodes, height);
     let shell = Shell::at(&federation.scratch.0, nodes[0].api);
     let admins: Vec<_> = nodes.iter().map(|node| format!("127.0.0.1:{}", node.admin)).collect();
     let away = (0..4).filter(|at| !running.contains(at));

@@ -66,7 +66,7 @@ impl Bank {
     /// Waits until every validator has the blocks that any of them has.
     fn level(&self) {
         let heights = || self.federation.nodes.iter().map(|node| node.height().unwrap());
-        let highest = heights().max();
+        let highest = self.federation.nodes.iter().map(|node| node.end().unwrap()).max();
         until("all are level", || (heights().min() >= highest).then_some(()));
     }
 

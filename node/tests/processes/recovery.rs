@@ -20,6 +20,22 @@ use super::{
     federation::{Federation, Node, until},
 };
 
+/// Waits until each validator knows of every other one whether it votes. Before a peer's report
+/// arrives, a validator can count its vote, or lack one that it will count.
+pub(crate) fn all_see_no_quorum(running: &[&Node], height: u64) {
+    until("all follow, agree on who votes, and see no quorum", || {
+        let all = running.iter().map(|node| node.status()).collect::<Option<Vec<_>>>()?;
+        let voting = all.iter().filter(|it| it["voting"] == true).map(|it| &it["validator"]);
+        let voting = json!(voting.collect::<Vec<_>>());
+        let is_settled = |it: &Value| {
+            it["peers"].as_array().is_some_and(|peers| peers.len() + 1 == all.len())
+                && (it["height"] == height && it["quorum"] == false)
+                && it["voting_validators"] == voting
+        };
+        all.iter().all(is_settled).then_some(())
+    });
+}
+
 /// Four validators that have committed something, and the command beside them.
 struct Drill {
     federation: Federation,
@@ -59,23 +75,11 @@ impl Drill {
         self.all_see_no_quorum();
     }
 
-    /// Waits until each validator knows of every other one whether it votes. Before a peer's report
-    /// arrives, a validator can count its vote, or lack one that it will count.
     fn all_see_no_quorum(&mut self) {
         let running: Vec<_> = self.federation.nodes.iter_mut().map(Node::is_running).collect();
         let running = self.federation.nodes.iter().zip(running).filter(|(_, runs)| *runs);
         let running: Vec<&Node> = running.map(|(node, _)| node).collect();
-        until("all follow, agree on who votes, and see no quorum", || {
-            let all = running.iter().map(|node| node.status()).collect::<Option<Vec<_>>>()?;
-            let voting = all.iter().filter(|it| it["voting"] == true).map(|it| &it["validator"]);
-            let voting = json!(voting.collect::<Vec<_>>());
-            let is_settled = |it: &Value| {
-                it["peers"].as_array().is_some_and(|peers| peers.len() + 1 == all.len())
-                    && (it["height"] == self.height && it["quorum"] == false)
-                    && it["voting_validators"] == voting
-            };
-            all.iter().all(is_settled).then_some(())
-        });
+        all_see_no_quorum(&running, self.height);
     }
 
     /// Starts validators on their old volumes again.
@@ -139,6 +143,7 @@ fn a_federation_comes_back_from_its_backup() {
     federation.start_all();
     let mut acknowledged: Vec<_> = (0..4).map(|at| federation.nodes[at].commits()).collect();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+    federation.agrees_on(&acknowledged);
     let admin = format!("127.0.0.1:{}", federation.nodes[1].admin);
     shell.value(&["backup", "create", "--to", "copy", "--admin", &admin]);
     for node in &mut federation.nodes {
@@ -431,9 +436,7 @@ fn members_recover_a_chain_after_the_loss_of_its_quorum() {
     assert!(drill.does_not_sign("recovery.json", 1).contains("has to run"));
     assert!(drill.does_not_apply("recovery.json").contains("validator-1 did not promise"));
     drill.federation.nodes[1].start_and_serve();
-    until("all are connected", || {
-        drill.federation.nodes[0].status().filter(|it| it["peers"].as_array().unwrap().len() == 3)
-    });
+    drill.all_see_no_quorum();
     drill.apply("recovery.json");
 
     // The block is marked for ever, and receipts of both sides of it hold.

@@ -1,6 +1,6 @@
 //! What validators report about voting and the quorum.
 
-use std::{fs, time::Duration};
+use std::fs;
 
 use serde_json::{Value, json};
 
@@ -30,20 +30,21 @@ fn a_follower_is_not_counted_as_a_voter() {
     federation.nodes[3].kill();
     fs::remove_file(federation.nodes[3].data().join("consensus.key")).unwrap();
     federation.nodes[3].start_and_serve();
-    until("all report that none may be lost", || {
-        // Until it is back, three votes are seen for another reason.
-        let knows = |node: &Node| {
-            let peers = status(node)["peers"].as_array().map(Vec::len);
-            peers == Some(3) && metric(node, "cairn_quorum_margin") == 0
-        };
-        federation.nodes.iter().all(knows).then_some(())
-    });
     let voting = json!(["validator-0", "validator-1", "validator-2"]);
-    for node in &federation.nodes[..3] {
-        let status = status(node);
-        assert_eq!((&status["quorum"], &status["quorum_margin"]), (&json!(true), &json!(0)));
-        assert_eq!(status["voting_validators"], voting);
-        assert_eq!(metric(node, "cairn_voting_power_reachable"), 3);
+    // Until it is back, three votes are seen for another reason. Then its vote counts until its
+    // report arrives, and the log may need a new leader.
+    for node in &federation.nodes {
+        until("it reports that none may be lost", || {
+            let status = status(node);
+            let knows = status["peers"].as_array()?.len() == 3
+                && status["voting_validators"] == voting
+                && (status["quorum"] == true
+                    && status["quorum_margin"] == 0
+                    && status["ready"] == true)
+                && metric(node, "cairn_quorum_margin") == 0
+                && metric(node, "cairn_voting_power_reachable") == 3;
+            knows.then_some(())
+        });
     }
     assert_eq!([0, 3].map(|at| metric(&federation.nodes[at], "cairn_voting")), [1, 0]);
     // It stays ready, because it serves reads, and reports that it does not vote.
@@ -75,7 +76,7 @@ fn an_isolated_validator_does_not_report_that_it_is_up_to_date() {
         let (_, text) = node.asks(node.api, "/api/v2/status").unwrap();
         serde_json::from_str(&text).unwrap()
     };
-    assert_eq!(status_of(&federation.nodes[3])["lag_known"], true);
+    until("it knows", || (status_of(&federation.nodes[3])["lag_known"] == true).then_some(()));
     federation.nodes[3].kill();
     for _ in 0..4 {
         federation.nodes[0].commits();
@@ -84,11 +85,12 @@ fn an_isolated_validator_does_not_report_that_it_is_up_to_date() {
         node.kill();
     }
     federation.nodes[3].start_and_serve();
-    // Longer than a start waits for peers.
-    std::thread::sleep(Duration::from_secs(4));
+
     let alone = &federation.nodes[3];
-    let (code, text) = alone.asks(alone.admin, "/readyz").unwrap();
-    assert!(code == 200 && text.contains("may be behind"), "{text}");
+    let (_, text) = until("it no longer waits for peers", || {
+        alone.asks(alone.admin, "/readyz").filter(|it| it.0 == 200)
+    });
+    assert!(text.contains("may be behind"), "{text}");
     assert_eq!(status_of(alone)["lag_known"], false);
     federation.start_all();
     until("it knows again", || {

@@ -72,8 +72,7 @@ fn a_full_disk_is_reported_and_loses_nothing() {
     let mut acknowledged = load.stop();
     for node in &federation.nodes {
         acknowledged.push(node.commits());
-        let status = node.status().unwrap();
-        assert_eq!(status["voting"], true, "{status}");
+        node.votes_again();
     }
     federation.agrees_on(&acknowledged);
     federation.nothing_alarming();

@@ -63,7 +63,7 @@ fn the_largest_transactions_are_stored_and_larger_ones_are_rejected() {
     for id in &acknowledged {
         until("the largest are decided", || federation.nodes[0].has(id).then_some(()));
     }
-    let end = federation.nodes[0].height().unwrap();
+    let end = federation.nodes[0].end().unwrap();
     let largest =
         (1..=end).filter_map(|height| federation.nodes[0].block(height)).map(|it| it.len());
     let largest = largest.max().unwrap();

@@ -93,8 +93,7 @@ fn the_chain_waits_while_all_servers_are_down_and_continues() {
     let mut acknowledged = load.stop();
     for node in &federation.nodes {
         acknowledged.push(node.commits());
-        let status = node.status().unwrap();
-        assert_eq!((&status["ready"], &status["voting"]), (&true.into(), &true.into()), "{status}");
+        node.votes_again();
     }
     federation.agrees_on(&acknowledged);
     federation.nothing_alarming();

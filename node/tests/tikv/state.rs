@@ -284,7 +284,7 @@ fn check_all(load: Load, federation: &Federation) {
     let mut acknowledged = load.stop();
     for node in &federation.nodes {
         acknowledged.push(node.commits());
-        assert_eq!(node.status().unwrap()["voting"], true);
+        node.votes_again();
     }
     federation.agrees_on(&acknowledged);
     no_validator_signed_twice(federation);

@@ -74,8 +74,9 @@ fn change_auxiliary_records(world: &TikvFederation, load: &Load) {
 fn change_unread_slot(world: &mut TikvFederation, load: &Load, deed: LogEdit) {
     const LATE: usize = 3;
     let TikvFederation { federation, hand, .. } = world;
-    let end = hand.last_slot().unwrap().first;
     federation.nodes[LATE].kill();
+    // Read after the kill, so that the validator has no later slot in its blocks.
+    let end = hand.last_slot().unwrap().first;
     further(load, 20);
     let slots = hand.scan(hand.slot_key(end + 1)..hand.slot_key(u64::MAX), 8, false);
     let [(_, another), (key, _), ..] = &slots[..] else { panic!("the log did not grow") };

@@ -140,7 +140,9 @@ async fn at_every_write(scenario: Scenario) {
     );
     std::io::stderr().write_all(reported.as_bytes()).unwrap();
     // The number of writes varies a little, because the status may be written in fewer steps.
-    assert!(covered * 10 >= died.len() * 8, "too few points were reached");
+    // So the last point may be missed, however few there are.
+    let missed = died.len() - covered;
+    assert!(covered > 0 && missed <= (died.len() / 5).max(1), "too few points were reached");
 }
 
 /// The number of writes without a crash, and the final state.

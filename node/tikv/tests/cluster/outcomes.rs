@@ -13,7 +13,7 @@ use std::{
 
 use cairn_tikv::{CallError, Client, Inserted, Settings, Write};
 
-use super::common::{client, key, shared_pd};
+use super::common::{client, key, shared_pd, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_fifty_concurrent_inserts_of_one_key_one_succeeds() {
@@ -172,15 +172,13 @@ async fn writes_beyond_the_size_limits_are_refused() {
     };
     refused(client.update(vec![key("refused", 1)], large).await.unwrap_err());
     // The maximum size of a value.
-    assert_eq!(client.insert(key("large", 0), vec![1; 6 << 20]).await.unwrap(), Inserted::Yes);
-    assert_eq!(client.get(key("large", 0)).await.unwrap().unwrap().len(), 6 << 20);
+    assert_eq!(client.insert(key("largest", 0), vec![1; 6 << 20]).await.unwrap(), Inserted::Yes);
+    assert_eq!(client.get(key("largest", 0)).await.unwrap().unwrap().len(), 6 << 20);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_panic_in_decide_fails_only_its_own_call() {
-    client().await;
-    let brief = Settings { within: Duration::from_secs(2), ..Settings::of(vec![shared_pd()]) };
-    let client = Client::open(brief).unwrap();
+    let client = brief_client().await;
     let decide = |_: &[Option<Vec<u8>>]| -> Result<(Vec<Write>, ()), ()> { panic!("on purpose") };
     let outcome = client.update(vec![key("panic", 0)], decide).await;
     assert_met(outcome, "on purpose");
@@ -189,18 +187,28 @@ async fn a_panic_in_decide_fails_only_its_own_call() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_error_before_a_timeout_is_reported() {
-    client().await;
-    let within = Duration::from_secs(2);
-    let brief = Settings { within, ..Settings::of(vec![shared_pd()]) };
-    let client = Client::open(brief).unwrap();
+    let client = brief_client().await;
     let hangs = AtomicBool::new(false);
     let decide = move |_: &[Option<Vec<u8>>]| -> Result<(Vec<Write>, ()), ()> {
         if hangs.swap(true, Ordering::Relaxed) {
-            thread::sleep(within);
+            thread::sleep(BRIEF);
         }
         panic!("on purpose")
     };
     assert_met(client.update(vec![key("panic", 1)], decide).await, "on purpose");
+}
+
+/// The time limit of calls that have to reach it. Their first read must end before, on servers that
+/// other tests keep busy.
+const BRIEF: Duration = Duration::from_secs(5);
+
+/// A client with that limit which is connected already.
+async fn brief_client() -> Client {
+    client().await;
+    let client =
+        Client::open(Settings { within: BRIEF, ..Settings::of(vec![shared_pd()]) }).unwrap();
+    until("it is connected", async || client.get(key("panic", 0)).await.ok()).await;
+    client
 }
 
 fn assert_met<T: Debug>(outcome: Result<T, CallError>, what: &str) {
