@@ -14,7 +14,9 @@ use super::{
 
 /// The validators that vote on the next block, as a node sees them.
 pub(crate) fn validators(node: &Node) -> Vec<Validator> {
-    let answer = Client::new().json(node.api, "/api/v2/validators").unwrap();
+    // It answers 503 while a change of the validators takes long.
+    let answer =
+        until("it names the validators", || Client::new().json(node.api, "/api/v2/validators"));
     serde_json::from_value(answer["validators"].clone()).unwrap()
 }
 
