@@ -4,7 +4,7 @@
 use std::{fs, path::Path, process::Stdio, time::Duration};
 
 use anyhow::{Context, ensure};
-use serde::Deserialize;
+use cairn_api_types::NodeStatus;
 use tokio::{process::Command, time::sleep};
 
 use crate::{
@@ -27,12 +27,6 @@ const REQUEST_OUTPUTS: usize = 1000;
 
 /// The interval between two looks at the status.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-
-#[derive(Deserialize)]
-struct Status {
-    height: u64,
-    ready: bool,
-}
 
 /// Fills a ledger, lets its last validator join in both ways, and prints the times.
 pub(crate) async fn measure(
@@ -103,7 +97,7 @@ async fn join(
     }
 }
 
-async fn status(address: &str) -> Option<Status> {
+async fn status(address: &str) -> Option<NodeStatus> {
     let answer = Connection::open(address).await.ok()?.get("/status").await.ok()?;
     serde_json::from_slice(&answer.body).ok()
 }

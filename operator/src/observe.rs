@@ -10,12 +10,14 @@ pub(crate) mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cairn_api_types::{NodeIdentity, NodeStatus};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
-use serde::Deserialize;
 use serde_json::Value;
 
 use crate::manifest::{Kind, Mutations};
+
+pub use cairn_api_types::OpenElection;
 
 /// The complete input of `check`, `plan` and `report`, apart from the cluster itself.
 #[derive(Clone, Debug)]
@@ -57,21 +59,9 @@ pub struct PodDefaults {
     pub operator_namespace: Option<String>,
 }
 
-/// An election that can still conclude.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct OpenElection {
-    /// The validator that it would change.
-    pub validator: String,
-    /// The voting power that it would give it; 0 to remove it.
-    pub power: u64,
-    /// The voting power of the votes for it.
-    pub votes: u64,
-}
-
-/// The report of a validator: `/status` and `/identity` of its admin port together.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
+/// The part of a validator's [`NodeStatus`] and [`NodeIdentity`] that decisions depend on. A change of
+/// any other field does not cause a reconcile.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeReport {
     /// `founding` until it has a genesis, then `running`.
     pub phase: String,
@@ -108,7 +98,6 @@ pub struct NodeReport {
     /// The protocol of the next block. Older versions do not report it.
     pub protocol: u16,
     /// Its genesis document. It is only requested during a restore.
-    #[serde(skip)]
     pub genesis: Option<String>,
     /// The open elections.
     pub elections: Vec<OpenElection>,
@@ -126,4 +115,40 @@ pub struct NodeReport {
     pub rejected_files: Vec<String>,
     /// Its version.
     pub version: String,
+}
+
+impl NodeReport {
+    /// The report of these responses, without a genesis.
+    fn of(status: NodeStatus, identity: &NodeIdentity) -> Self {
+        // A validator that votes lists itself, unless its version reports no votes.
+        let reports_votes = !status.voting_validators.is_empty();
+        Self {
+            phase: status.phase.to_string(),
+            consensus_key: identity.consensus_key.to_string(),
+            member_key: identity.member_key.to_string(),
+            voting_validators: reports_votes
+                .then(|| status.voting_validators.into_iter().collect()),
+            quorum_margin: reports_votes.then_some(status.quorum_margin),
+            voting_power: Some(status.voting_power).filter(|power| !power.is_empty()),
+            genesis: None,
+            validator: status.validator,
+            chain_id: status.chain_id,
+            height: status.height,
+            best_peer: status.best_peer,
+            ready: status.ready,
+            not_ready_because: status.not_ready_because,
+            reads_only_because: status.reads_only_because,
+            voting: status.voting,
+            not_voting_because: status.not_voting_because,
+            protocol: status.protocol,
+            elections: status.elections,
+            no_election_because: status.no_election_because,
+            leads: status.leads,
+            quorum: status.quorum,
+            no_quorum_because: status.no_quorum_because,
+            certificate_expiry: status.certificate_expiry,
+            rejected_files: status.rejected_files,
+            version: status.version,
+        }
+    }
 }

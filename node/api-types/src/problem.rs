@@ -31,8 +31,6 @@ pub struct Problem {
     /// What is wrong with this request, and which values are valid.
     pub detail: String,
     /// The id of the request in the validator's log.
-    #[serde(default)]
-    #[schema(required = true)]
     pub request_id: String,
     /// `unknown` if the transaction may still be committed.
     #[serde(skip_serializing_if = "Option::is_none")]

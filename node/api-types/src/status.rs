@@ -1,8 +1,9 @@
 //! The status of a validator: [`NodeStatus`] on the admin port, and [`Status`] in API v2.
 //!
-//! A field has a default only if a released version lacks it.
+//! A field has a default only if a released version lacks it. `released/` has the responses of those
+//! versions.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 use cairn_ledger::{
     federation::Election,
@@ -23,10 +24,19 @@ pub enum Phase {
     Founding,
     /// The validator belongs to a chain.
     Running,
+    /// A phase of a later version.
+    #[serde(other)]
+    Other,
+}
+
+impl fmt::Display for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 /// An election that can still conclude.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenElection {
     /// The name of the validator that it would change.
     pub validator: String,

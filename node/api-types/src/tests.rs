@@ -37,3 +37,34 @@ fn an_asset_is_read_with_its_data_unchanged() {
     assert_eq!(asset.last_transaction.operation, Operation::Create.into());
     assert_eq!(serde_json::to_string(&asset).unwrap(), text);
 }
+
+#[test]
+fn a_status_needs_exactly_the_fields_that_all_released_versions_have() {
+    let parse = |text| serde_json::from_str::<serde_json::Map<_, _>>(text).unwrap();
+    let oldest = parse(include_str!("../released/02436c9-status.json"));
+    let newest = parse(include_str!("../released/fca89d8-status.json"));
+    assert_eq!(serde_json::from_value::<NodeStatus>(json!(oldest)).unwrap().protocol, 0);
+    let written = json!(serde_json::from_value::<NodeStatus>(json!(newest)).unwrap());
+    for (name, value) in &newest {
+        assert_eq!(written.get(name), Some(value), "{name}");
+        let mut others = newest.clone();
+        others.remove(name);
+        let is_needed = oldest.get(name).is_some_and(|value| !value.is_null());
+        assert_eq!(
+            serde_json::from_value::<NodeStatus>(json!(others)).is_err(),
+            is_needed,
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn responses_of_the_oldest_version_are_read() {
+    let status = include_str!("../released/02436c9-v2-status.json");
+    assert_eq!(serde_json::from_str::<Status>(status).unwrap().chain, "dev");
+    let problem = json!({
+        "code": "NOT_FOUND", "detail": "Not found", "request_id": "e6f66d5d1c9d89a2", "status": 404,
+        "title": "there is no such thing", "type": "about:blank",
+    });
+    assert_eq!(serde_json::from_value::<Problem>(problem).unwrap().code, ErrorCode::NotFound);
+}

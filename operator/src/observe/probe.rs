@@ -16,6 +16,7 @@ use hyper::{
 };
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::Pod;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use tokio::{net::TcpStream, sync::Semaphore};
 
@@ -117,10 +118,12 @@ async fn get(
 }
 
 /// Combines both responses.
-fn merge(status: Map<String, Value>, identity: Map<String, Value>) -> Result<NodeReport, String> {
-    // Null fields count as missing. For fields in both responses, /status has the right format.
-    let fields = identity.into_iter().chain(status).filter(|(_, value)| !value.is_null());
-    let fields = fields.map(|(key, value)| (key, shortened(value))).collect();
+fn merge(status: JsonObject, identity: JsonObject) -> Result<NodeReport, String> {
+    Ok(NodeReport::of(parse(status)?, &parse(identity)?))
+}
+
+fn parse<T: DeserializeOwned>(response: JsonObject) -> Result<T, String> {
+    let fields = response.into_iter().map(|(key, value)| (key, shortened(value))).collect();
     serde_json::from_value(Value::Object(fields))
         .map_err(|error| format!("its status is invalid: {error}"))
 }
@@ -165,16 +168,37 @@ mod tests {
         value.as_object().unwrap().clone()
     }
 
+    const OLDEST: &str = include_str!("../../../node/api-types/released/02436c9-status.json");
+    const NEWEST: &str = include_str!("../../../node/api-types/released/fca89d8-status.json");
+    const IDENTITY: &str = include_str!("../../../node/api-types/released/02436c9-identity.json");
+
+    fn report_of(status: &str, changes: Value) -> Result<NodeReport, String> {
+        let mut status: JsonObject = serde_json::from_str(status).unwrap();
+        status.extend(object(changes));
+        merge(status, serde_json::from_str(IDENTITY).unwrap())
+    }
+
     #[test]
     fn both_responses_are_merged_and_unknown_fields_ignored() {
-        let status = json!({"phase": "founding", "chain_id": "", "ready": false,
+        let changes = json!({"phase": "founding", "chain_id": "", "ready": false,
             "not_ready_because": "x".repeat(9000), "of_a_later_version": [1]});
-        let identity = json!({"validator": "alice", "consensus_key": "c", "chain_id": null});
-        let report = merge(object(status), object(identity)).unwrap();
-        assert_eq!(report.validator, "alice");
-        assert_eq!(report.consensus_key, "c");
+        let report = report_of(NEWEST, changes).unwrap();
+        assert_eq!(report.validator, "validator-0");
+        assert_eq!(report.consensus_key, "7qzSjAsFAbSZFawA4r2zeTru41okkHPB7tnQsKZc5U5W");
         assert_eq!(report.phase, "founding");
         assert_eq!(report.not_ready_because.unwrap().len(), TEXT_CHARS_MAX);
+    }
+
+    #[test]
+    fn votes_are_unknown_if_a_released_version_does_not_report_them() {
+        for (status, is_known) in [(OLDEST, false), (NEWEST, true)] {
+            let report = report_of(status, json!({})).unwrap();
+            assert!(report.phase == "running" && report.ready && report.voting && report.quorum);
+            assert_eq!(report.quorum_margin, is_known.then_some(0));
+            assert_eq!(report.voting_validators.is_some(), is_known);
+            assert_eq!(report.voting_power.is_some(), is_known);
+        }
+        assert!(report_of("{}", json!({})).unwrap_err().contains("missing field"));
     }
 
     #[tokio::test]

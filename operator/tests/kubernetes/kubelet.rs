@@ -13,6 +13,7 @@ use std::{
 };
 
 use axum::{Json, Router, extract::State as Shared, http::StatusCode, response::IntoResponse};
+use cairn_api_types::{NodeStatus, Phase};
 use cairn_ledger::{genesis::Genesis, signature::SigningKey};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
 use kube::{
@@ -296,23 +297,21 @@ impl State {
         let genesis = self.genesis.get(&node.cluster);
         let validators = genesis.iter().flat_map(|genesis| genesis.validators());
         let voting = validators.map(|v| &v.name).filter(|name| self.is_up(&node.cluster, name));
-        json!({
-            "phase": if node.founded { "running" } else { "founding" },
-            "validator": node.validator,
-            "chain_id": chain,
-            "height": self.height,
-            "best_peer": self.height,
-            "ready": self.is_ready(node),
-            "not_ready_because": (!self.is_ready(node)).then_some("the test says so"),
-            "voting": self.votes(node),
-            "not_voting_because": null,
-            "voting_validators": voting.collect::<Vec<_>>(),
-            "quorum_margin": self.margin(&node.cluster),
-            "leads": self.leader.get(&node.cluster) == Some(&node.validator) && self.votes(node),
-            "quorum": self.has_quorum(&node.cluster),
-            "no_quorum_because": null,
-            "certificate_expiry": 0,
-            "version": env!("CARGO_PKG_VERSION"),
+        json!(NodeStatus {
+            phase: if node.founded { Phase::Running } else { Phase::Founding },
+            validator: node.validator.clone(),
+            chain_id: chain,
+            height: self.height,
+            best_peer: self.height,
+            ready: self.is_ready(node),
+            not_ready_because: (!self.is_ready(node)).then(|| "the test says so".to_owned()),
+            voting: self.votes(node),
+            voting_validators: voting.cloned().collect(),
+            quorum_margin: self.margin(&node.cluster),
+            leads: self.leader.get(&node.cluster) == Some(&node.validator) && self.votes(node),
+            quorum: self.has_quorum(&node.cluster),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            ..NodeStatus::default()
         })
     }
 }

@@ -11,10 +11,10 @@ use std::{
 use cairn_base::{clock::Stopwatch, text};
 use cairn_ledger::{ids::PublicKey, recovery::Document, vote::is_quorum};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{Context, admin_port::AdminPort, print::Printed, profile::Signer, top::Admin};
-use cairn_api::{ApprovalRequest, RecoveryRequest};
+use cairn_api_types::{ApprovalRequest, NodeIdentity, NodeStatus, RecoveryRequest};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_keys as keys;
 use cairn_server::{
@@ -241,10 +241,9 @@ fn admins_of(given: &[Admin], beside: &Path) -> Vec<Admin> {
 
 fn is_validator_of(port: &AdminPort<'_>, member: PublicKey, document: &Document) -> bool {
     let identity = port.get("/identity").ok();
-    let identity = identity.and_then(|(body, _)| serde_json::from_slice::<Value>(&body).ok());
-    identity.is_some_and(|it| {
-        it["member_key"] == json!(member) && it["chain_id"] == json!(document.chain_id)
-    })
+    let identity =
+        identity.and_then(|(body, _)| serde_json::from_slice::<NodeIdentity>(&body).ok());
+    identity.is_some_and(|it| it.member_key == member && it.chain_id == Some(document.chain_id))
 }
 
 fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure> {
@@ -291,10 +290,11 @@ fn wait_for_quorum(port: &AdminPort<'_>) -> Result<(), String> {
     let waited = Stopwatch::start();
     loop {
         let status = port.get("/status").map_err(|failure| failure.message)?.0;
-        let status: Value = serde_json::from_slice(&status).map_err(|error| error.to_string())?;
-        match status["no_quorum_because"].as_str() {
+        let status: NodeStatus =
+            serde_json::from_slice(&status).map_err(|error| error.to_string())?;
+        match status.no_quorum_because {
             None => return Ok(()),
-            Some(why) if waited.elapsed() > QUORUM_WITHIN => return Err(why.to_owned()),
+            Some(why) if waited.elapsed() > QUORUM_WITHIN => return Err(why),
             Some(_) => std::thread::sleep(Duration::from_millis(200)),
         }
     }

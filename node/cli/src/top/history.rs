@@ -5,9 +5,11 @@ use std::{
     time::Duration,
 };
 
+use cairn_api_types::NodeStatus;
+
 use super::{
     metrics::{ValidatorMetrics, increase},
-    poll::{Members, PollResult, Response, Status, Timestamp},
+    poll::{Members, PollResult, Response, Timestamp},
 };
 
 /// Number of samples for rates, latencies and missing votes.
@@ -28,7 +30,7 @@ pub(super) struct Sample {
     /// When the poll began.
     started: Duration,
     pub(super) at: Timestamp,
-    pub(super) status: Status,
+    pub(super) status: NodeStatus,
     /// Its metrics, or why they could not be read.
     pub(super) metrics: Result<ValidatorMetrics, String>,
 }

@@ -12,8 +12,8 @@ use std::{
     time::Duration,
 };
 
+use cairn_api_types::NodeStatus;
 use cairn_ledger::{genesis::Genesis, limits::VALIDATORS_MAX};
-use serde::Deserialize;
 use ureq::{Agent, http::header, tls::TlsConfig};
 
 use super::metrics::ValidatorMetrics;
@@ -73,57 +73,33 @@ impl fmt::Display for Admin {
     }
 }
 
-/// The `/status` of a validator. Fields that its version lacks have their default.
-#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(default)]
-pub(super) struct Status {
-    pub(super) phase: String,
-    pub(super) chain_id: String,
-    pub(super) validator: String,
-    pub(super) height: u64,
-    pub(super) round: u32,
-    pub(super) voting: bool,
-    pub(super) not_voting_because: Option<String>,
-    pub(super) ready: bool,
-    pub(super) not_ready_because: Option<String>,
-    pub(super) peers: Vec<String>,
-    /// Of each validator that votes on the next block; empty from a program that does not report it.
-    pub(super) voting_power: BTreeMap<String, u64>,
-    pub(super) best_peer: u64,
-    pub(super) quorum: bool,
-    pub(super) no_quorum_because: Option<String>,
-    pub(super) leads: bool,
-    pub(super) version: String,
-}
-
-impl Status {
-    fn read(text: &[u8]) -> Result<Self, String> {
-        let mut status: Self = serde_json::from_slice(text)
-            .map_err(|error| sanitized(&format!("invalid status: {error}")))?;
-        if status.validator.is_empty() {
-            return Err("invalid status: no name of a validator".to_owned());
-        }
-        let texts = [&mut status.chain_id, &mut status.validator, &mut status.version];
-        let reasons = [
-            &mut status.not_voting_because,
-            &mut status.not_ready_because,
-            &mut status.no_quorum_because,
-        ];
-        status.peers.truncate(VALIDATORS_MAX);
-        let power = &status.voting_power;
-        let total = power.values().try_fold(0_u64, |sum, one| sum.checked_add(*one));
-        if power.len() > VALIDATORS_MAX
-            || total.is_none()
-            || power.keys().any(|it| *it != sanitized(it))
-        {
-            return Err("invalid status: no names and powers of validators".to_owned());
-        }
-        let texts = texts.into_iter().chain(reasons.into_iter().flatten());
-        for text in texts.chain(&mut status.peers) {
-            *text = sanitized(text);
-        }
-        Ok(status)
+/// Reads the `/status` of a validator, and makes its texts safe to show.
+fn read_status(text: &[u8]) -> Result<NodeStatus, String> {
+    let mut status: NodeStatus = serde_json::from_slice(text)
+        .map_err(|error| sanitized(&format!("invalid status: {error}")))?;
+    if status.validator.is_empty() {
+        return Err("invalid status: no name of a validator".to_owned());
     }
+    let texts = [&mut status.chain_id, &mut status.validator, &mut status.version];
+    let reasons = [
+        &mut status.not_voting_because,
+        &mut status.not_ready_because,
+        &mut status.no_quorum_because,
+    ];
+    status.peers.truncate(VALIDATORS_MAX);
+    let power = &status.voting_power;
+    let total = power.values().try_fold(0_u64, |sum, one| sum.checked_add(*one));
+    if power.len() > VALIDATORS_MAX
+        || total.is_none()
+        || power.keys().any(|it| *it != sanitized(it))
+    {
+        return Err("invalid status: no names and powers of validators".to_owned());
+    }
+    let texts = texts.into_iter().chain(reasons.into_iter().flatten());
+    for text in texts.chain(&mut status.peers) {
+        *text = sanitized(text);
+    }
+    Ok(status)
 }
 
 /// Text from a validator, shortened and without control characters.
@@ -162,7 +138,7 @@ pub(super) struct Response {
     pub(super) started: Duration,
     /// When its status arrived.
     pub(super) at: Timestamp,
-    pub(super) status: Status,
+    pub(super) status: NodeStatus,
     /// Its metrics, or why they could not be read.
     pub(super) metrics: Result<ValidatorMetrics, String>,
     /// Its genesis, if this poll fetched it.
@@ -227,7 +203,7 @@ impl Poller {
 
     fn poll(&mut self) -> PollResult {
         let started = self.since.elapsed();
-        let status = Status::read(&self.get("/status", STATUS_BYTES_MAX)?)?;
+        let status = read_status(&self.get("/status", STATUS_BYTES_MAX)?)?;
         let at = Timestamp::now(&self.since);
         let metrics = self.get("/metrics", METRICS_BYTES_MAX).and_then(|page| {
             let page = String::from_utf8(page).map_err(|_| "invalid UTF-8".to_owned())?;
@@ -358,7 +334,7 @@ mod tests {
     use std::net::TcpListener;
 
     use cairn_ledger::{genesis::Validator, signature::SigningKey};
-    use serde_json::json;
+    use serde_json::{Map, Value, json};
 
     use super::{super::super::stub::Stub, *};
 
@@ -386,7 +362,13 @@ mod tests {
         Genesis::new("demo".to_owned(), [7; 16], members).unwrap().to_json()
     }
 
-    const STATUS: &str = r#"{"validator":"bob","chain_id":"","height":7,"peers":["alice"]}"#;
+    /// The status of the oldest released version, with changes.
+    fn status(changes: &Value) -> String {
+        let released = include_str!("../../../api-types/released/02436c9-status.json");
+        let mut status: Map<String, Value> = serde_json::from_str(released).unwrap();
+        status.extend(changes.as_object().unwrap().clone());
+        json!(status).to_string()
+    }
 
     #[test]
     fn addresses_are_validated() {
@@ -423,8 +405,8 @@ mod tests {
         let genesis = genesis();
         let members = Members::read(&genesis).unwrap();
         assert_eq!(members.power, [("alice".to_owned(), 1), ("bob".to_owned(), 2)].into());
-        let status = json!({ "validator": "bob", "chain_id": members.chain_id, "later": [] });
-        let status = status.to_string();
+        let status =
+            status(&json!({ "validator": "bob", "chain_id": members.chain_id, "later": [] }));
         let page = "cairn_height 7\n";
         let stub = Stub::start(vec![
             (200, &status),
@@ -452,14 +434,17 @@ mod tests {
         let raw = |text: &str| {
             format!("HTTP/1.1 200 OK\r\ncontent-length: 500\r\nconnection: close\r\n\r\n{text}")
         };
+        let nameless = status(&json!({ "validator": "" }));
+        let too_strong = status(&json!({ "voting_power": { "a": u64::MAX, "b": 1 } }));
         let large = "x".repeat(300 << 10);
         #[rustfmt::skip]
         let table = [
             (Stub::start(vec![(404, "")]),                       "/status returned status 404", "another server"),
             (Stub::start(vec![(200, "<html>")]),                 "status: expected",       "no JSON"),
             (Stub::start(vec![(200, "[]")]),                     "invalid status",         "no object"),
-            (Stub::start(vec![(200, "{}")]),                     "no name of a validator", "no fields"),
-            (Stub::start(vec![(200, r#"{"validator":"a","voting_power":{"a":18446744073709551615,"b":1}}"#)]), "powers of validators", "too much power"),
+            (Stub::start(vec![(200, "{}")]),                     "missing field",          "no fields"),
+            (Stub::start(vec![(200, &nameless)]),                "no name of a validator", "no name"),
+            (Stub::start(vec![(200, &too_strong)]),              "powers of validators",   "too much power"),
             (Stub::start(vec![(200, r#"{"height":-1}"#)]),       "status: invalid",        "an invalid height"),
             (Stub::start(vec![(200, &large)]),                   "more than 262144 bytes", "too large"),
             (Stub::raw(vec![raw("{")]),                          "",                       "truncated"),
@@ -478,7 +463,8 @@ mod tests {
         // It accepts connections and sends nothing.
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = silent.local_addr().unwrap().to_string();
-        let stub = Stub::start(vec![(200, STATUS), (200, "cairn_height 7\n")]);
+        let status = status(&json!({ "chain_id": "", "height": 7 }));
+        let stub = Stub::start(vec![(200, &status), (200, "cairn_height 7\n")]);
         let admins = [address, stub.url.clone()].map(|admin| admin.parse().unwrap());
         let mut pollers = Pollers::start(&admins, &settings(LONG)).unwrap();
         pollers.poll().unwrap();
@@ -500,7 +486,7 @@ mod tests {
             "validator": "\u{1b}[2Jbob", "not_ready_because": "x".repeat(1000),
             "peers": vec!["\u{7}"; 1000],
         });
-        let status = Status::read(status.to_string().as_bytes()).unwrap();
+        let status = read_status(self::status(&status).as_bytes()).unwrap();
         assert_eq!(status.validator, "\u{fffd}[2Jbob");
         assert_eq!(status.peers, vec!["\u{fffd}"; VALIDATORS_MAX]);
         assert_eq!(status.not_ready_because.unwrap().chars().count(), 161);

@@ -13,11 +13,13 @@ use ratatui::{
 };
 use serde_json::Value;
 
+use cairn_api_types::{NodeStatus, Phase};
+
 use super::{
     history::History,
     metrics::ValidatorMetrics,
     no_quorum,
-    poll::{Admin, Members, PollResult, Response, Status, Timestamp},
+    poll::{Admin, Members, PollResult, Response, Timestamp},
     screen,
     screen::DisplayOptions,
     table,
@@ -97,8 +99,8 @@ impl World {
             _ => best,
         };
         let behind = best - height;
-        let status = Status {
-            phase: "running".to_owned(),
+        let status = NodeStatus {
+            phase: Phase::Running,
             chain_id: CHAIN.to_owned(),
             validator: format!("validator-{at}"),
             height,
@@ -115,7 +117,7 @@ impl World {
             leads: at
                 == (0..count).find(|who| *who >= 2.min(count - 1) && !gone(*who)).unwrap_or(0),
             version: "0.1.0".to_owned(),
-            ..Status::default()
+            ..NodeStatus::default()
         };
         let metrics = match fault {
             Some(Fault::InvalidMetrics) => ValidatorMetrics::read("cairn_height"),
@@ -183,7 +185,7 @@ fn name(at: usize) -> String {
 }
 
 /// Only its status is known.
-fn status_only(status: Status) -> Response {
+fn status_only(status: NodeStatus) -> Response {
     let (started, at) = (Duration::ZERO, Timestamp::default());
     Response { started, at, status, metrics: Ok(ValidatorMetrics::default()), members: None }
 }
@@ -256,14 +258,14 @@ fn screens_match_the_golden_files() {
     let mut begun = World::new(4);
     begun.history = History::new(4);
     for at in 0..4 {
-        let status = Status {
-            phase: "running".to_owned(),
+        let status = NodeStatus {
+            phase: Phase::Running,
             chain_id: CHAIN.to_owned(),
             validator: name(at),
             voting: true,
             ready: true,
             quorum: true,
-            ..Status::default()
+            ..NodeStatus::default()
         };
         begun.history.add(at, Ok(status_only(status)));
     }
@@ -486,11 +488,11 @@ fn a_validator_of_another_chain_is_not_counted() {
 fn a_validator_without_a_genesis_is_founding() {
     let mut world = World::new(2);
     for at in 0..2 {
-        let status = Status {
-            phase: "founding".to_owned(),
+        let status = NodeStatus {
+            phase: Phase::Founding,
             validator: name(at),
             not_ready_because: Some("it waits for its genesis".to_owned()),
-            ..Status::default()
+            ..NodeStatus::default()
         };
         world.history.add(at, Ok(status_only(status)));
     }

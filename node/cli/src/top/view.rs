@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use cairn_api_types::Phase;
 use cairn_ledger::quorum::is_quorum;
 
 use super::{
@@ -290,7 +291,7 @@ fn state(
 ) -> (ValidatorState, Option<String>) {
     let status = &sample.status;
     let not_ready = status.not_ready_because.clone();
-    if status.phase == "founding" {
+    if status.phase == Phase::Founding {
         return (ValidatorState::Founding, not_ready);
     }
     let Some(behind) = behind else {
