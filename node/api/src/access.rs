@@ -14,9 +14,7 @@ use axum::{
 use sha2::{Digest, Sha256};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{
-    error::ApiError, explorer::session::credential as credential_of_page, server::PeerAddress,
-};
+use super::{error::ApiError, pages::Pages, server::PeerAddress};
 use cairn_base::clock::Stopwatch;
 
 mod address;
@@ -218,6 +216,7 @@ impl Access {
         self: &Arc<Self>,
         request: &mut Request,
         request_log: &mut log::RequestLog,
+        pages: &dyn Pages,
     ) -> Result<OwnedSemaphorePermit, ApiError> {
         let address = self.address_of(request);
         request_log.from(address);
@@ -229,12 +228,14 @@ impl Access {
         // Removed from the query in any case, because routes reject unknown parameters and logs
         // must not contain it.
         let in_query = token_in_query(request);
-        let shown = in_query.or_else(|| credential_of_page(request));
+        let shown = in_query.or_else(|| pages.credential(request));
         let client = self.client(request.headers(), shown).await?;
         request_log.is(&client);
         self.charge_request(&client)?;
-        let needed = needed(request.method(), request.uri().path());
-        if !client.rights(self.settings.anonymous).allow(needed) {
+        let path = request.uri().path().trim_end_matches('/');
+        let is_allowed =
+            client.rights(self.settings.anonymous).allow(needed(request.method(), path));
+        if !is_allowed && !pages.is_public(path) {
             return Err(match client {
                 ClientIdentity::Anonymous => ApiError::Unauthorized(
                     "an API key or a token is needed, as Authorization: Bearer …",

@@ -36,7 +36,8 @@ const RETRY_UNDECIDED_S: u64 = 5;
 
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub(super) enum ApiError {
+#[expect(missing_docs, reason = "the message describes each variant")]
+pub enum ApiError {
     #[error("{0}")]
     Refused(Refusal),
     /// Like [`Refusal::SignatureInvalid`], with the index of the input.
@@ -309,7 +310,7 @@ impl ApiError {
     }
 
     /// The response of API v2, as `application/problem+json`.
-    pub(super) fn v2(&self) -> Response {
+    pub fn v2(&self) -> Response {
         let (status, problem) = self.problem();
         let mut response = self.json(status, &problem);
         let kind = HeaderValue::from_static("application/problem+json");
@@ -362,7 +363,7 @@ impl ApiError {
     }
 
     /// The `detail` of API v2. v1's texts are incomplete without their context.
-    pub(super) fn detail(&self) -> String {
+    pub fn detail(&self) -> String {
         match self {
             Self::Refused(refusal) => refusal.detail(),
             other => other.to_string(),

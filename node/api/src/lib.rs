@@ -10,7 +10,8 @@
 //! * `submission_trace`: logs and traces requests with transactions.
 //! * `v1`: the API of BigchainDB 2.x.
 //! * `v2`: Cairn's own API.
-//! * `explorer`: the pages for people.
+//! * [`reads`]: reads of assets and transactions, for v2 and the pages.
+//! * [`pages`]: the interface for the pages of the crate `cairn-explorer`.
 //! * `websocket`: event streams over WebSockets.
 //! * `event_source`: keeps the event streams of browsers alive during an outage.
 //! * `admin`: the admin port.
@@ -51,13 +52,16 @@ mod body;
 mod body_observer;
 mod error;
 mod event_source;
-mod explorer;
 mod files;
+pub mod pages;
 mod path;
+pub mod reads;
 mod recovery;
 pub mod server;
 mod submission_trace;
 mod submit;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 mod v1;
 mod v2;
 mod websocket;
@@ -81,6 +85,8 @@ use access::{
 use admission::Admission;
 use body::BodyBudget;
 use error::ApiError;
+use pages::Pages;
+use reads::unspent::UnspentLimits;
 
 /// The height at which a response is valid.
 const HEIGHT: HeaderName = HeaderName::from_static("cairn-height");
@@ -108,6 +114,8 @@ pub struct ApiSettings {
     pub access: Arc<Access>,
     /// Limits of event streams.
     pub streams: StreamLimits,
+    /// Limits of the lists of holders.
+    pub unspent: UnspentLimits,
 }
 
 impl Default for ApiSettings {
@@ -123,6 +131,7 @@ impl Default for ApiSettings {
             outage_patience: Duration::from_secs(5),
             access: Access::for_everyone(),
             streams: StreamLimits::default(),
+            unspent: UnspentLimits::default(),
         }
     }
 }
@@ -155,6 +164,8 @@ pub struct ApiParts {
     /// The greatest height that was ever stored here. While the store has fewer blocks, reads fail:
     /// a client must not get an older answer than before.
     pub highest_stored_height: Height,
+    /// The pages for people.
+    pub pages: &'static dyn Pages,
     /// Settings.
     pub settings: ApiSettings,
 }
@@ -162,14 +173,20 @@ pub struct ApiParts {
 /// The state that all routes share.
 #[derive(Debug)]
 pub struct Api {
-    query: Arc<Query>,
-    search: Arc<Search>,
-    mempool: Arc<Mempool>,
+    /// Reads of the store.
+    pub query: Arc<Query>,
+    /// The search index.
+    pub search: Arc<Search>,
+    /// The mempool.
+    pub mempool: Arc<Mempool>,
+    /// The validator's status.
+    pub status: watch::Receiver<NodeStatus>,
+    /// Settings.
+    pub settings: ApiSettings,
     metrics: Arc<Metrics>,
     traces: Arc<Traces>,
-    status: watch::Receiver<NodeStatus>,
     highest_stored_height: Height,
-    settings: ApiSettings,
+    pages: &'static dyn Pages,
     admission: Admission,
     bodies: BodyBudget,
     streams: Arc<Streams>,
@@ -178,11 +195,11 @@ pub struct Api {
 }
 
 /// The state as routes receive it.
-type ApiState = State<Arc<Api>>;
+pub type ApiState = State<Arc<Api>>;
 
 /// A path segment. One that is not valid UTF-8 is read as empty, so that each version of the API
 /// responds with its own format of errors.
-struct PathSegment(String);
+pub struct PathSegment(pub String);
 
 impl<S: Send + Sync> FromRequestParts<S> for PathSegment {
     type Rejection = Infallible;
@@ -204,6 +221,7 @@ impl Api {
             status,
             quorum_height,
             highest_stored_height,
+            pages,
             settings,
         } = parts;
         let admission = Admission::open(
@@ -223,6 +241,7 @@ impl Api {
             traces,
             status,
             highest_stored_height,
+            pages,
             settings,
             admission,
             bodies,
@@ -236,7 +255,7 @@ impl Api {
         let router = v2::routes(v1::routes(Router::new()));
         let access = self.settings.access.settings();
         self.finish(match access.explorer {
-            true => explorer::routes(router, access.explorer_try),
+            true => self.pages.routes(router, access),
             false => router.route("/", get(v1::root)),
         })
     }
@@ -255,8 +274,14 @@ impl Api {
             .with_state(Arc::clone(self))
     }
 
+    /// Reads a body of at most `bytes_max` bytes, within the limits of all bodies.
+    pub async fn body(&self, request: Request, bytes_max: usize) -> Result<Vec<u8>, ApiError> {
+        let (head, body) = request.into_parts();
+        Ok(self.bodies.read(&head, body, bytes_max).await?.bytes)
+    }
+
     /// Runs a read of the store on a thread that may block.
-    async fn read<T: Send + 'static>(
+    pub async fn read<T: Send + 'static>(
         self: &Arc<Self>,
         read: impl FnOnce(&Query) -> Result<At<T>, StoreError> + Send + 'static,
     ) -> Result<At<T>, ApiError> {
@@ -272,12 +297,16 @@ pub fn openapi() -> String {
 }
 
 /// Adds a route with and without a trailing slash, as BigchainDB does.
-fn both(router: Router<Arc<Api>>, path: &str, routes: MethodRouter<Arc<Api>>) -> Router<Arc<Api>> {
+pub fn both(
+    router: Router<Arc<Api>>,
+    path: &str,
+    routes: MethodRouter<Arc<Api>>,
+) -> Router<Arc<Api>> {
     router.route(&format!("{path}/"), routes.clone()).route(path, routes)
 }
 
 /// Adds the height at which a response is valid.
-fn at(height: Height, answer: impl IntoResponse) -> Response {
+pub fn at(height: Height, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
     response.headers_mut().insert(HEIGHT, HeaderValue::from(height.0));
     response
@@ -290,11 +319,11 @@ fn json_text(status: StatusCode, text: impl Into<axum::body::Body>) -> Response 
 }
 
 async fn not_found(State(api): ApiState, request: Request) -> Response {
-    Dialect::of(request.uri().path()).respond(&api, &ApiError::NotFound)
+    Dialect::of(&api, request.uri().path()).respond(&api, &ApiError::NotFound)
 }
 
 async fn method_not_allowed(State(api): ApiState, request: Request) -> Response {
-    Dialect::of(request.uri().path()).respond(&api, &ApiError::MethodNotAllowed)
+    Dialect::of(&api, request.uri().path()).respond(&api, &ApiError::MethodNotAllowed)
 }
 
 /// The format of failures.
@@ -302,16 +331,16 @@ async fn method_not_allowed(State(api): ApiState, request: Request) -> Response 
 enum Dialect {
     V1,
     V2,
-    /// A page of the explorer.
+    /// A page for people.
     Page,
 }
 
 impl Dialect {
     /// The format that a path belongs to.
-    fn of(path: &str) -> Self {
+    fn of(api: &Api, path: &str) -> Self {
         match path {
             _ if path.starts_with("/api/v2") => Self::V2,
-            _ if explorer::is_page(path) => Self::Page,
+            _ if api.pages.is_page(path) => Self::Page,
             _ => Self::V1,
         }
     }
@@ -319,7 +348,7 @@ impl Dialect {
     fn respond(self, api: &Api, failure: &ApiError) -> Response {
         match self {
             Self::Page if api.settings.access.settings().explorer => {
-                explorer::respond_failure(api, failure)
+                api.pages.failure(api, failure)
             }
             Self::V1 | Self::Page => failure.v1(),
             Self::V2 => failure.v2(),
@@ -335,7 +364,7 @@ async fn observe(State(api): ApiState, request: Request, next: Next) -> Response
     let mut request_log = RequestLog::begin(&request, route, settings.log);
     let origin = request.headers().get(header::ORIGIN).cloned();
     let is_event_source = event_source::is_one(&request);
-    let dialect = Dialect::of(request.uri().path());
+    let dialect = Dialect::of(&api, request.uri().path());
     let page = matches!(dialect, Dialect::Page).then(|| request.uri().clone());
     let mut response =
         within(request_log.current(), answer(&api, &mut request_log, request, next)).await;
@@ -343,7 +372,7 @@ async fn observe(State(api): ApiState, request: Request, next: Next) -> Response
         response = event_source::keep(response).await;
     }
     if let Some(page) = page {
-        response = explorer::prefix::with_relative_links(page.path(), response).await;
+        response = api.pages.finish(page.path(), response).await;
     }
     let headers = response.headers_mut();
     settings.origins.say(origin.as_ref(), headers);
@@ -363,13 +392,16 @@ async fn answer(
     if request.method() == Method::OPTIONS {
         return preflight(&request);
     }
-    let dialect = Dialect::of(request.uri().path());
+    let dialect = Dialect::of(api, request.uri().path());
     let access = &api.settings.access;
     let answered = async {
         access.settings().origins.check(&request)?;
-        let _place = access.admit(&mut request, request_log).await?;
+        let _place = access.admit(&mut request, request_log, api.pages).await?;
         let stands = api.query.height();
-        if stands < api.highest_stored_height && depends_on_height(request_log.current().route()) {
+        if stands < api.highest_stored_height
+            && depends_on_height(request_log.current().route())
+            && !api.pages.is_public(request.uri().path().trim_end_matches('/'))
+        {
             return Err(ApiError::rolled_back(stands, api.highest_stored_height));
         }
         let patience = access.settings().request_timeout;
@@ -384,9 +416,6 @@ fn depends_on_height(route: &str) -> bool {
     let fixed = [
         "root",
         "other",
-        "explorer/files/name",
-        "explorer/sign-in",
-        "explorer/verify",
         "v1",
         "v1/validators",
         "v2",

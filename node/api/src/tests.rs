@@ -1,39 +1,27 @@
 //! Complete requests and responses, with a store in memory and a log whose batches are decided
 //! immediately.
 
-use std::sync::{
-    OnceLock, Weak,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::atomic::Ordering;
 
-use async_trait::async_trait;
 use axum::{
-    body::{Body, to_bytes},
-    http::{HeaderMap, Request, StatusCode},
+    body::Body,
+    http::{Request, StatusCode},
 };
-use cairn_ledger::{
-    ids::{Position, TransactionId},
-    json::Strictness,
-    transaction,
-};
-use parking_lot::Mutex;
+use cairn_ledger::{ids::TransactionId, json::Strictness, transaction};
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use tokio::sync::watch;
-use tower::Service as _;
 
 use super::*;
-use cairn_mempool::{AdmissionMode, Lookup, MempoolLimits};
-use cairn_mesh::Peer;
-use cairn_order::{AppendError, Batch, Lead, Order, Ordered, ReadError};
-use cairn_store::testing::{Federation, Signed, create, key, transfer};
-use cairn_store::{Store, memory::MemoryStore};
-use cairn_telemetry::traces::DecisionTimes;
+use crate::{access::AccessSettings, testing::*};
+use cairn_mempool::{AdmissionMode, MempoolLimits};
+use cairn_store::{
+    Store as _,
+    testing::{Federation, Signed, create, key, transfer},
+};
 
 mod access;
 mod bad_input;
 mod elections;
-mod explorer;
 mod followed;
 mod ordinary_input;
 mod outages;
@@ -42,91 +30,29 @@ mod receipts;
 mod streams;
 mod v1_table;
 
-/// A log that turns every batch into a block before the append returns; none while it is blocked.
-struct Instant {
-    federation: Federation,
-    store: Arc<MemoryStore>,
-    mempool: OnceLock<Weak<Mempool>>,
-    stuck: AtomicBool,
-}
-
-#[async_trait]
-impl Order for Instant {
-    async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        if self.stuck.load(Ordering::SeqCst) {
-            return Err(AppendError::Unavailable("there is no leader".to_owned()));
-        }
-        let block = self.federation.commit(&*self.store, &batch.transactions);
-        let id = |bytes: &Arc<[u8]>| {
-            transaction::parse(Arc::clone(bytes), Strictness::Strict).ok().map(|t| t.id())
-        };
-        let ids: Vec<Option<TransactionId>> = batch.transactions.iter().map(id).collect();
-        self.mempool.get().unwrap().upgrade().unwrap().decided(
-            &block,
-            &ids,
-            &DecisionTimes::default(),
-        );
-        Ok(block.header.order_to)
-    }
-    async fn read(&self, _: Position, _: usize) -> Result<Vec<Ordered>, ReadError> {
-        Ok(Vec::new())
-    }
-    fn end(&self) -> watch::Receiver<Position> {
-        watch::Sender::new(Position(0)).subscribe()
-    }
-    async fn release(&self, _: Position) {}
-    fn is_durable_here(&self) -> bool {
-        true
-    }
-    fn lead(&self, _: &[Peer]) -> Lead {
-        Lead::Here
-    }
-    fn describe(&self) -> String {
-        "decides at once".to_owned()
-    }
-    async fn stop(&self) {}
-}
-
-struct World {
-    order: Arc<Instant>,
-    store: Arc<MemoryStore>,
-    status: watch::Sender<NodeStatus>,
-    others: Arc<Others>,
-    api: Arc<Api>,
-    router: Router,
-}
-
-struct Reply {
-    status: StatusCode,
-    headers: HeaderMap,
-    text: String,
-}
-
-impl Reply {
-    fn json(&self) -> Value {
-        serde_json::from_str(&self.text).unwrap_or_else(|_| panic!("not JSON: {}", self.text))
-    }
-    fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", |value| value.to_str().unwrap())
-    }
-}
-
-async fn ask(router: &Router, request: Request<Body>) -> Reply {
-    let response = router.clone().call(request).await.unwrap();
-    let (head, body) = response.into_parts();
-    let text = to_bytes(body, usize::MAX).await.unwrap();
-    let text = String::from_utf8(text.to_vec()).unwrap();
-    Reply { status: head.status, headers: head.headers, text }
-}
-
-/// The height that a quorum of other validators reports; `None` if there is no quorum.
+/// Serves only the API.
 #[derive(Debug)]
-struct Others(Mutex<Option<Height>>);
+struct NoPages;
 
 #[async_trait::async_trait]
-impl QuorumHeight for Others {
-    async fn highest(&self) -> Option<Height> {
-        *self.0.lock()
+impl Pages for NoPages {
+    fn routes(&self, router: Router<Arc<Api>>, _: &AccessSettings) -> Router<Arc<Api>> {
+        router.route("/", get(v1::root))
+    }
+    fn is_page(&self, _: &str) -> bool {
+        false
+    }
+    fn is_public(&self, _: &str) -> bool {
+        false
+    }
+    fn credential(&self, _: &Request<Body>) -> Option<String> {
+        None
+    }
+    fn failure(&self, _: &Api, failure: &ApiError) -> Response {
+        failure.v1()
+    }
+    async fn finish(&self, _: &str, response: Response) -> Response {
+        response
     }
 }
 
@@ -147,41 +73,8 @@ impl World {
         Self::traced(limits, settings, Traces::off())
     }
 
-    /// With traces.
     fn traced(limits: MempoolLimits, settings: ApiSettings, traces: Arc<Traces>) -> Self {
-        let federation = Federation::new(4);
-        let genesis = Arc::clone(&federation.genesis);
-        let store = Arc::new(MemoryStore::new(&genesis));
-        let order = Arc::new(Instant {
-            federation,
-            store: Arc::clone(&store),
-            mempool: OnceLock::new(),
-            stuck: AtomicBool::new(false),
-        });
-        let metrics = Arc::new(Metrics::new());
-        let lookup: Lookup = Box::new(|_| None);
-        let log = Arc::clone(&order) as Arc<dyn Order>;
-        let mempool = Mempool::start_with(Some(log), limits, Arc::clone(&metrics), lookup);
-        order.mempool.set(Arc::downgrade(&mempool)).unwrap();
-        let query = Query::new(Arc::clone(&store) as Arc<dyn Store>, genesis);
-        let query = Arc::new(query.with_list_max(LIST_MAX));
-        let status = watch::Sender::new(NodeStatus::default());
-        let search = Arc::new(Search::over(Arc::clone(&store) as Arc<dyn Store>));
-        let status_read = status.subscribe();
-        let others = Arc::new(Others(Mutex::new(Some(Height(0)))));
-        let api = Api::open(ApiParts {
-            query,
-            search,
-            mempool,
-            metrics,
-            traces,
-            status: status_read,
-            quorum_height: Arc::clone(&others) as Arc<dyn QuorumHeight>,
-            highest_stored_height: Height(0),
-            settings,
-        });
-        let router = api.router();
-        Self { order, store, status, others, api, router }
+        Self::open(limits, settings, traces, &NoPages)
     }
 
     /// Sets how long requests wait for a height.
@@ -202,23 +95,10 @@ impl World {
             status: status.clone(),
             quorum_height: Arc::clone(&self.others) as Arc<dyn QuorumHeight>,
             highest_stored_height,
+            pages: &NoPages,
             settings,
         });
         self.router = self.api.router();
-    }
-
-    async fn send(&self, method: &str, path: &str, kind: &str, body: impl Into<Body>) -> Reply {
-        let request = Request::builder().method(method).uri(path);
-        let request = if kind.is_empty() { request } else { request.header("content-type", kind) };
-        ask(&self.router, request.body(body.into()).unwrap()).await
-    }
-
-    async fn get(&self, path: &str) -> Reply {
-        self.send("GET", path, "", Body::empty()).await
-    }
-
-    async fn post(&self, path: &str, body: impl Into<Body>) -> Reply {
-        self.send("POST", path, "application/json", body).await
     }
 
     /// The genesis as an auditor's verifier reads it.
@@ -251,26 +131,6 @@ impl World {
         let request = Request::get(path).body(Body::empty()).unwrap();
         ask(&self.admin_port(true), request).await
     }
-
-    /// Commits a transaction through API v1.
-    async fn commit(&self, signed: &Signed) {
-        let reply = self.post("/api/v1/transactions?mode=commit", signed.bytes.to_vec()).await;
-        assert_eq!((reply.status, reply.text), (StatusCode::ACCEPTED, text(signed)));
-    }
-}
-
-fn text(signed: &Signed) -> String {
-    String::from_utf8(signed.bytes.to_vec()).unwrap()
-}
-
-/// A CREATE of one token, owned by key 1.
-fn asset(note: &str) -> Signed {
-    create(&key(1), note, &[(&[key(1).public()], 1)])
-}
-
-/// A TRANSFER of that token from key 1 to another key.
-fn given(asset: &Signed, to: u32) -> Signed {
-    transfer(asset.id, &[(&key(1), asset.output(0))], &[(&[key(to).public()], 1)])
 }
 
 /// The transaction with a well-formed, invalid signature.
@@ -285,9 +145,6 @@ fn with_invalid_signature(signed: &Signed) -> String {
     text = text.replace(&format!(r#""id":"{}""#, signed.id), &format!(r#""id":"{id}""#));
     text
 }
-
-/// The maximum length of a list without pages in these tests.
-const LIST_MAX: usize = 100;
 
 const NO_SUCH: &str = r#"{"message":"Not found","status":404}"#;
 

@@ -37,10 +37,8 @@ pub(super) mod streams;
 mod texts;
 mod transactions;
 
-pub(super) use self::{
-    links::{origin, root},
-    transactions::Awaited,
-};
+pub use links::{origin, root};
+pub(super) use transactions::Awaited;
 
 /// The version of BigchainDB with the same API.
 pub(super) const UPSTREAM_VERSION: &str = "2.2.2";

@@ -3,8 +3,7 @@
 //! `batch` submits transactions; `transactions` returns the status of one, and `idempotency` that of a
 //! key; `assets` serves one
 //! asset; `select` finds assets and outputs; `blocks`, `federation`, `receipts` and `stream` serve
-//! the rest. `parameters` parses queries, `page` and `cursor` implement lists, and `stored` parses
-//! stored transactions, with their `owners`. `unspent` lists the unspent outputs of an asset or a key.
+//! the rest. `parameters` parses queries, and `page` and `cursor` implement lists.
 //! `openapi` generates the OpenAPI document. The crate `cairn-api-types` declares the responses.
 
 use std::sync::Arc;
@@ -17,23 +16,20 @@ use axum::{
 
 use super::{Api, both, error::ApiError};
 
-pub(super) mod assets;
+mod assets;
 pub(super) mod batch;
 pub(super) mod blocks;
 mod cursor;
 mod federation;
 mod idempotency;
 pub(crate) mod openapi;
-pub(super) mod owners;
 mod page;
 pub(super) mod parameters;
 mod receipts;
 pub(super) mod select;
 mod slices;
-pub(super) mod stored;
 mod stream;
 pub(super) mod transactions;
-pub(super) mod unspent;
 
 /// Every documented route, with its path in the OpenAPI document.
 pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {

@@ -369,6 +369,7 @@ impl Running {
             status,
             quorum_height: Arc::clone(&eras.quorum_height) as Arc<dyn api::QuorumHeight>,
             highest_stored_height,
+            pages: &cairn_explorer::Explorer,
             settings: settings(config, http.access),
         });
         let (stop_serving, stop) = watch::channel(false);

@@ -2,8 +2,6 @@
 
 use axum::http::Method;
 
-use super::super::explorer;
-
 /// The rights of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rights {
@@ -59,7 +57,7 @@ pub(super) fn needed(method: &Method, path: &str) -> Right {
     let about_the_api = matches!(path, "" | "/api/v1" | "/api/v2" | "/api/v2/openapi.json")
         || path == "/api/v2/docs"
         || path.starts_with("/api/v2/docs/");
-    if method == Method::OPTIONS || (reading && about_the_api) || explorer::is_public(path) {
+    if method == Method::OPTIONS || (reading && about_the_api) {
         Right::None
     } else if reading || path == "/api/v2/receipts/verify" {
         Right::Read
@@ -96,10 +94,6 @@ mod tests {
             ("POST",    "/api/v1/transactions/",           Right::Write, ""),
             ("POST",    "/api/v2/transactions",            Right::Write, ""),
             ("POST",    "/",                               Right::Write, "not known to be harmless"),
-            ("GET",     "/explorer",                       Right::Read,  "shows the ledger"),
-            ("GET",     "/explorer/verify/abc",            Right::Read,  "has a receipt"),
-            ("GET",     "/explorer/files/style.css",       Right::None,  "the same everywhere"),
-            ("POST",    "/explorer/sign-in",               Right::None,  "the way in"),
             ("DELETE",  "/api/v2/docs",                    Right::Write, "not known to be harmless"),
         ];
         for (method, path, right, why) in table {

@@ -1,45 +1,16 @@
 //! Accepted and rejected requests, and their responses.
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::net::SocketAddr;
 
 use super::{followed::listen, *};
 use crate::{
-    access::{AccessSettings, Origins, Rate, Rates, Rights, generate},
+    access::{AccessSettings, Origins, Rate, Rates, Rights},
     server::PeerAddress,
 };
 
 pub(super) fn world(settings: AccessSettings) -> World {
     let access = Access::open(settings).unwrap();
     World::of(MempoolLimits::default(), ApiSettings { access, ..ApiSettings::default() })
-}
-
-/// A key file with one key that may read and one that may write.
-pub(super) struct KeyFile {
-    path: PathBuf,
-    pub(super) reader: String,
-    writer: String,
-}
-
-impl KeyFile {
-    pub(super) fn new(test: &str) -> Self {
-        let [(reader, reads), (writer, writes)] = ["reader", "writer"].map(generate);
-        let reads = reads.replace(" }", ", rights = ['read'] }");
-        let name = format!("cairn-access-{test}-{}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        std::fs::write(&path, format!("{reads}\n{writes}\n")).unwrap();
-        Self { path, reader, writer }
-    }
-
-    pub(super) fn settings(&self) -> AccessSettings {
-        let keys = Some(self.path.clone());
-        AccessSettings { keys, anonymous: Rights::NONE, ..AccessSettings::default() }
-    }
-}
-
-impl Drop for KeyFile {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_file(&self.path);
-    }
 }
 
 /// A request from a socket with this address.

@@ -38,7 +38,7 @@ const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto")
 const HOST_BYTES_MAX: usize = 253;
 
 /// `GET /`.
-pub(crate) async fn root(State(api): ApiState, request: Request) -> Response {
+pub async fn root(State(api): ApiState, request: Request) -> Response {
     document(json!({
         "api": {"v1": links("/api/v1/", &streams(&api.settings, &request))},
         "docs": format!("https://docs.bigchaindb.com/projects/server/en/v{UPSTREAM_VERSION}/"),
@@ -92,7 +92,7 @@ fn streams(settings: &ApiSettings, request: &Request) -> String {
 }
 
 /// The scheme, host and port by which the client reaches the API.
-pub(crate) fn origin(settings: &ApiSettings, request: &Request) -> String {
+pub fn origin(settings: &ApiSettings, request: &Request) -> String {
     let direct = Proxied { host: None, secure: settings.tls };
     let Proxied { host, secure } = Proxied::of(request.headers()).unwrap_or(direct);
     let host = host.or_else(|| asked_host(request.uri(), request.headers())).unwrap_or(NO_HOST);

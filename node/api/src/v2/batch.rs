@@ -104,7 +104,7 @@ const SINGLE_BYTES_MAX: usize = 1024 * 1024;
         (status = 507, description = "The disk is full", body = Problem, content_type = "application/problem+json"),
     ),
 )]
-pub(crate) async fn post(State(api): ApiState, request: Request) -> Response {
+pub async fn post(State(api): ApiState, request: Request) -> Response {
     let submission = SubmissionTrace::begin(&api, request.headers());
     respond(submission.finish(take(&api, request, &submission).await))
 }

@@ -43,7 +43,8 @@ fn summary(header: &Header, query: &Query) -> BlockSummary {
     }
 }
 
-pub(crate) fn name_of(validator: u16, height: Height, query: &Query) -> String {
+/// The name of the validator with this index among those of a block.
+pub fn name_of(validator: u16, height: Height, query: &Query) -> String {
     let set = query.validators_at(height);
     let validator = set.validators().get(usize::from(validator));
     validator.map_or_else(String::new, |validator| validator.name.clone())

@@ -8,9 +8,6 @@ use super::{
     parameters::QueryParameters,
 };
 
-/// Approximate number of bytes that are read for a page. A page with large rows has fewer rows.
-pub(super) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-
 impl Cursor {
     /// The cursor of a query, if it has one. Its height must match the query's `as_of`, if there is
     /// one.

@@ -32,11 +32,11 @@ const PAGING: &[&str] = &["limit", "cursor", "explain", "as_of", MIN_HEIGHT];
 
 /// The parameters of a request, each at most once.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct QueryParameters(Vec<(String, String)>);
+pub struct QueryParameters(Vec<(String, String)>);
 
 impl QueryParameters {
     /// Parses the parameters. `known` and `min_height` are allowed.
-    pub(crate) fn of(uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
+    pub fn of(uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
         let mut pairs: Vec<(String, String)> = Vec::new();
         let query = uri.query().unwrap_or_default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
@@ -55,7 +55,7 @@ impl QueryParameters {
     }
 
     /// Parses the parameters, then waits shortly for the requested `min_height`.
-    pub(crate) async fn ask(api: &Arc<Api>, uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
+    pub async fn ask(api: &Arc<Api>, uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
         let parameters = Self::of(uri, known)?;
         if let Some(wanted) = parameters.min_height()? {
             stored(api, wanted).await?;
@@ -67,7 +67,8 @@ impl QueryParameters {
         self.height(MIN_HEIGHT)
     }
 
-    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+    /// The value of a parameter.
+    pub fn text(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str())
     }
 
@@ -95,7 +96,8 @@ impl QueryParameters {
         self.read(name, &wanted.join(" or "), find)
     }
 
-    pub(crate) fn boolean(&self, name: &'static str) -> Result<Option<bool>, ApiError> {
+    /// A parameter that is `true` or `false`.
+    pub fn boolean(&self, name: &'static str) -> Result<Option<bool>, ApiError> {
         self.word(name, &[("true", true), ("false", false)])
     }
 
@@ -108,7 +110,8 @@ impl QueryParameters {
         Ok(limit?.unwrap_or(LIMIT_DEFAULT))
     }
 
-    pub(crate) fn height(&self, name: &'static str) -> Result<Option<Height>, ApiError> {
+    /// A parameter that is a height.
+    pub fn height(&self, name: &'static str) -> Result<Option<Height>, ApiError> {
         self.read(name, "a height (a whole number)", height)
     }
 
@@ -133,7 +136,7 @@ impl QueryParameters {
 }
 
 /// Waits shortly until a height is stored here.
-pub(super) async fn stored(api: &Arc<Api>, wanted: Height) -> Result<(), ApiError> {
+pub(crate) async fn stored(api: &Arc<Api>, wanted: Height) -> Result<(), ApiError> {
     if api.query.reaches(wanted, api.settings.height_patience).await {
         return Ok(());
     }
@@ -160,7 +163,7 @@ pub(super) fn height(text: &str) -> Option<Height> {
 }
 
 /// Parses digits only.
-pub(crate) fn number(text: &str) -> Option<u64> {
+pub fn number(text: &str) -> Option<u64> {
     let digits = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| digits)
 }

@@ -13,13 +13,15 @@ use serde::Serialize;
 
 use super::{
     super::{Api, ApiState, at, error::ApiError, json_text},
-    assets::created_at,
     cursor::{Cursor, CursorScope},
     json,
     openapi::CommonFailures,
-    page::PAGE_BYTES_MAX,
     parameters::{QueryParameters, searchable, stored},
     respond,
+};
+use crate::reads::{
+    PAGE_BYTES_MAX,
+    assets::created_at,
     stored::{StoredTransaction, decision_time},
 };
 use cairn_query::{Query, StoreError};
@@ -79,7 +81,7 @@ fn asset_at(query: &Query, row: &Row) -> Result<(Asset, Size), StoreError> {
     ),
     responses((status = 200, description = "A page", body = Page<Output>), CommonFailures),
 )]
-pub(crate) async fn outputs(State(api): ApiState, uri: Uri) -> Response {
+pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
     const KNOWN: &[&str] = &[
         "public_key",
         "asset_id",
@@ -167,7 +169,7 @@ const NEARLY: Duration = Duration::from_secs(2);
 
 /// The height for queries without `as_of`: the ledger's, so that clients find what they just
 /// committed, unless the index is far behind.
-pub(crate) async fn newest(api: &Arc<Api>) -> Result<Height, ApiError> {
+pub async fn newest(api: &Arc<Api>) -> Result<Height, ApiError> {
     let tip = api.query.height();
     let is_near = |read: Height| tip.0.saturating_sub(read.0) <= CATCH_UP_BLOCKS_MAX;
     if api.search.nearly().is_none_or(is_near) {

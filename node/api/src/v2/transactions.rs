@@ -80,7 +80,7 @@ async fn transaction(api: &Arc<Api>, place: Place) -> Result<Box<RawValue>, ApiE
 
 /// Whether the transaction is pending, and the decision on it. The mempool must be asked first: a
 /// transaction that leaves it after that is in the store already.
-pub(crate) async fn status_of(
+pub async fn status_of(
     api: &Arc<Api>,
     id: TransactionId,
 ) -> Result<(bool, At<Option<Decision>>), ApiError> {

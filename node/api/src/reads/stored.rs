@@ -17,15 +17,20 @@ use cairn_query::{Query, StoreError, unreadable};
 
 /// The parts of a committed transaction that responses contain.
 #[derive(Debug, Deserialize)]
-pub(crate) struct StoredTransaction {
-    pub(crate) id: TransactionId,
+pub struct StoredTransaction {
+    /// Its id.
+    pub id: TransactionId,
+    /// Its operation.
     #[serde(deserialize_with = "operation")]
-    pub(crate) operation: Operation,
+    pub operation: Operation,
     asset: Asset,
+    /// Its metadata.
     #[serde(default)]
-    pub(crate) metadata: Raw,
-    pub(crate) inputs: Vec<Input>,
-    pub(crate) outputs: Vec<Output>,
+    pub metadata: Raw,
+    /// Its inputs.
+    pub inputs: Vec<Input>,
+    /// Its outputs.
+    pub outputs: Vec<Output>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -38,18 +43,23 @@ struct Asset {
 
 /// An input: the output that it spends, and the public keys that signed.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Input {
-    pub(crate) owners_before: Vec<String>,
+pub struct Input {
+    /// The public keys that signed.
+    pub owners_before: Vec<String>,
+    /// The output that it spends; `None` if its transaction creates an asset.
     #[serde(default, deserialize_with = "reference")]
-    pub(crate) fulfills: Option<Reference>,
+    pub fulfills: Option<Reference>,
 }
 
 /// An output and its owners.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Output {
-    pub(crate) amount: String,
-    pub(crate) public_keys: Vec<String>,
-    pub(crate) condition: Box<RawValue>,
+pub struct Output {
+    /// The number of shares in decimal digits.
+    pub amount: String,
+    /// The public keys in its condition.
+    pub public_keys: Vec<String>,
+    /// The condition as submitted.
+    pub condition: Box<RawValue>,
 }
 
 fn operation<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Operation, D::Error> {
@@ -73,12 +83,12 @@ fn reference<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Refere
 
 impl StoredTransaction {
     /// Parses the bytes of the transaction at `place`.
-    pub(crate) fn of(bytes: &[u8], place: Place) -> Result<Self, StoreError> {
+    pub fn of(bytes: &[u8], place: Place) -> Result<Self, StoreError> {
         serde_json::from_slice(bytes).map_err(|error| unreadable(place, error))
     }
 
     /// Parses the transaction at `place`. Reads it from the store unless `body` has it.
-    pub(crate) fn at(
+    pub fn at(
         query: &Query,
         place: Place,
         body: Option<&Arc<[u8]>>,
@@ -88,17 +98,17 @@ impl StoredTransaction {
     }
 
     /// The id of the asset that it creates or transfers.
-    pub(crate) fn asset(&self) -> TransactionId {
+    pub fn asset(&self) -> TransactionId {
         self.asset.id.unwrap_or(self.id)
     }
 
     /// The data of the asset that it creates.
-    pub(crate) fn data(self) -> Raw {
+    pub fn data(self) -> Raw {
         self.asset.data
     }
 
     /// The public keys that signed its inputs, each once, in order.
-    pub(crate) fn signers(&self) -> Vec<String> {
+    pub fn signers(&self) -> Vec<String> {
         let mut keys: Vec<String> = Vec::new();
         for key in self.inputs.iter().flat_map(|input| &input.owners_before) {
             if !keys.contains(key) {
@@ -109,12 +119,12 @@ impl StoredTransaction {
     }
 
     /// The total amount of its outputs.
-    pub(crate) fn amount(&self) -> u128 {
+    pub fn amount(&self) -> u128 {
         self.outputs.iter().map(Output::amount).sum()
     }
 
     /// References to its outputs.
-    pub(crate) fn references(&self) -> Vec<OutputReference> {
+    pub fn references(&self) -> Vec<OutputReference> {
         let indexes = (0..).take(self.outputs.len());
         indexes.map(|index| OutputReference { transaction: self.id, index }).collect()
     }
@@ -122,7 +132,7 @@ impl StoredTransaction {
 
 impl Output {
     /// Whose signatures it needs.
-    pub(crate) fn owners(&self) -> Owners {
+    pub fn owners(&self) -> Owners {
         #[derive(Deserialize)]
         struct Condition {
             details: Owners,
@@ -131,13 +141,14 @@ impl Output {
         condition.map_or_else(|_| Owners::all_of(&self.public_keys), |it| it.details.simplified())
     }
 
-    pub(crate) fn amount(&self) -> u128 {
+    /// The number of shares.
+    pub fn amount(&self) -> u128 {
         self.amount.parse().unwrap_or_default()
     }
 }
 
 /// The place and time of the transaction at `place`.
-pub(crate) fn decision_time(query: &Query, place: Place) -> Result<DecisionTime, StoreError> {
+pub fn decision_time(query: &Query, place: Place) -> Result<DecisionTime, StoreError> {
     let time_ms = query.time_of(place.height)?;
     Ok(DecisionTime { height: place.height, index: place.index, time_ms })
 }

@@ -7,29 +7,25 @@ use axum::{
     http::Uri,
     response::{IntoResponse, Redirect, Response},
 };
+use cairn_api::{
+    Api, ApiState,
+    pages::{ApiError, QueryParameters, newest, number, status_of},
+};
 use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
     block::Place,
     ids::{Height, PublicKey, TransactionId},
 };
+use cairn_query::Decision;
+use cairn_search::{Collection, Filter, Rows, Selection, SortBy};
 use maud::html;
 
-use super::{
-    super::{
-        Api, ApiState,
-        error::ApiError,
-        v2::{
-            parameters::{QueryParameters, number},
-            select::newest,
-        },
-    },
+use crate::{
     PATH, Page, data,
     layout::count,
     lines::{self, Line},
     respond,
 };
-use cairn_query::Decision;
-use cairn_search::{Collection, Filter, Rows, Selection, SortBy};
 
 /// Most results.
 const RESULTS: usize = 100;
@@ -99,7 +95,7 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
 
 /// The page of an id: of the asset, if it is one.
 async fn path_of(api: &Arc<Api>, id: TransactionId) -> Result<Option<String>, ApiError> {
-    let (pending, decision) = super::super::v2::transactions::status_of(api, id).await?;
+    let (pending, decision) = status_of(api, id).await?;
     let Some(Decision::Committed(place)) = decision.found else {
         let known = pending || decision.found.is_some();
         return Ok(known.then(|| format!("{PATH}/transactions/{id}")));

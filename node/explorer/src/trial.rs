@@ -2,9 +2,10 @@
 //! the private key never leaves it.
 
 use axum::{extract::State, response::Response};
+use cairn_api::ApiState;
 use maud::html;
 
-use super::{super::ApiState, Page, respond};
+use crate::{Page, respond};
 
 /// The data of the first asset, which people may change.
 const EXAMPLE: &str = "{\"name\": \"My first asset\"}";

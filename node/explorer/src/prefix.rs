@@ -10,11 +10,12 @@ use axum::{
     http::{HeaderMap, HeaderValue, Uri, header},
     response::Response,
 };
-
-use super::{
-    super::{ApiSettings, error::ApiError, v1::origin},
-    PATH, is_page,
+use cairn_api::{
+    ApiSettings,
+    pages::{ApiError, origin},
 };
+
+use crate::{PATH, is_page};
 
 /// Maximum length of a prefix in bytes.
 const PREFIX_BYTES_MAX: usize = 256;

@@ -1,16 +1,16 @@
 //! The first page: the state of the federation, and what was decided last.
 
 use axum::{extract::State, response::Response};
+use cairn_api::{Api, ApiState, NodeStatus, pages::ApiError};
 use cairn_ledger::ids::Height;
+use cairn_query::At;
 use maud::{Markup, html};
 
-use super::{
-    super::{Api, ApiState, NodeStatus, error::ApiError},
+use crate::{
     Page, blocks,
     layout::{self, count},
     lines, respond,
 };
-use cairn_query::At;
 
 /// How many transactions and blocks are shown.
 const LATEST: usize = 10;

@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
+use cairn_api::reads::stored::StoredTransaction;
 use cairn_ledger::{
     block::Place,
     execution::Outcome,
     ids::{Height, TransactionId},
     transaction::{Operation, claimed_id},
 };
+use cairn_query::{Query, StoreError};
 use maud::{Markup, html};
 
-use super::{
-    super::v2::stored::StoredTransaction,
+use crate::{
     data,
     layout::{self, PARTIES_MAX},
 };
-use cairn_query::{Query, StoreError};
 
 /// A committed transaction in a list.
 pub(super) struct Line {

@@ -5,14 +5,24 @@ use serde::Deserialize;
 /// The `details` of a condition.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(untagged)]
-pub(crate) enum Owners {
-    Key { public_key: String },
-    Joint { threshold: usize, subconditions: Vec<Owners> },
+pub enum Owners {
+    /// One key.
+    Key {
+        /// The key in base58.
+        public_key: String,
+    },
+    /// Several parts.
+    Joint {
+        /// The number of parts that have to sign.
+        threshold: usize,
+        /// The parts.
+        subconditions: Vec<Owners>,
+    },
 }
 
 impl Owners {
     /// Owners that all have to sign.
-    pub(crate) fn all_of(keys: &[String]) -> Self {
+    pub fn all_of(keys: &[String]) -> Self {
         let subconditions = keys.iter().map(|key| Self::Key { public_key: key.clone() }).collect();
         Self::Joint { threshold: keys.len(), subconditions }.simplified()
     }
@@ -28,14 +38,15 @@ impl Owners {
     }
 
     /// The same owners in a fixed order, so that "A and B" equals "B and A".
-    pub(crate) fn sorted(&self) -> Self {
+    pub fn sorted(&self) -> Self {
         let Self::Joint { threshold, subconditions } = self else { return self.clone() };
         let mut subconditions: Vec<_> = subconditions.iter().map(Self::sorted).collect();
         subconditions.sort();
         Self::Joint { threshold: *threshold, subconditions }
     }
 
-    pub(crate) fn is_joint(&self) -> bool {
+    /// Whether there are several parts.
+    pub fn is_joint(&self) -> bool {
         matches!(self, Self::Joint { .. })
     }
 }

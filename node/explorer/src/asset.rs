@@ -3,30 +3,29 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::Uri, response::Response};
+use cairn_api::{
+    Api, ApiState, PathSegment,
+    pages::{ApiError, QueryParameters},
+    reads::{
+        assets::{self, AssetTransaction},
+        owners::Owners,
+        unspent::{self, UnspentLimits},
+    },
+};
 use cairn_api_types::Asset;
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
 };
+use cairn_query::{At, Query, StoreError, Stretch};
 use maud::{Markup, html};
 
-use super::{
-    super::{
-        Api, ApiState, PathSegment,
-        error::ApiError,
-        v2::{
-            assets::{self, AssetTransaction},
-            owners::Owners,
-            parameters::QueryParameters,
-            unspent,
-        },
-    },
+use crate::{
     Page, data, holdings,
     layout::{self, count},
     provenance, respond, skipped,
 };
-use cairn_query::{At, Query, StoreError, Stretch};
 
 /// Transactions of a page.
 const ROWS: usize = 50;
@@ -48,6 +47,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let (after, from) = (after.transpose()?, skipped(&parameters)?);
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
     let to = assets::as_of(api, parameters.height("as_of")?).await?;
+    let limits = api.settings.unspent;
     let answer = api.read(move |query| {
         let stretch = Stretch { to, newest_first: true, after, most: ROWS + 1 };
         let steps = assets::transactions_along(query, &id, &stretch)?;
@@ -55,7 +55,8 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
             return Ok(At { height: to, found: None });
         };
         let (asset, _) = assets::created_at(query, create, None)?;
-        let owners = after.is_none().then(|| owners(query, &asset, from, to)).transpose()?;
+        let owners =
+            after.is_none().then(|| owners(query, &asset, from, (to, limits))).transpose()?;
         let title = data::title(&asset.data).unwrap_or_else(|| "Asset".to_owned());
         let content = content(&title, &asset, owners, (&steps, next));
         Ok(At { height: to, found: Some(Page::new(title, to, content)) })
@@ -70,9 +71,14 @@ fn place(text: &str) -> Option<Place> {
 }
 
 /// The owners at a height, the largest first, without the first `from`.
-fn owners(query: &Query, asset: &Asset, from: usize, as_of: Height) -> Result<Markup, StoreError> {
-    let (id, total) = (asset.id, asset.amount.parse().unwrap_or_default());
-    let (outputs, is_complete) = unspent::of_asset(query, &id, total, as_of)?;
+fn owners(
+    query: &Query,
+    asset: &Asset,
+    from: usize,
+    (as_of, limits): (Height, UnspentLimits),
+) -> Result<Markup, StoreError> {
+    let (id, total) = (asset.id, asset.amount.parse::<u128>().unwrap_or_default());
+    let (outputs, is_complete) = unspent::of_asset(query, asset, as_of, limits)?;
     if !is_complete {
         let command = format!("cairn asset show {id}");
         return Ok(holdings::not_shown(&command, &format!("asset_id={id}")));

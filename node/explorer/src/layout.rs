@@ -1,13 +1,11 @@
 //! The frame of all pages, and what several pages show in the same way.
 
+use cairn_api::{Api, pages::ApiError, reads::owners::Owners};
 use cairn_ledger::ids::{Height, TransactionId};
 use jiff::Timestamp;
 use maud::{DOCTYPE, Markup, html};
 
-use super::{
-    super::{Api, error::ApiError, v2::owners::Owners},
-    Page,
-};
+use crate::Page;
 
 /// Most owners, outputs or inputs that are shown for one transaction.
 pub(super) const PARTIES_MAX: usize = 8;

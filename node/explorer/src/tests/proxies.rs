@@ -18,7 +18,7 @@ async fn sign_in(world: &World, headers: Headers<'_>, credential: &str) -> Reply
 
 #[tokio::test]
 async fn links_are_relative_to_their_page() {
-    let world = World::new();
+    let world = world();
     let made = asset(" href=\\\"/kept");
     world.commit(&made).await;
     let (id, owner) = (made.id, key(1).public());
@@ -55,7 +55,7 @@ async fn links_are_relative_to_their_page() {
 
 #[tokio::test]
 async fn the_cookie_is_limited_to_the_scheme_and_prefix_of_the_browser() {
-    let world = World::new();
+    let world = world();
     #[rustfmt::skip]
     let table: &[(Headers<'_>, &str, bool, &str)] = &[
         (&[],                                                        "/",          false, ""),
@@ -79,7 +79,7 @@ async fn the_cookie_is_limited_to_the_scheme_and_prefix_of_the_browser() {
 
 #[tokio::test]
 async fn a_token_fits_into_cookies_or_is_rejected() {
-    let world = World::new();
+    let world = world();
     for (bytes, cookies) in [(4000, 1), (4001, 2), (8000, 2), (8001, 0)] {
         let token: String = ('a'..='w').cycle().take(bytes).collect();
         let reply = sign_in(&world, &[], &token).await;
@@ -88,7 +88,7 @@ async fn a_token_fits_into_cookies_or_is_rejected() {
         assert_eq!((set.len(), reply.text.contains("too long")), (cookies, cookies == 0));
         let sent: Vec<_> = set.iter().map(|cookie| cookie.split(';').next().unwrap()).collect();
         let next = Request::get("/explorer").header("cookie", sent.join("; "));
-        let read = crate::explorer::session::credential(&next.body(Body::empty()).unwrap());
+        let read = crate::session::credential(&next.body(Body::empty()).unwrap());
         assert_eq!(read, (cookies > 0).then_some(token));
     }
     let signed_out = sign_in(&world, &[("cookie", "cairn_explorer_rest=b")], "").await;
@@ -97,7 +97,7 @@ async fn a_token_fits_into_cookies_or_is_rejected() {
 
 #[tokio::test]
 async fn the_qr_code_has_the_prefix() {
-    let world = World::new();
+    let world = world();
     let made = asset("a");
     world.commit(&made).await;
     let from = |address| ("referer", address);

@@ -1,10 +1,10 @@
 //! The validators, and elections.
 
 use axum::{extract::State, http::Uri, response::Response};
+use cairn_api::{ApiState, pages::QueryParameters};
 use maud::html;
 
-use super::{
-    super::{ApiState, v2::parameters::QueryParameters},
+use crate::{
     Page, elections,
     layout::{self, count},
     respond, skipped,

@@ -6,11 +6,14 @@ use axum::{
     http::{HeaderMap, StatusCode, Uri, header},
     response::{AppendHeaders, IntoResponse, Response},
 };
+use cairn_api::{
+    Api, ApiState,
+    pages::{ApiError, QueryParameters, origin},
+};
 use cairn_base::text::bare;
 use maud::{Markup, html};
 
-use super::{
-    super::{Api, ApiState, error::ApiError, v1::origin, v2::parameters::QueryParameters},
+use crate::{
     PATH, Page, is_public,
     prefix::{self, Referrer},
     respond, takes_session,
@@ -98,10 +101,9 @@ fn attributes(api: &Api, request: &Request, from: Option<&Referrer>) -> String {
 }
 
 async fn accepted(api: &Api, request: Request) -> Result<String, ApiError> {
-    let (head, body) = request.into_parts();
-    let received = api.bodies.read(&head, body, FORM_BYTES_MAX).await?;
+    let body = api.body(request, FORM_BYTES_MAX).await?;
     // Forms have the format of queries.
-    let form = String::from_utf8_lossy(&received.bytes);
+    let form = String::from_utf8_lossy(&body);
     let form = format!("{PATH}?{form}").parse::<Uri>().map_err(|_| REJECTED)?;
     let form = QueryParameters::of(&form, &["credential"])?;
     let credential = bare(form.text("credential").unwrap_or_default());

@@ -3,22 +3,18 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::Uri, response::Response};
+use cairn_api::{
+    Api, ApiState, PathSegment,
+    pages::{ApiError, QueryParameters},
+    reads::{assets, owners::Owners, stored::StoredTransaction, unspent},
+};
 use cairn_base::text::bare;
 use cairn_ledger::ids::{Height, PublicKey, TransactionId};
-use maud::{Markup, html};
-
-use super::{
-    super::{
-        Api, ApiState, PathSegment,
-        error::ApiError,
-        v2::{
-            assets, owners::Owners, parameters::QueryParameters, stored::StoredTransaction, unspent,
-        },
-    },
-    Page, holdings, layout, lines, respond, skipped,
-};
 use cairn_query::{At, Query, StoreError};
 use cairn_search::{Mark, Row, Rows, Selection, SortBy};
+use maud::{Markup, html};
+
+use crate::{Page, holdings, layout, lines, respond, skipped};
 
 /// Holdings of a page, and outputs.
 const ROWS: usize = 50;
@@ -86,7 +82,7 @@ async fn owned(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
         let (query, key) = (&shared.query, owner.to_string());
         // Later pages continue one of the two lists.
         let held =
-            selection.after.is_none().then(|| held(query, &owner, from, height)).transpose()?;
+            selection.after.is_none().then(|| held(&shared, &owner, from, height)).transpose()?;
         let page = (from == 0).then(|| shared.search.select(&selection)).transpose()?;
         Ok(html! {
             h1 { (layout::key(&key)) }
@@ -104,8 +100,9 @@ async fn owned(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
 }
 
 /// What the key holds at a height, the newest first, without the first `from`.
-fn held(query: &Query, key: &PublicKey, from: usize, as_of: Height) -> Result<Markup, StoreError> {
-    let Some(outputs) = unspent::of_key(query, key, as_of)? else {
+fn held(api: &Api, key: &PublicKey, from: usize, as_of: Height) -> Result<Markup, StoreError> {
+    let query = &api.query;
+    let Some(outputs) = unspent::of_key(query, key, as_of, api.settings.unspent)? else {
         let command = format!("cairn asset list --owner {key}");
         let notice = holdings::not_shown(&command, &format!("public_key={key}"));
         return Ok(html! { h2 { "Holdings" } (notice) });

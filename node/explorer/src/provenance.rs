@@ -8,12 +8,12 @@
 
 use std::collections::HashSet;
 
+use cairn_api::reads::{assets::AssetTransaction, owners::Owners};
 use cairn_api_types::StepOutput;
 use cairn_ledger::{ids::TransactionId, transaction::Operation};
 use maud::{Markup, html};
 
-use super::{
-    super::v2::{assets::AssetTransaction, owners::Owners},
+use crate::{
     data,
     layout::{self, PARTIES_MAX},
 };

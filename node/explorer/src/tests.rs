@@ -1,15 +1,37 @@
 //! The pages of the explorer, as a browser gets them.
 
-use super::{
-    access::{KeyFile, world},
-    *,
+use std::sync::Arc;
+
+use axum::{
+    body::Body,
+    http::{Request, StatusCode},
 };
-use crate::access::AccessSettings;
+use cairn_api::{
+    ApiSettings,
+    access::{Access, AccessSettings},
+    reads::unspent::UnspentLimits,
+    testing::{KeyFile, Reply, World, ask, asset, given, text},
+};
+use cairn_store::testing::{Signed, create, key, transfer};
+
+use crate::Explorer;
 
 mod holdings;
 mod proxies;
 
 const HTML: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
+
+/// Limits that few transactions reach.
+const UNSPENT: UnspentLimits = UnspentLimits { read_bytes: 256 * 1024, received: 500 };
+
+fn world() -> World {
+    world_with(AccessSettings::default())
+}
+
+fn world_with(access: AccessSettings) -> World {
+    let access = Access::open(access).unwrap();
+    World::with_pages(&Explorer, ApiSettings { access, unspent: UNSPENT, ..ApiSettings::default() })
+}
 
 async fn browse(world: &World, path: &str, header: (&str, &str)) -> Reply {
     let request = Request::get(path).header(header.0, header.1).body(Body::empty()).unwrap();
@@ -18,7 +40,7 @@ async fn browse(world: &World, path: &str, header: (&str, &str)) -> Reply {
 
 #[tokio::test]
 async fn pages_show_the_ledger() {
-    let world = World::new();
+    let world = world();
     let made = create(&key(1), "Roadster", &[(&[key(1).public()], 10)]);
     let moved = transfer(
         made.id,
@@ -73,7 +95,7 @@ async fn pages_show_the_ledger() {
 
 #[tokio::test]
 async fn a_printed_receipt_has_the_outcome_and_the_address_that_the_browser_used() {
-    let world = World::new();
+    let world = world();
     let made = asset("a");
     let (first, second) = (given(&made, 2), given(&made, 3));
     let body = [&made, &first, &second].map(|signed| Arc::clone(&signed.bytes));
@@ -94,7 +116,7 @@ async fn a_printed_receipt_has_the_outcome_and_the_address_that_the_browser_used
 #[tokio::test]
 async fn the_page_that_writes_can_be_turned_off() {
     for (explorer_try, status) in [(true, 200), (false, 404)] {
-        let world = world(AccessSettings { explorer_try, ..AccessSettings::default() });
+        let world = world_with(AccessSettings { explorer_try, ..AccessSettings::default() });
         let home = browse(&world, "/explorer", HTML).await;
         assert_eq!(
             (home.status.as_u16(), home.text.contains("/explorer/try")),
@@ -108,7 +130,7 @@ async fn the_page_that_writes_can_be_turned_off() {
 
 #[tokio::test]
 async fn long_histories_have_pages_with_few_lines() {
-    let world = World::new();
+    let world = world();
     let made = asset("a");
     world.commit(&made).await;
     let mut last = made.output(0);
@@ -127,7 +149,7 @@ async fn long_histories_have_pages_with_few_lines() {
 
 #[tokio::test]
 async fn browsers_get_pages_and_programs_get_json() {
-    let world = World::new();
+    let world = world();
     let reply = browse(&world, "/", HTML).await;
     assert_eq!((reply.status.as_u16(), reply.header("location")), (303, "./explorer"));
     for accept in ["*/*", "application/json"] {
@@ -135,20 +157,24 @@ async fn browsers_get_pages_and_programs_get_json() {
         assert_eq!(reply.json()["software"], "BigchainDB");
     }
     let settings = AccessSettings { explorer: false, ..AccessSettings::default() };
-    let without = super::access::world(settings);
+    let without = world_with(settings);
     assert_eq!(browse(&without, "/", HTML).await.json()["software"], "BigchainDB");
     let reply = browse(&without, "/explorer", HTML).await;
-    assert_eq!((reply.status, reply.text.as_str()), (StatusCode::NOT_FOUND, NO_SUCH));
+    assert_eq!(reply.status, StatusCode::NOT_FOUND);
+    assert_eq!(reply.text, r#"{"message":"Not found","status":404}"#);
 }
 
 #[tokio::test]
 async fn people_sign_in_with_a_key() {
     let file = KeyFile::new("explorer");
-    let world = world(file.settings());
+    let world = world_with(file.settings());
     let reply = browse(&world, "/explorer", HTML).await;
     assert_eq!(reply.status, StatusCode::UNAUTHORIZED);
     assert!(reply.text.contains("action=\"./explorer/sign-in\""), "{}", reply.text);
-    assert_eq!(browse(&world, "/explorer/files/style.css", HTML).await.status, StatusCode::OK);
+    for (path, status) in [("files/style.css", 200), ("verify/", 200), ("verify/abc", 401)] {
+        let reply = browse(&world, &format!("/explorer/{path}"), HTML).await;
+        assert_eq!(reply.status.as_u16(), status, "{path}");
+    }
     let sign_in = |key: &str| {
         let form = format!("credential=%20{key}%0D%0A");
         world.send("POST", "/explorer/sign-in", "application/x-www-form-urlencoded", form)

@@ -5,10 +5,10 @@ use cairn_ledger::{
     ids::{Height, TransactionId},
     validator_set::ValidatorSet,
 };
+use cairn_query::Query;
 use maud::{Markup, html};
 
-use super::layout;
-use cairn_query::Query;
+use crate::layout;
 
 /// Concluded elections of a page.
 const ROWS: usize = 50;

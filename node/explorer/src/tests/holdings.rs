@@ -5,8 +5,12 @@ use std::collections::BTreeMap;
 use cairn_ledger::{
     condition::Condition,
     ids::PublicKey,
-    transaction::build::{self, Share},
+    transaction::{
+        self,
+        build::{self, Share},
+    },
 };
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -79,7 +83,7 @@ async fn sums_are_exact_or_not_shown() {
         (600, [false, false, false]),
     ];
     for (payments, [of_asset, of_payer, of_payee]) in table {
-        let world = World::new();
+        let world = world();
         let made = paid(&world, payments);
         let (payer, payee) = ((1, 1000 - payments), (2, 455 + payments));
         for (path, rows, is_shown) in [
@@ -99,7 +103,7 @@ async fn sums_are_exact_or_not_shown() {
 
 #[tokio::test]
 async fn long_lists_of_holdings_have_pages_at_one_height() {
-    let world = World::new();
+    let world = world();
     let owners: Vec<_> = (1..=150).map(|number| [public(number)]).collect();
     let outputs: Vec<_> = owners.iter().map(|owner| (&owner[..], 2)).collect();
     let wide = create(&key(1), "wide", &outputs);
@@ -134,7 +138,7 @@ async fn joint_holdings_are_not_those_of_one_key() {
     let shares: Vec<_> = conditions.map(|condition| Share { amount: 1, condition }).collect();
     let bytes = build::create("{\"name\":\"Escrow\"}", "null", &shares, &key(1)).unwrap();
     let made = Signed { id: transaction::claimed_id(&bytes).unwrap(), bytes: bytes.into() };
-    let world = World::new();
+    let world = world();
     world.commit(&made).await;
     let named = |letter: char| match "ABC".find(letter) {
         Some(at) => keys[at].to_string(),
@@ -155,7 +159,7 @@ async fn joint_holdings_are_not_those_of_one_key() {
 
 #[tokio::test]
 async fn searches_say_whether_they_are_complete() {
-    let world = World::new();
+    let world = world();
     let made: Vec<_> = (0..100).map(|number| asset(&format!("lamp {number}"))).collect();
     store(&world, &made);
     for (said, is_complete) in [("<p>100 results for", true), ("The first 100 results", false)] {
@@ -171,7 +175,7 @@ async fn searches_say_whether_they_are_complete() {
 
 #[tokio::test]
 async fn blocks_that_commit_nothing_do_not_make_the_ledger_look_empty() {
-    let world = World::new();
+    let world = world();
     let made = asset("a");
     store(&world, std::slice::from_ref(&made));
     for owner in 2..13 {

@@ -1,10 +1,9 @@
 //! Shows free-form data of the ledger: every digit as it was written, and all text as text.
 
+use cairn_api_types::Raw;
 use cairn_base::text::is_disruptive;
 use cairn_ledger::json::{self, Spelling, Strictness, Value};
 use maud::{Markup, html};
-
-use cairn_api_types::Raw;
 
 /// Longer texts are folded.
 const TEXT_CHARS_MAX: usize = 300;

@@ -7,15 +7,13 @@ use axum::{
     http::{HeaderValue, StatusCode},
     response::Response,
 };
+use cairn_api::{Api, ApiState, PathSegment, pages::ApiError};
 use cairn_base::{clock, text::bare};
 use cairn_ledger::ids::TransactionId;
 
-use super::{
-    super::{Api, ApiState, PathSegment, error::ApiError},
-    html, respond_failure,
-};
+use crate::{html, respond_failure};
 
-const PAGE: &str = include_str!("../../../../docs/verify.html");
+const PAGE: &str = include_str!("../../../docs/verify.html");
 
 /// The part of the page before which a receipt is put.
 const BEFORE: &str = "<script type=\"text/plain\" id=\"module\">";

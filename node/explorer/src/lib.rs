@@ -19,10 +19,14 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
     routing::{MethodRouter, get, post},
 };
+use cairn_api::{
+    Api, ApiState, PathSegment,
+    access::AccessSettings,
+    at, both,
+    pages::{self, ApiError, Pages, QueryParameters},
+};
 use cairn_ledger::ids::Height;
 use maud::Markup;
-
-use super::{Api, ApiState, PathSegment, at, both, error::ApiError, v1, v2};
 
 mod asset;
 mod blocks;
@@ -35,16 +39,19 @@ mod home;
 mod key;
 mod layout;
 mod lines;
-pub(super) mod prefix;
+mod prefix;
 mod provenance;
 mod receipt;
-pub(super) mod session;
+mod session;
 mod transaction;
 mod trial;
 mod verify;
 
+#[cfg(test)]
+mod tests;
+
 /// The path of the first page. All others are below it.
-pub(super) const PATH: &str = "/explorer";
+const PATH: &str = "/explorer";
 
 /// Pages load only files of this server, and no other page may contain them.
 const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; \
@@ -52,33 +59,64 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; i
 
 /// Files that pages load, with their types.
 const FILES: &[(&str, &str, &str)] = &[
-    ("style.css", "text/css; charset=utf-8", include_str!("explorer/style.css")),
-    ("try.js", "text/javascript; charset=utf-8", include_str!("explorer/try.js")),
-    ("payments.js", "text/javascript; charset=utf-8", include_str!("explorer/payments.js")),
-    ("signing.js", "text/javascript; charset=utf-8", include_str!("explorer/signing.js")),
-    ("script.js", "text/javascript; charset=utf-8", include_str!("explorer/script.js")),
-    ("icon.svg", "image/svg+xml", include_str!("explorer/icon.svg")),
+    ("style.css", "text/css; charset=utf-8", include_str!("../files/style.css")),
+    ("try.js", "text/javascript; charset=utf-8", include_str!("../files/try.js")),
+    ("payments.js", "text/javascript; charset=utf-8", include_str!("../files/payments.js")),
+    ("signing.js", "text/javascript; charset=utf-8", include_str!("../files/signing.js")),
+    ("script.js", "text/javascript; charset=utf-8", include_str!("../files/script.js")),
+    ("icon.svg", "image/svg+xml", include_str!("../files/icon.svg")),
 ];
 
+/// The pages, as the server gives them to the API.
+#[derive(Debug)]
+pub struct Explorer;
+
+#[async_trait::async_trait]
+impl Pages for Explorer {
+    fn routes(&self, router: Router<Arc<Api>>, settings: &AccessSettings) -> Router<Arc<Api>> {
+        routes(router, settings.explorer_try)
+    }
+
+    fn is_page(&self, path: &str) -> bool {
+        is_page(path)
+    }
+
+    fn is_public(&self, path: &str) -> bool {
+        is_public(path)
+    }
+
+    fn credential(&self, request: &Request) -> Option<String> {
+        session::credential(request)
+    }
+
+    fn failure(&self, api: &Api, failure: &ApiError) -> Response {
+        respond_failure(api, failure)
+    }
+
+    async fn finish(&self, path: &str, response: Response) -> Response {
+        prefix::with_relative_links(path, response).await
+    }
+}
+
 /// Whether a path is that of a page or its files.
-pub(super) fn is_page(path: &str) -> bool {
+fn is_page(path: &str) -> bool {
     path.strip_prefix(PATH).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Whether a request may use the key of a signed in person: it reads, or comes from a page of ours.
-pub(super) fn takes_session(method: &Method, path: &str) -> bool {
+fn takes_session(method: &Method, path: &str) -> bool {
     let reads = method == Method::GET || method == Method::HEAD;
     is_page(path) && !is_public(path) || reads && path.starts_with("/api/v2/")
 }
 
 /// Whether a path shows nothing of the ledger, and so needs no rights.
-pub(super) fn is_public(path: &str) -> bool {
+fn is_public(path: &str) -> bool {
     let rest = path.strip_prefix(PATH).unwrap_or_default();
     matches!(rest, "/sign-in" | "/verify") || rest.starts_with("/files/")
 }
 
 /// Adds the routes; those with which people write only `with_trial`.
-pub(super) fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
+fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
     let mut pages: Vec<(&str, MethodRouter<Arc<Api>>)> = vec![
         ("/explorer", get(home::page)),
         ("/explorer/assets/{id}", get(asset::page)),
@@ -95,8 +133,8 @@ pub(super) fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<A
     ];
     if with_trial {
         pages.extend([
-            ("/explorer/outputs", get(v2::select::outputs)),
-            ("/explorer/transactions", post(v2::batch::post)),
+            ("/explorer/outputs", get(pages::find_outputs)),
+            ("/explorer/transactions", post(pages::submit_transactions)),
             ("/explorer/try", get(trial::page)),
         ]);
     }
@@ -113,7 +151,7 @@ async fn root(api: ApiState, request: Request) -> Response {
         let root = prefix::forwarded(request.headers()).unwrap_or(".");
         return Redirect::to(&format!("{root}{PATH}")).into_response();
     }
-    v1::root(api, request).await
+    pages::root(api, request).await
 }
 
 /// What a page shows.
@@ -133,7 +171,7 @@ impl Page {
 }
 
 /// The number of rows that a page skips: its parameter `from`.
-fn skipped(parameters: &v2::parameters::QueryParameters) -> Result<usize, ApiError> {
+fn skipped(parameters: &QueryParameters) -> Result<usize, ApiError> {
     let from = parameters.height("from")?.map_or(0, |from| from.0);
     Ok(usize::try_from(from).unwrap_or(usize::MAX))
 }
@@ -150,7 +188,7 @@ fn respond(api: &Api, page: Result<Page, ApiError>) -> Response {
 }
 
 /// A page about a failure, with the status and headers that API v2 gives it.
-pub(super) fn respond_failure(api: &Api, failure: &ApiError) -> Response {
+fn respond_failure(api: &Api, failure: &ApiError) -> Response {
     let (mut head, _) = failure.v2().into_parts();
     let text = layout::failure(api, failure).into_string();
     let page = html(head.status, text, HeaderValue::from_static(POLICY));

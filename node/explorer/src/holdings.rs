@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use cairn_api::reads::{owners::Owners, unspent::Unspent};
 use cairn_ledger::ids::{Height, TransactionId};
 use maud::{Markup, html};
 
-use super::{
-    super::v2::{owners::Owners, unspent::Unspent},
-    layout,
-};
+use crate::layout;
 
 /// The shares of one asset that have the same owners.
 pub(super) struct Holding {

@@ -2,41 +2,55 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use cairn_api_types::Asset;
 use cairn_ledger::ids::{Height, OutputReference, PublicKey, TransactionId};
 
 use super::stored::{Output, StoredTransaction};
 use cairn_query::{Query, StoreError, Stretch};
 
-/// Maximum bytes of transactions that are read for one list: about 14,000 usual transfers.
-const READ_BYTES_MAX: usize = if cfg!(test) { 256 * 1024 } else { 16 * 1024 * 1024 };
+/// The work after which a list is given up.
+#[derive(Clone, Copy, Debug)]
+pub struct UnspentLimits {
+    /// Maximum bytes of transactions that are read for one list.
+    pub read_bytes: usize,
+    /// The outputs of a key are listed if it has received fewer than this many.
+    pub received: usize,
+}
 
-/// The outputs of a key are listed if it has received fewer than this many.
-const RECEIVED_MAX: usize = if cfg!(test) { 500 } else { 50_000 };
+impl Default for UnspentLimits {
+    fn default() -> Self {
+        // The bytes are those of about 14,000 usual transfers.
+        Self { read_bytes: 16 * 1024 * 1024, received: 50_000 }
+    }
+}
 
 /// Number of places of transactions that are fetched at once.
 const PLACES: usize = 128;
 
 /// An unspent output.
-pub(crate) struct Unspent {
-    pub(crate) asset: TransactionId,
-    pub(crate) reference: OutputReference,
-    pub(crate) output: Output,
+pub struct Unspent {
+    /// The asset whose shares it holds.
+    pub asset: TransactionId,
+    /// Its transaction and index.
+    pub reference: OutputReference,
+    /// Its amount and owners.
+    pub output: Output,
 }
 
-/// The unspent outputs of an asset with `shares`, newest first, and whether these are all.
-pub(crate) fn of_asset(
+/// The unspent outputs of an asset, newest first, and whether these are all.
+pub fn of_asset(
     query: &Query,
-    asset: &TransactionId,
-    shares: u128,
+    asset: &Asset,
     as_of: Height,
+    limits: UnspentLimits,
 ) -> Result<(Vec<Unspent>, bool), StoreError> {
     // The number of shares is constant, so the list is complete once it has all of them.
-    let (mut missing, mut bytes) = (shares, 0);
+    let (mut missing, mut bytes) = (asset.amount.parse::<u128>().unwrap_or_default(), 0);
     // The transaction that spends an output is newer than the output, and so is read first.
     let (mut found, mut spent) = (Vec::new(), HashSet::new());
     let mut stretch = Stretch { to: as_of, newest_first: true, after: None, most: PLACES };
     loop {
-        let places = query.transactions_along(asset, &stretch)?;
+        let places = query.transactions_along(&asset.id, &stretch)?;
         for place in &places {
             let (stored, body) = StoredTransaction::at(query, *place, None)?;
             let inputs = stored.inputs.iter().filter_map(|input| input.fulfills.as_ref());
@@ -48,7 +62,7 @@ pub(crate) fn of_asset(
                 }
             }
             bytes += body.len();
-            if missing == 0 || bytes > READ_BYTES_MAX {
+            if missing == 0 || bytes > limits.read_bytes {
                 return Ok((found, missing == 0));
             }
         }
@@ -58,13 +72,14 @@ pub(crate) fn of_asset(
 }
 
 /// All unspent outputs that list a key, newest first. `None` if finding them takes too much work.
-pub(crate) fn of_key(
+pub fn of_key(
     query: &Query,
     key: &PublicKey,
     as_of: Height,
+    limits: UnspentLimits,
 ) -> Result<Option<Vec<Unspent>>, StoreError> {
-    let received = query.received(key, as_of, RECEIVED_MAX)?;
-    if received.len() >= RECEIVED_MAX {
+    let received = query.received(key, as_of, limits.received)?;
+    if received.len() >= limits.received {
         return Ok(None);
     }
     let spenders = query.spenders(received.clone(), as_of)?;
@@ -76,7 +91,7 @@ pub(crate) fn of_key(
         let Some(place) = query.committed_at(&id, as_of)? else { return Ok(None) };
         let (stored, body) = StoredTransaction::at(query, place, None)?;
         bytes += body.len();
-        if bytes > READ_BYTES_MAX {
+        if bytes > limits.read_bytes {
             return Ok(None);
         }
         let outputs = outputs_of(stored).filter(|output| unspent.contains(&output.reference));

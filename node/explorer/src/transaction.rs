@@ -3,26 +3,23 @@
 use std::sync::Arc;
 
 use axum::{extract::State, response::Response};
+use cairn_api::{
+    Api, ApiState, PathSegment,
+    pages::{ApiError, status_of},
+    reads::{
+        assets::{self, AssetTransaction},
+        stored::StoredTransaction,
+    },
+};
 use cairn_api_types::Raw;
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place, ids::TransactionId, refusal::RecordedRefusal, transaction::Operation,
 };
+use cairn_query::{At, Decision, Query, StoreError};
 use maud::{Markup, html};
 
-use super::{
-    super::{
-        Api, ApiState, PathSegment,
-        error::ApiError,
-        v2::{
-            assets::{self, AssetTransaction},
-            stored::StoredTransaction,
-            transactions::status_of,
-        },
-    },
-    Page, data, elections, layout, lines, provenance, respond,
-};
-use cairn_query::{At, Decision, Query, StoreError};
+use crate::{Page, data, elections, layout, lines, provenance, respond};
 
 pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
     let page = transaction(&api, &id).await;

@@ -3,29 +3,25 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::Uri, response::Response};
+use cairn_api::{
+    Api, ApiState, PathSegment,
+    pages::{ApiError, QueryParameters, name_of, number},
+};
 use cairn_ledger::{
     block::{Block, Place},
     execution::Outcome,
     ids::Height,
     recovery::is_recovery,
 };
+use cairn_query::{At, Query, StoreError};
 use maud::{Markup, html};
 
-use super::{
-    super::{
-        Api, ApiState, PathSegment,
-        error::ApiError,
-        v2::{
-            blocks::name_of,
-            parameters::{QueryParameters, number},
-        },
-    },
+use crate::{
     Page,
     layout::{self, count},
     lines::{self, Line},
     respond, skipped,
 };
-use cairn_query::{At, Query, StoreError};
 
 /// Rows of a page.
 const ROWS: usize = 50;

@@ -6,20 +6,18 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
+use cairn_api::{
+    ApiState, PathSegment,
+    pages::ApiError,
+    reads::{assets, stored::StoredTransaction},
+};
 use cairn_base::text::bare;
 use cairn_ledger::{block::Place, ids::TransactionId};
+use cairn_query::{At, Decision, Query, StoreError};
 use maud::{Markup, html};
 use qrcode::{Color, QrCode};
 
-use super::{
-    super::{
-        ApiState, PathSegment,
-        error::ApiError,
-        v2::{assets, stored::StoredTransaction},
-    },
-    PATH, Page, blocks, data, layout, lines, prefix, respond,
-};
-use cairn_query::{At, Decision, Query, StoreError};
+use crate::{PATH, Page, blocks, data, layout, lines, prefix, respond};
 
 /// The white border that readers of QR codes need, in modules (ISO/IEC 18004).
 const QUIET_ZONE: usize = 4;

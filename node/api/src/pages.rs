@@ -1,0 +1,39 @@
+//! The interface between the API and the pages for people that are served on its port.
+//!
+//! The API applies access control, logs and metrics to the routes of [`Pages`] as to its own. Pages use
+//! [`crate::reads`], and the parts of the API that this module exports.
+
+use std::{fmt::Debug, sync::Arc};
+
+use axum::{Router, extract::Request, response::Response};
+
+use crate::{Api, access::AccessSettings};
+
+pub use crate::{
+    error::ApiError,
+    v1::{origin, root},
+    v2::{
+        batch::post as submit_transactions,
+        blocks::name_of,
+        parameters::{QueryParameters, number},
+        select::{newest, outputs as find_outputs},
+        transactions::status_of,
+    },
+};
+
+/// Pages for people.
+#[async_trait::async_trait]
+pub trait Pages: Debug + Send + Sync {
+    /// Adds the routes of the pages, and `/`.
+    fn routes(&self, router: Router<Arc<Api>>, settings: &AccessSettings) -> Router<Arc<Api>>;
+    /// Whether a path is that of a page or its files.
+    fn is_page(&self, path: &str) -> bool;
+    /// Whether a path shows nothing of the ledger, and so needs no rights.
+    fn is_public(&self, path: &str) -> bool;
+    /// The key or token of a person who has signed in, if this request may use it.
+    fn credential(&self, request: &Request) -> Option<String>;
+    /// The page about a failure.
+    fn failure(&self, api: &Api, failure: &ApiError) -> Response;
+    /// Changes the response for the path of a page before it is sent.
+    async fn finish(&self, path: &str, response: Response) -> Response;
+}

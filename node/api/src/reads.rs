@@ -1,0 +1,9 @@
+//! Reads of assets and transactions that API v2 and the pages share.
+
+pub mod assets;
+pub mod owners;
+pub mod stored;
+pub mod unspent;
+
+/// Approximate number of bytes that are read for a page. A page with large rows has fewer rows.
+pub(crate) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;

@@ -1,0 +1,167 @@
+//! An asset, and its transactions in chain order.
+
+use std::{collections::HashMap, sync::Arc};
+
+use cairn_api_types::{Asset, DecisionTime, Raw, Reference, Step, StepInput, StepOutput};
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, TransactionId},
+    transaction::Operation,
+};
+use cairn_query::{Query, StoreError, Stretch};
+
+use super::{
+    PAGE_BYTES_MAX,
+    owners::Owners,
+    stored::{StoredTransaction, decision_time},
+};
+use crate::{Api, error::ApiError, v2::parameters::stored};
+
+/// A transaction of an asset: a [`Step`], with the conditions of its inputs and outputs.
+#[derive(Debug)]
+pub struct AssetTransaction {
+    /// The transaction's id.
+    pub id: TransactionId,
+    /// Its operation.
+    pub operation: Operation,
+    /// Its block and time.
+    pub decided: DecisionTime,
+    /// Its metadata.
+    pub metadata: Raw,
+    /// Its inputs, each with the owners whose signatures it needed.
+    pub inputs: Vec<(StepInput, Owners)>,
+    /// Its outputs, each with the owners whose signatures it needs.
+    pub outputs: Vec<(StepOutput, Owners)>,
+}
+
+impl From<AssetTransaction> for Step {
+    fn from(transaction: AssetTransaction) -> Self {
+        let AssetTransaction { id, operation, decided, metadata, inputs, outputs } = transaction;
+        let inputs = inputs.into_iter().map(|(input, _)| input).collect();
+        let outputs = outputs.into_iter().map(|(output, _)| output).collect();
+        Self { id, operation: operation.into(), decided, metadata, inputs, outputs }
+    }
+}
+
+/// The height of the response: the requested one, once it is stored, or that of the last block.
+pub async fn as_of(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, ApiError> {
+    let Some(wanted) = wanted else { return Ok(api.query.height()) };
+    stored(api, wanted).await?;
+    Ok(wanted)
+}
+
+/// Where the asset was created, if that was at or before `as_of`.
+pub fn made(query: &Query, id: &TransactionId, as_of: Height) -> Result<Option<Place>, StoreError> {
+    // An id that is not an asset's has no transactions here, even if it is the id of a transaction.
+    let first = Stretch { to: as_of, newest_first: false, after: None, most: 1 };
+    Ok(query.transactions_along(id, &first)?.first().copied())
+}
+
+/// The asset that the transaction at `place` created, and the size of that transaction in bytes.
+pub fn created_at(
+    query: &Query,
+    place: Place,
+    body: Option<&Arc<[u8]>>,
+) -> Result<(Asset, usize), StoreError> {
+    let (mut stored, bytes) = StoredTransaction::at(query, place, body)?;
+    let created = decision_time(query, place)?;
+    let (id, issuers, amount) = (stored.id, stored.signers(), stored.amount().to_string());
+    let metadata = stored.metadata.take();
+    Ok((Asset { id, data: stored.data(), metadata, issuers, amount, created }, bytes.len()))
+}
+
+/// Transactions of an asset, and the place of the last one if there are more.
+type SomeTransactions = (Vec<AssetTransaction>, Option<Place>);
+
+/// The transactions of an asset, fewer than `stretch.most`. `None` if there is no such asset.
+pub fn transactions_along(
+    query: &Query,
+    id: &TransactionId,
+    stretch: &Stretch,
+) -> Result<Option<SomeTransactions>, StoreError> {
+    let as_of = stretch.to;
+    if made(query, id, as_of)?.is_none() {
+        return Ok(None);
+    }
+    let places = query.transactions_along(id, stretch)?;
+    let mut reading = PageReader { query, as_of, amounts: HashMap::new(), bytes: 0 };
+    let mut items = Vec::new();
+    for (row, place) in places.iter().enumerate() {
+        if row + 1 == stretch.most || reading.bytes > PAGE_BYTES_MAX {
+            return Ok(Some((items, Some(places[row - 1]))));
+        }
+        items.push(reading.step(*place)?);
+    }
+    Ok(Some((items, None)))
+}
+
+/// The transaction at a place, with the amounts that it spends.
+pub fn transaction_at(
+    query: &Query,
+    place: Place,
+    as_of: Height,
+) -> Result<AssetTransaction, StoreError> {
+    PageReader { query, as_of, amounts: HashMap::new(), bytes: 0 }.step(place)
+}
+
+/// Reads the transactions of a page, and keeps the amounts of outputs that later ones spend, with their
+/// owners.
+struct PageReader<'a> {
+    query: &'a Query,
+    as_of: Height,
+    amounts: HashMap<TransactionId, Vec<(String, Owners)>>,
+    /// Bytes read so far.
+    bytes: usize,
+}
+
+impl PageReader<'_> {
+    fn read(&mut self, place: Place) -> Result<StoredTransaction, StoreError> {
+        let (stored, bytes) = StoredTransaction::at(self.query, place, None)?;
+        self.bytes += bytes.len();
+        let amounts = stored.outputs.iter().map(|output| (output.amount.clone(), output.owners()));
+        self.amounts.insert(stored.id, amounts.collect());
+        Ok(stored)
+    }
+
+    fn step(&mut self, place: Place) -> Result<AssetTransaction, StoreError> {
+        let stored = self.read(place)?;
+        let decided = decision_time(self.query, place)?;
+        let spenders = self.query.spenders(stored.references(), self.as_of)?;
+        let StoredTransaction { id, operation, metadata, inputs, outputs, .. } = stored;
+        let mut shown = Vec::with_capacity(inputs.len());
+        for input in inputs {
+            let spent = match &input.fulfills {
+                Some(output) => self.amount_of(output)?,
+                None => None,
+            };
+            let (amount, owners) = spent.unzip();
+            let (owners_before, fulfills) = (input.owners_before, input.fulfills);
+            let owners = owners.unwrap_or_else(|| Owners::all_of(&owners_before));
+            shown.push((StepInput { owners_before, fulfills, amount }, owners));
+        }
+        let outputs = (0..).zip(outputs).zip(spenders).map(|((output_index, output), spent_by)| {
+            let owners = output.owners();
+            let (public_keys, amount) = (output.public_keys, output.amount);
+            (StepOutput { output_index, public_keys, amount, spent_by }, owners)
+        });
+        Ok(AssetTransaction {
+            id,
+            operation,
+            decided,
+            metadata,
+            inputs: shown,
+            outputs: outputs.collect(),
+        })
+    }
+
+    fn amount_of(&mut self, output: &Reference) -> Result<Option<(String, Owners)>, StoreError> {
+        if !self.amounts.contains_key(&output.transaction_id) {
+            // The spent output belongs to an earlier transaction, which is committed.
+            if let Some(place) = self.query.committed_at(&output.transaction_id, self.as_of)? {
+                self.read(place)?;
+            }
+        }
+        let amounts = self.amounts.get(&output.transaction_id);
+        Ok(amounts.and_then(|amounts| amounts.get(output.output_index as usize)).cloned())
+    }
+}

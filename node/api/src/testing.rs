@@ -1,0 +1,272 @@
+//! An API for tests: it has a store in memory, and a log whose batches are decided immediately.
+#![allow(clippy::unwrap_used, reason = "a failure ends the test")]
+
+use std::{
+    path::PathBuf,
+    sync::{
+        Arc, OnceLock, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use async_trait::async_trait;
+use axum::{
+    Router,
+    body::{Body, to_bytes},
+    http::{HeaderMap, Request, StatusCode},
+};
+use cairn_ledger::{
+    ids::{Height, Position, TransactionId},
+    json::Strictness,
+    transaction,
+};
+use cairn_mempool::{Lookup, Mempool, MempoolLimits};
+use cairn_mesh::Peer;
+use cairn_order::{AppendError, Batch, Lead, Order, Ordered, ReadError};
+use cairn_query::Query;
+use cairn_search::Search;
+use cairn_store::{
+    Store,
+    memory::MemoryStore,
+    testing::{Federation, Signed, create, key, transfer},
+};
+use cairn_telemetry::{
+    metrics::Metrics,
+    traces::{DecisionTimes, Traces},
+};
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::sync::watch;
+use tower::Service as _;
+
+use crate::{
+    Api, ApiParts, ApiSettings, NodeStatus, QuorumHeight,
+    access::{AccessSettings, Rights, generate},
+    pages::Pages,
+};
+
+/// The maximum length of a list without pages in these tests.
+pub(crate) const LIST_MAX: usize = 100;
+
+/// The API of one validator, and everything behind it.
+pub struct World {
+    /// The log.
+    pub order: Arc<Instant>,
+    /// The store.
+    pub store: Arc<MemoryStore>,
+    /// Sets the validator's status.
+    pub status: watch::Sender<NodeStatus>,
+    /// The other validators.
+    pub others: Arc<Others>,
+    /// The API.
+    pub api: Arc<Api>,
+    /// The routes of its port.
+    pub router: Router,
+}
+
+impl World {
+    /// A ledger without blocks, with these pages.
+    pub fn with_pages(pages: &'static dyn Pages, settings: ApiSettings) -> Self {
+        Self::open(MempoolLimits::default(), settings, Traces::off(), pages)
+    }
+
+    pub(crate) fn open(
+        limits: MempoolLimits,
+        settings: ApiSettings,
+        traces: Arc<Traces>,
+        pages: &'static dyn Pages,
+    ) -> Self {
+        let federation = Federation::new(4);
+        let genesis = Arc::clone(&federation.genesis);
+        let store = Arc::new(MemoryStore::new(&genesis));
+        let order = Arc::new(Instant {
+            federation,
+            store: Arc::clone(&store),
+            mempool: OnceLock::new(),
+            stuck: AtomicBool::new(false),
+        });
+        let metrics = Arc::new(Metrics::new());
+        let lookup: Lookup = Box::new(|_| None);
+        let log = Arc::clone(&order) as Arc<dyn Order>;
+        let mempool = Mempool::start_with(Some(log), limits, Arc::clone(&metrics), lookup);
+        order.mempool.set(Arc::downgrade(&mempool)).unwrap();
+        let query = Query::new(Arc::clone(&store) as Arc<dyn Store>, genesis);
+        let query = Arc::new(query.with_list_max(LIST_MAX));
+        let status = watch::Sender::new(NodeStatus::default());
+        let search = Arc::new(Search::over(Arc::clone(&store) as Arc<dyn Store>));
+        let status_read = status.subscribe();
+        let others = Arc::new(Others(Mutex::new(Some(Height(0)))));
+        let api = Api::open(ApiParts {
+            query,
+            search,
+            mempool,
+            metrics,
+            traces,
+            status: status_read,
+            quorum_height: Arc::clone(&others) as Arc<dyn QuorumHeight>,
+            highest_stored_height: Height(0),
+            pages,
+            settings,
+        });
+        let router = api.router();
+        Self { order, store, status, others, api, router }
+    }
+
+    /// Sends a request with a `Content-Type`, unless `kind` is empty.
+    pub async fn send(&self, method: &str, path: &str, kind: &str, body: impl Into<Body>) -> Reply {
+        let request = Request::builder().method(method).uri(path);
+        let request = if kind.is_empty() { request } else { request.header("content-type", kind) };
+        ask(&self.router, request.body(body.into()).unwrap()).await
+    }
+
+    /// Sends a `GET`.
+    pub async fn get(&self, path: &str) -> Reply {
+        self.send("GET", path, "", Body::empty()).await
+    }
+
+    /// Sends JSON.
+    pub async fn post(&self, path: &str, body: impl Into<Body>) -> Reply {
+        self.send("POST", path, "application/json", body).await
+    }
+
+    /// Commits a transaction through API v1.
+    pub async fn commit(&self, signed: &Signed) {
+        let reply = self.post("/api/v1/transactions?mode=commit", signed.bytes.to_vec()).await;
+        assert_eq!((reply.status, reply.text), (StatusCode::ACCEPTED, text(signed)));
+    }
+}
+
+/// A log that turns every batch into a block before the append returns; none while it is blocked.
+pub struct Instant {
+    /// The validators that sign the blocks.
+    pub federation: Federation,
+    store: Arc<MemoryStore>,
+    mempool: OnceLock<Weak<Mempool>>,
+    pub(crate) stuck: AtomicBool,
+}
+
+#[async_trait]
+impl Order for Instant {
+    async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
+        if self.stuck.load(Ordering::SeqCst) {
+            return Err(AppendError::Unavailable("there is no leader".to_owned()));
+        }
+        let block = self.federation.commit(&*self.store, &batch.transactions);
+        let id = |bytes: &Arc<[u8]>| {
+            transaction::parse(Arc::clone(bytes), Strictness::Strict).ok().map(|t| t.id())
+        };
+        let ids: Vec<Option<TransactionId>> = batch.transactions.iter().map(id).collect();
+        self.mempool.get().unwrap().upgrade().unwrap().decided(
+            &block,
+            &ids,
+            &DecisionTimes::default(),
+        );
+        Ok(block.header.order_to)
+    }
+    async fn read(&self, _: Position, _: usize) -> Result<Vec<Ordered>, ReadError> {
+        Ok(Vec::new())
+    }
+    fn end(&self) -> watch::Receiver<Position> {
+        watch::Sender::new(Position(0)).subscribe()
+    }
+    async fn release(&self, _: Position) {}
+    fn is_durable_here(&self) -> bool {
+        true
+    }
+    fn lead(&self, _: &[Peer]) -> Lead {
+        Lead::Here
+    }
+    fn describe(&self) -> String {
+        "decides at once".to_owned()
+    }
+    async fn stop(&self) {}
+}
+
+/// A response.
+pub struct Reply {
+    /// Its status.
+    pub status: StatusCode,
+    /// Its headers.
+    pub headers: HeaderMap,
+    /// Its body.
+    pub text: String,
+}
+
+impl Reply {
+    /// The body as JSON.
+    pub fn json(&self) -> Value {
+        serde_json::from_str(&self.text).unwrap_or_else(|_| panic!("not JSON: {}", self.text))
+    }
+    /// The value of a header; empty if there is none.
+    pub fn header(&self, name: &str) -> &str {
+        self.headers.get(name).map_or("", |value| value.to_str().unwrap())
+    }
+}
+
+/// Sends a request, and reads the whole response.
+pub async fn ask(router: &Router, request: Request<Body>) -> Reply {
+    let response = router.clone().call(request).await.unwrap();
+    let (head, body) = response.into_parts();
+    let text = to_bytes(body, usize::MAX).await.unwrap();
+    let text = String::from_utf8(text.to_vec()).unwrap();
+    Reply { status: head.status, headers: head.headers, text }
+}
+
+/// The height that a quorum of other validators reports; `None` if there is no quorum.
+#[derive(Debug)]
+pub struct Others(pub(crate) Mutex<Option<Height>>);
+
+#[async_trait::async_trait]
+impl QuorumHeight for Others {
+    async fn highest(&self) -> Option<Height> {
+        *self.0.lock()
+    }
+}
+
+/// A transaction as JSON.
+pub fn text(signed: &Signed) -> String {
+    String::from_utf8(signed.bytes.to_vec()).unwrap()
+}
+
+/// A CREATE of one token, owned by key 1.
+pub fn asset(note: &str) -> Signed {
+    create(&key(1), note, &[(&[key(1).public()], 1)])
+}
+
+/// A TRANSFER of that token from key 1 to another key.
+pub fn given(asset: &Signed, to: u32) -> Signed {
+    transfer(asset.id, &[(&key(1), asset.output(0))], &[(&[key(to).public()], 1)])
+}
+
+/// A key file with one key that may read and one that may write.
+pub struct KeyFile {
+    path: PathBuf,
+    /// The key that may read.
+    pub reader: String,
+    /// The key that may write.
+    pub writer: String,
+}
+
+impl KeyFile {
+    /// Writes the file, which is named after the test.
+    pub fn new(test: &str) -> Self {
+        let [(reader, reads), (writer, writes)] = ["reader", "writer"].map(generate);
+        let reads = reads.replace(" }", ", rights = ['read'] }");
+        let name = format!("cairn-access-{test}-{}", std::process::id());
+        let path = std::env::temp_dir().join(name);
+        std::fs::write(&path, format!("{reads}\n{writes}\n")).unwrap();
+        Self { path, reader, writer }
+    }
+
+    /// Settings that admit only these keys.
+    pub fn settings(&self) -> AccessSettings {
+        let keys = Some(self.path.clone());
+        AccessSettings { keys, anonymous: Rights::NONE, ..AccessSettings::default() }
+    }
+}
+
+impl Drop for KeyFile {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_file(&self.path);
+    }
+}
