@@ -24,6 +24,7 @@ pub(super) mod log;
 pub(super) mod origins;
 mod rates;
 mod rights;
+mod signatures;
 mod tokens;
 
 #[cfg(test)]
@@ -197,7 +198,7 @@ impl Access {
     }
 
     /// The settings.
-    pub(super) fn settings(&self) -> &AccessSettings {
+    pub fn settings(&self) -> &AccessSettings {
         &self.settings
     }
 

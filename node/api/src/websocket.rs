@@ -4,7 +4,7 @@
 //! Messages of clients are read, because pings and close frames are among them, and otherwise
 //! ignored.
 
-use std::{pin::Pin, time::Duration};
+use std::{error::Error as _, pin::Pin, time::Duration};
 
 use axum::{
     extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, WebSocketUpgrade, close_code},
@@ -13,6 +13,7 @@ use axum::{
 use bytes::Bytes;
 use futures_util::SinkExt as _;
 use tokio::time::{Instant, Sleep, sleep, timeout};
+use tungstenite::error::CapacityError;
 
 use super::server::ServerShutdown;
 use cairn_query::streams::{
@@ -69,9 +70,10 @@ pub(super) fn serve_stream(
     })
 }
 
-/// Whether a message exceeds [`MESSAGE_BYTES_MAX`]. The library's type of the error is private to axum.
+/// Whether a message exceeds [`MESSAGE_BYTES_MAX`].
 fn is_too_long(error: &axum::Error) -> bool {
-    error.to_string().contains("too long")
+    let cause = error.source().and_then(|cause| cause.downcast_ref());
+    matches!(cause, Some(tungstenite::Error::Capacity(CapacityError::MessageTooLong { .. })))
 }
 
 /// Why a stream ended.

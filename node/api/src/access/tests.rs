@@ -6,9 +6,8 @@ use std::sync::{
 };
 
 use axum::{Json, Router, routing::get};
-use jsonwebtoken::{Algorithm, EncodingKey, Header, encode, jwk::Jwk};
+use jsonwebtoken::{Algorithm, Header};
 use parking_lot::Mutex;
-use rustls::pki_types::{PrivatePkcs8KeyDer, pem::PemObject};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -18,41 +17,24 @@ use super::{
     *,
 };
 use cairn_base::clock;
-use cairn_testing::openssl;
+use signer::{Signer, base64url, encode, jwk};
+
+mod signer;
 
 /// One signing key of each family.
 struct Signers {
-    rsa: EncodingKey,
-    ec: EncodingKey,
-    ed: EncodingKey,
-    other: EncodingKey,
+    rsa: Signer,
+    ec: Signer,
+    ed: Signer,
+    other: Signer,
 }
 
-static SIGNERS: LazyLock<Signers> = LazyLock::new(|| {
-    let pkcs8 = |arguments: &[&str]| {
-        let pem = openssl(&[&["genpkey"], arguments].concat());
-        PrivatePkcs8KeyDer::from_pem_slice(&pem).unwrap().secret_pkcs8_der().to_vec()
-    };
-    let p256 = ["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"];
-    Signers {
-        rsa: EncodingKey::from_rsa_der(&openssl(&[
-            "genpkey",
-            "-algorithm",
-            "RSA",
-            "-outform",
-            "DER",
-        ])),
-        ec: EncodingKey::from_ec_der(&pkcs8(&p256)),
-        ed: EncodingKey::from_ed_der(&pkcs8(&["-algorithm", "ED25519"])),
-        other: EncodingKey::from_ec_der(&pkcs8(&p256)),
-    }
+static SIGNERS: LazyLock<Signers> = LazyLock::new(|| Signers {
+    rsa: Signer::rsa(),
+    ec: Signer::p256(),
+    ed: Signer::ed25519(),
+    other: Signer::p256(),
 });
-
-fn jwk(key: &EncodingKey, algorithm: Algorithm, name: &str) -> Value {
-    let mut jwk = Jwk::from_encoding_key(key, algorithm).unwrap();
-    jwk.common.key_id = Some(name.to_owned());
-    serde_json::to_value(jwk).unwrap()
-}
 
 fn published() -> Value {
     let mut for_encryption = jwk(&SIGNERS.ec, Algorithm::ES256, "encryption");
@@ -97,23 +79,15 @@ fn claims(change: Value) -> Value {
     claims
 }
 
-fn token(key: &EncodingKey, algorithm: Algorithm, name: Option<&str>, change: Value) -> String {
+fn token(key: &Signer, algorithm: Algorithm, name: Option<&str>, change: Value) -> String {
     let header = Header { kid: name.map(str::to_owned), ..Header::new(algorithm) };
-    encode(&header, &claims(change), key).unwrap()
+    encode(&header, &claims(change), key)
 }
 
 /// A token with a header that libraries would not write.
 fn forged(header: &Value, signature: &str) -> String {
     let parts = [header.to_string(), claims(json!({})).to_string(), signature.to_owned()];
     parts.map(|part| base64url(part.as_bytes())).join(".")
-}
-
-fn base64url(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    let bit = |at: usize| bytes.get(at / 8).is_some_and(|byte| byte >> (7 - at % 8) & 1 == 1);
-    let digit = |at: usize| (0..6).fold(0, |word, n| word << 1 | usize::from(bit(at * 6 + n)));
-    let digits = 0..(bytes.len() * 8).div_ceil(6);
-    digits.map(|at| char::from(ALPHABET[digit(at)])).collect()
 }
 
 #[test]
@@ -156,6 +130,26 @@ fn a_good_token_gives_the_rights_that_its_scopes_name() {
 }
 
 #[test]
+fn every_supported_algorithm_accepts_only_the_signed_claims() {
+    let p384 = Signer::p384();
+    let more = base64url(claims(json!({"scope": "ledger:write"})).to_string().as_bytes());
+    for algorithm in ALGORITHMS {
+        let key = match algorithm {
+            Algorithm::ES256 => &SIGNERS.ec,
+            Algorithm::ES384 => &p384,
+            Algorithm::EdDSA => &SIGNERS.ed,
+            _ => &SIGNERS.rsa,
+        };
+        let keys = KeySet::parse(&json!({"keys": [jwk(key, algorithm, "k")]}).to_string()).unwrap();
+        let good = token(key, algorithm, Some("k"), json!({}));
+        assert!(check_token(&good, &keys, &rules()).is_ok(), "{algorithm:?}");
+        let changed = good.replace(good.split('.').nth(1).unwrap(), &more);
+        let forgery = InvalidToken::Because("the token's signature is invalid");
+        assert_eq!(check_token(&changed, &keys, &rules()), Err(forgery), "{algorithm:?}");
+    }
+}
+
+#[test]
 fn invalid_tokens_are_rejected_with_a_reason() {
     let keys = KeySet::parse(&published().to_string()).unwrap();
     let Signers { rsa, ec, other, .. } = &*SIGNERS;
@@ -164,12 +158,12 @@ fn invalid_tokens_are_rejected_with_a_reason() {
     let (head, signature) = (good.split_once('.').unwrap().0, good.rsplit_once('.').unwrap().1);
     let more = base64url(claims(json!({"scope": "ledger:write"})).to_string().as_bytes());
     let modulus = published()["keys"][0]["n"].as_str().unwrap().to_owned();
-    let secret = EncodingKey::from_secret(modulus.as_bytes());
+    let secret = Signer::Secret(modulus.into_bytes());
     let without = |name: &str| {
         let mut claims = claims(json!({}));
         claims.as_object_mut().unwrap().remove(name);
         let header = Header { kid: Some("ec".to_owned()), ..Header::new(Algorithm::ES256) };
-        encode(&header, &claims, ec).unwrap()
+        encode(&header, &claims, ec)
     };
     let because = InvalidToken::Because;
     let (unreadable, way) = (
@@ -256,7 +250,7 @@ impl Local {
         Self { url, keys, asked }
     }
 
-    fn shows(&self, name: &str, key: &EncodingKey) {
+    fn shows(&self, name: &str, key: &Signer) {
         *self.keys.lock() = Some(json!({"keys": [jwk(key, Algorithm::ES256, name)]}));
     }
 
@@ -269,7 +263,7 @@ impl Local {
         }
     }
 
-    fn token(&self, key: &EncodingKey, name: &str) -> String {
+    fn token(&self, key: &Signer, name: &str) -> String {
         token(key, Algorithm::ES256, Some(name), json!({"iss": self.url}))
     }
 }

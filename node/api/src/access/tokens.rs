@@ -12,7 +12,7 @@ use jsonwebtoken::{
 };
 use serde_json::{Map, Value};
 
-use super::rights::Rights;
+use super::{rights::Rights, signatures};
 
 /// Maximum number of keys of an issuer.
 const KEYS_MAX: usize = 100;
@@ -157,6 +157,7 @@ pub(super) fn check_token(
     validation.set_audience(&rules.audience);
     validation.validate_nbf = true;
     validation.leeway = rules.leeway_s;
+    signatures::install();
     let read = decode::<Map<String, Value>>(token, key, &validation);
     let claims = read.map_err(|error| InvalidToken::Because(reason(error.kind())))?.claims;
     Ok(Bearer { subject: subject(&claims), rights: rights(&claims, rules) })

@@ -8,6 +8,7 @@ use axum::{
     http::{StatusCode, Uri},
     response::Response,
 };
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use cairn_ledger::ids::{Height, TransactionId};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -102,38 +103,9 @@ pub(super) async fn validators(State(api): ApiState) -> Json<Value> {
     let validators = api.query.validators_at(api.query.height().next());
     let validators = validators.validators().iter().map(|validator| {
         json!({
-            "public_key": {"type": "ed25519-base64", "value": base64(&validator.consensus_key.0)},
+            "public_key": {"type": "ed25519-base64", "value": BASE64_STANDARD.encode(validator.consensus_key.0)},
             "voting_power": validator.power,
         })
     });
     Json(validators.collect())
-}
-
-/// Standard alphabet with padding (RFC 4648 §4).
-fn base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let word = (0..3).fold(0, |word, at| word << 8 | u32::from(*chunk.get(at).unwrap_or(&0)));
-        for at in 0..4 {
-            let digit = ALPHABET[(word >> (18 - 6 * at) & 63) as usize];
-            text.push(if at <= chunk.len() { char::from(digit) } else { '=' });
-        }
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::base64;
-
-    #[test]
-    fn base64_is_that_of_rfc_4648() {
-        let table =
-            [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foobar", "Zm9vYmFy")];
-        for (bytes, text) in table {
-            assert_eq!(base64(bytes.as_bytes()), text);
-        }
-        assert_eq!(base64(&[0xfb, 0xff]), "+/8=");
-    }
 }

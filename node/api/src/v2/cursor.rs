@@ -5,6 +5,7 @@
 //! covers the chain and the query. It detects damaged cursors and those of other queries before
 //! anything is read; it does not authenticate them.
 
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use cairn_ledger::ids::{ChainId, Height};
 use sha2::{Digest, Sha256};
 
@@ -59,7 +60,7 @@ impl Cursor {
         let mut bytes = self.as_of.0.to_be_bytes().to_vec();
         bytes.extend(&self.mark);
         bytes.extend(of.seal(&bytes));
-        to_base64url(&bytes)
+        BASE64_URL_SAFE_NO_PAD.encode(bytes)
     }
 
     /// Parses a client's cursor.
@@ -68,7 +69,10 @@ impl Cursor {
     }
 
     fn open(text: &str, of: &CursorScope) -> Option<Self> {
-        let bytes = from_base64url(text)?;
+        if text.len() > TEXT_BYTES_MAX {
+            return None;
+        }
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
         let (content, seal) = bytes.split_last_chunk::<SEAL_BYTES>()?;
         if *seal != of.seal(content) {
             return None;
@@ -76,40 +80,6 @@ impl Cursor {
         let (as_of, mark) = content.split_first_chunk()?;
         Some(Self { as_of: Height(u64::from_be_bytes(*as_of)), mark: mark.to_vec() })
     }
-}
-
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
-/// RFC 4648 §5, without padding.
-fn to_base64url(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for chunk in bytes.chunks(3) {
-        let word = (0..3).fold(0, |word, at| word << 8 | u32::from(*chunk.get(at).unwrap_or(&0)));
-        for at in 0..=chunk.len() {
-            text.push(char::from(ALPHABET[(word >> (18 - 6 * at) & 63) as usize]));
-        }
-    }
-    text
-}
-
-/// Accepts only the canonical encoding that [`to_base64url`] returns.
-fn from_base64url(text: &str) -> Option<Vec<u8>> {
-    if text.len() > TEXT_BYTES_MAX {
-        return None;
-    }
-    let mut bytes = Vec::with_capacity(text.len() / 4 * 3 + 2);
-    let (mut word, mut bits) = (0_u32, 0);
-    for byte in text.bytes() {
-        let digit = ALPHABET.iter().position(|digit| *digit == byte)?;
-        word = word << 6 | u32::try_from(digit).ok()?;
-        bits += 6;
-        if bits >= 8 {
-            bits -= 8;
-            bytes.push((word >> bits & 0xFF) as u8);
-        }
-    }
-    // The remaining bits must be zeros, and fewer than a digit has.
-    (bits < 6 && word & ((1 << bits) - 1) == 0).then_some(bytes)
 }
 
 #[cfg(test)]
@@ -144,7 +114,7 @@ mod tests {
         let own = scope(1, "");
         let text = Cursor { as_of: Height(9), mark: b"a mark".to_vec() }.text(&own);
         for at in 0..text.len() {
-            for digit in ALPHABET.iter().map(|digit| char::from(*digit)).chain(['=', '+', 'é']) {
+            for digit in base64::alphabet::URL_SAFE.as_str().chars().chain(['=', '+', 'é']) {
                 let changed = format!("{}{digit}{}", &text[..at], &text[at + 1..]);
                 let read = Cursor::read(&changed, &own);
                 assert_eq!(read.is_ok(), changed == text, "{at} {digit}");
