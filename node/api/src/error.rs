@@ -173,7 +173,11 @@ impl From<StoreError> for ApiError {
             StoreError::Damaged { height } => Self::BlockDamaged(height),
             StoreError::Unreachable(why) => Self::StoreUnavailable(why),
             // These name files of the server.
-            StoreError::Io { .. } | StoreError::Corrupt { .. } | StoreError::Foreign(_) => {
+            StoreError::Io { .. }
+            | StoreError::Corrupt { .. }
+            | StoreError::InUse { .. }
+            | StoreError::FormatTooNew { .. }
+            | StoreError::Foreign(_) => {
                 log_new(&error.to_string());
                 Self::Internal(
                     "the store of this validator failed; its log has the reason".to_owned(),

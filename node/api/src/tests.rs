@@ -15,7 +15,7 @@ use super::*;
 use crate::{access::AccessSettings, testing::*};
 use cairn_mempool::{AdmissionMode, MempoolLimits};
 use cairn_store::{
-    Store as _,
+    StoreReader as _,
     testing::{Federation, Signed, create, key, transfer},
 };
 

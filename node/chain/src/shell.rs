@@ -326,7 +326,10 @@ impl From<StoreError> for Fatal {
     fn from(error: StoreError) -> Self {
         match &error {
             StoreError::Full { .. } => Self::DiskFull(error.to_string()),
-            StoreError::Io { .. } | StoreError::Foreign(_) => Self::Storage(error.to_string()),
+            StoreError::Io { .. }
+            | StoreError::InUse { .. }
+            | StoreError::FormatTooNew { .. }
+            | StoreError::Foreign(_) => Self::Storage(error.to_string()),
             StoreError::Corrupt { .. } | StoreError::Damaged { .. } => {
                 Self::Corrupt(error.to_string())
             }

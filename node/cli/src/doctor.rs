@@ -1,27 +1,22 @@
 //! `cairn doctor`: checks and repairs the files of a stopped validator.
 
-use std::{collections::BTreeMap, fmt::Debug, path::PathBuf, sync::Arc};
+mod wording;
+
+use std::path::PathBuf;
 
 use clap::Args;
-use parking_lot::Mutex;
 use serde_json::json;
-use tracing::{
-    Event, Level, Subscriber,
-    field::{Field, Visit},
-};
-use tracing_subscriber::{
-    Layer,
-    layer::{Context, SubscriberExt},
-    util::SubscriberInitExt,
-};
 
+use self::wording::Wording;
 use super::{
     Output,
     print::{self, Printed},
     validator_config,
 };
 use cairn_base::exit::Failure;
-use cairn_server::{Examined, config::Overrides, examine};
+use cairn_server::{
+    CannotStart, Examination, Examined, Finding, Problem, config::Overrides, examine,
+};
 
 /// Check everything that a validator keeps, which must not be running, and repair it
 #[derive(Debug, Args)]
@@ -44,21 +39,24 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
     let config = validator_config::load(&arguments.config, &arguments.overrides)?;
-    let findings = Findings::default();
-    // Fails only if there is a subscriber already.
-    let _ = tracing_subscriber::registry().with(findings.clone()).try_init();
-    let examined = examine(&config);
-    let findings = std::mem::take(&mut *findings.0.lock());
-    let printed = printed(&findings, examined.as_ref().ok());
-    let Err(failure) = examined else { return Ok(printed) };
+    let Examination { findings, outcome } = examine(&config);
+    let printed = printed(&findings, outcome.as_ref().ok());
+    let Err(reason) = outcome else { return Ok(printed) };
     print::out(&printed.text(output))?;
-    let is_running = failure.message.contains("in use by another process");
-    let advice = "a running validator repairs itself, and says so in /status";
-    Err(if is_running { failure.advise(advice) } else { failure })
+    Err(match reason {
+        CannotStart::InUse(failure) => {
+            failure.advise("a running validator repairs itself, and says so in /status")
+        }
+        CannotStart::Other(failure) => failure,
+    })
 }
 
-fn printed(findings: &[Finding], examined: Option<&Examined>) -> Printed {
-    let mut rows: Vec<_> = findings.iter().map(|it| ("repaired", it.to_string())).collect();
+fn printed(findings: &[Finding<Problem>], examined: Option<&Examined>) -> Printed {
+    let row = |finding: &Finding<Problem>| {
+        (if finding.is_repaired { "repaired" } else { "found" }, Wording::of(finding).to_string())
+    };
+    let mut rows: Vec<_> = findings.iter().map(row).collect();
+    let findings: Vec<_> = findings.iter().map(Wording::of).collect();
     let mut json = json!({ "can_start": examined.is_some(), "findings": findings });
     if let Some(Examined { height, damaged, absent, not_voting_because }) = examined {
         let votes =
@@ -74,39 +72,33 @@ fn printed(findings: &[Finding], examined: Option<&Examined>) -> Printed {
     Printed::fields(&rows, json)
 }
 
-/// A warning of the validator: what was damaged, and what was done.
-#[derive(Debug, Default, serde::Serialize)]
-struct Finding(BTreeMap<&'static str, String>);
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::ids::Height;
+    use cairn_server::StoreProblem::{DamagedBlock, UnusableIndex};
 
-impl std::fmt::Display for Finding {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.0.get("message").map_or("", String::as_str))?;
-        let fields = self.0.iter().filter(|(name, _)| **name != "message");
-        fields.into_iter().try_for_each(|(name, value)| write!(f, " {name}={value}"))
-    }
-}
+    use super::*;
 
-impl Visit for Finding {
-    fn record_str(&mut self, field: &Field, value: &str) {
-        self.0.insert(field.name(), value.to_owned());
-    }
-
-    fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        self.0.insert(field.name(), format!("{value:?}"));
-    }
-}
-
-/// Collects the warnings of the validator's own code.
-#[derive(Clone, Default)]
-struct Findings(Arc<Mutex<Vec<Finding>>>);
-
-impl<S: Subscriber> Layer<S> for Findings {
-    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-        let about = event.metadata();
-        if *about.level() <= Level::WARN && about.target().starts_with("cairn") {
-            let mut finding = Finding::default();
-            event.record(&mut finding);
-            self.0.lock().push(finding);
-        }
+    #[test]
+    fn only_a_complete_repair_is_called_repaired() {
+        let finding = |problem, is_repaired| Finding {
+            problem: Problem::Store(problem),
+            path: "data/index".into(),
+            cause: "unreadable".to_owned(),
+            is_repaired,
+        };
+        let findings = [finding(UnusableIndex, true), finding(DamagedBlock(Height(7)), false)];
+        let printed = printed(&findings, None);
+        assert_eq!(
+            printed.text(Output::Table),
+            "repaired  rebuilds the query index from the blocks path=data/index why=unreadable\n\
+             found     a stored block is damaged: it is fetched from a peer error=unreadable height=7\n"
+        );
+        let json: serde_json::Value = serde_json::from_str(&printed.text(Output::Json)).unwrap();
+        let message = "a stored block is damaged: it is fetched from a peer";
+        assert_eq!(
+            json["findings"][1],
+            json!({ "message": message, "error": "unreadable", "height": "7" })
+        );
     }
 }

@@ -2,7 +2,7 @@
 //! path.
 //!
 //! * [`schema`]: the document for a transaction; [`columns`]: which paths have a column.
-//! * [`feed`]: the thread that indexes blocks; [`mark`]: the position and the checksums of the
+//! * [`feed`]: the thread that indexes blocks; [`checkpoint`]: the position and the checksums of the
 //!   index on disk; [`scrub`]: the thread that compares them; [`merges`]: compares them before a merge.
 //! * [`conditions`]: translates filters to queries; [`first`]: finds the first documents in an
 //!   order.
@@ -11,13 +11,11 @@
 //! layout or chain, it is removed and rebuilt from the blocks. There is no [`Snapshot`] until the
 //! files of the index are checked and it contains all blocks that were stored at the start.
 
+mod checkpoint;
 mod columns;
 mod conditions;
 mod feed;
-#[cfg(test)]
-mod figures;
 mod first;
-mod mark;
 mod merges;
 mod schema;
 mod scrub;
@@ -45,22 +43,23 @@ use tantivy::{
 };
 use tokio::sync::watch;
 
+pub(super) use self::feed::Options;
 use self::{
     columns::Known,
     conditions::{Clauses, Lookup, Within, all_of},
-    feed::{Feed, Options},
+    feed::Feed,
     first::{First, Firsts},
     schema::{Fields, MAKES, WORD_BYTES_HASHED, pack, search_terms, unpack},
     scrub::Scrub,
 };
 use super::{
-    Collection, Matches, Rows, Selection, SortBy,
+    Collection, IndexProblem, Matches, Rows, Selection, SortBy,
     document::Transaction,
     order::{Order, Position},
     text::Wanted,
 };
 use cairn_query::At;
-use cairn_store::{Located, Store, StoreError};
+use cairn_store::{Findings, Located, StoreError, StoreReader};
 use cairn_telemetry::metrics::Metrics;
 
 const LOG_TARGET: &str = "cairn_node::search::index";
@@ -75,13 +74,13 @@ const IDS_MAX: usize = 64;
 
 /// The index of a store.
 pub(super) struct Index {
-    store: Arc<dyn Store>,
-    shared: Arc<Shared>,
+    store: Arc<dyn StoreReader>,
+    state: Arc<IndexState>,
     workers: Mutex<Vec<JoinHandle<()>>>,
 }
 
 /// The state that the indexing thread shares with the searches.
-struct Shared {
+struct IndexState {
     path: PathBuf,
     fields: Fields,
     /// `None` while the index is checked or built.
@@ -94,6 +93,7 @@ struct Shared {
     /// The number of callers that wait.
     waiting: watch::Sender<usize>,
     asked: watch::Sender<Asked>,
+    findings: Findings<IndexProblem>,
 }
 
 /// A request to the indexing thread.
@@ -105,7 +105,7 @@ enum Asked {
     Stop,
 }
 
-impl Shared {
+impl IndexState {
     fn is_shown(&self) -> bool {
         self.snapshot.read().is_some()
     }
@@ -127,6 +127,7 @@ impl Shared {
             tracing::warn!(
                 target: LOG_TARGET, path = %path.display(), why, "the search index is damaged"
             );
+            self.findings.add(IndexProblem::DamagedFile, path, why);
         }
     }
 
@@ -161,19 +162,12 @@ pub(super) struct Found {
 impl Index {
     pub(super) fn open(
         directory: &Path,
-        store: Arc<dyn Store>,
-        metrics: Arc<Metrics>,
-    ) -> Result<Self, StoreError> {
-        Self::open_with(directory, store, metrics, Options::default())
-    }
-
-    fn open_with(
-        directory: &Path,
-        store: Arc<dyn Store>,
+        store: Arc<dyn StoreReader>,
         metrics: Arc<Metrics>,
         options: Options,
+        findings: Findings<IndexProblem>,
     ) -> Result<Self, StoreError> {
-        let shared = Arc::new(Shared {
+        let state = Arc::new(IndexState {
             path: directory.to_owned(),
             fields: Fields::new(),
             snapshot: RwLock::new(None),
@@ -181,10 +175,11 @@ impl Index {
             read: RwLock::new(None),
             waiting: watch::Sender::new(0),
             asked: watch::Sender::new(Asked::Follow),
+            findings,
         });
-        let index = Self { store, shared, workers: Mutex::default() };
-        let (shared, store) = (Arc::clone(&index.shared), Arc::clone(&index.store));
-        let feed = Feed::new(shared, store, metrics, options);
+        let index = Self { store, state, workers: Mutex::default() };
+        let (state, store) = (Arc::clone(&index.state), Arc::clone(&index.store));
+        let feed = Feed::new(state, store, metrics, options);
         index.run("search", feed.map_err(|source| index.not_started(source))?, Feed::run)?;
         Ok(index)
     }
@@ -197,34 +192,34 @@ impl Index {
     }
 
     fn not_started(&self, source: std::io::Error) -> StoreError {
-        let path = self.shared.path.display().to_string();
+        let path = self.state.path.display().to_string();
         StoreError::Io { doing: "starting a thread for", path, source }
     }
 
     /// Compares all files with their checksums, once in each period from now on.
     pub(super) fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
-        let (shared, store) = (Arc::clone(&self.shared), Arc::clone(&self.store));
-        self.run("search scrub", Scrub { shared, store, period }, Scrub::run)
+        let (state, store) = (Arc::clone(&self.state), Arc::clone(&self.store));
+        self.run("search scrub", Scrub { state, store, period }, Scrub::run)
     }
 
     pub(super) fn heights(&self) -> watch::Receiver<Height> {
-        self.shared.heights.subscribe()
+        self.state.heights.subscribe()
     }
 
     /// The last block that was read, if that is known.
     pub(super) fn has_read(&self) -> Option<Height> {
-        *self.shared.read.read()
+        *self.state.read.read()
     }
 
     /// Registers a caller that waits for new blocks.
     pub(super) fn wait(&self) -> Waiting {
-        self.shared.waiting.send_modify(|waiting| *waiting += 1);
-        Waiting(self.shared.waiting.clone())
+        self.state.waiting.send_modify(|waiting| *waiting += 1);
+        Waiting(self.state.waiting.clone())
     }
 
     /// The snapshot for a search.
     pub(super) fn snapshot(&self) -> Result<Arc<Snapshot>, StoreError> {
-        self.shared.snapshot.read().clone().ok_or_else(|| {
+        self.state.snapshot.read().clone().ok_or_else(|| {
             StoreError::Unreachable(match self.has_read() {
                 None => "its search index is being checked".to_owned(),
                 Some(height) => {
@@ -236,7 +231,7 @@ impl Index {
     }
 
     pub(super) fn stop(&self) {
-        self.shared.asked.send_replace(Asked::Stop);
+        self.state.asked.send_replace(Asked::Stop);
         for worker in self.workers.lock().drain(..) {
             worker.thread().unpark();
             // A panic of the thread was printed when it happened.
@@ -254,8 +249,8 @@ impl Index {
             Ok(Err(error)) => error.to_string(),
             Err(_) => "it panicked".to_owned(),
         };
-        if self.shared.ask_to_check() {
-            let path = self.shared.path.display();
+        if self.state.ask_to_check() {
+            let path = self.state.path.display();
             tracing::warn!(
                 target: LOG_TARGET, %path, error,
                 "a search could not read its index, which is checked now"
@@ -310,7 +305,7 @@ impl Index {
         wanted: &Wanted,
         most: usize,
     ) -> tantivy::Result<(Vec<Place>, bool)> {
-        let field = self.shared.fields.words(collection);
+        let field = self.state.fields.words(collection);
         let has = |word: &String, option| -> Box<dyn Query> {
             let term = |term: String| -> Box<dyn Query> {
                 Box::new(TermQuery::new(Term::from_field_text(field, &term), option))
@@ -430,7 +425,7 @@ impl Index {
 
     fn lookup<'s>(&'s self, snapshot: &'s Snapshot) -> Lookup<'s> {
         let Snapshot { searcher, columns, height: _ } = snapshot;
-        Lookup { fields: &self.shared.fields, columns, searcher }
+        Lookup { fields: &self.state.fields, columns, searcher }
     }
 
     fn last_place(&self, snapshot: &Snapshot, selection: &Selection) -> u64 {

@@ -15,7 +15,7 @@ use cairn_ledger::{
 use tokio::sync::watch;
 
 use cairn_query::At;
-use cairn_store::{Store, StoreError};
+use cairn_store::{Findings, StoreError, StoreReader};
 use cairn_telemetry::metrics::Metrics;
 
 mod document;
@@ -171,9 +171,20 @@ pub enum SearchError {
     TooMuch(String),
 }
 
+/// What was wrong with the search index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IndexProblem {
+    /// It could not be opened, and is built again.
+    Unusable,
+    /// A file of the open index does not match its checksum.
+    DamagedFile,
+    /// A block could not be added, which is tried again.
+    IndexingFailed,
+}
+
 /// Searches for assets, metadata and outputs.
 pub struct Search {
-    store: Arc<dyn Store>,
+    store: Arc<dyn StoreReader>,
     /// Without an index, every search reads all blocks.
     index: Option<index::Index>,
 }
@@ -186,7 +197,7 @@ impl std::fmt::Debug for Search {
 
 impl Search {
     /// Searches without an index, by reading all blocks. This is correct and slow.
-    pub fn over(store: Arc<dyn Store>) -> Self {
+    pub fn over(store: Arc<dyn StoreReader>) -> Self {
         Self { store, index: None }
     }
 
@@ -198,10 +209,25 @@ impl Search {
     /// When the thread cannot be started.
     pub fn open(
         directory: &FilePath,
-        store: Arc<dyn Store>,
+        store: Arc<dyn StoreReader>,
         metrics: Arc<Metrics>,
     ) -> Result<Self, StoreError> {
-        let index = index::Index::open(directory, Arc::clone(&store), metrics)?;
+        Self::open_recording(directory, store, metrics, &Findings::ignored())
+    }
+
+    /// Like [`Search::open`], and adds to `findings` what is wrong with the index.
+    ///
+    /// # Errors
+    /// When the thread cannot be started.
+    pub fn open_recording(
+        directory: &FilePath,
+        store: Arc<dyn StoreReader>,
+        metrics: Arc<Metrics>,
+        findings: &Findings<IndexProblem>,
+    ) -> Result<Self, StoreError> {
+        let options = index::Options::default();
+        let index =
+            index::Index::open(directory, Arc::clone(&store), metrics, options, findings.clone())?;
         Ok(Self { store, index: Some(index) })
     }
 
@@ -239,15 +265,15 @@ impl Search {
     }
 
     /// Waits until answers are complete up to a height. Returns false if that takes longer than
-    /// `patience`.
-    pub async fn reaches(&self, height: Height, patience: Duration) -> bool {
+    /// `timeout`.
+    pub async fn reaches(&self, height: Height, timeout: Duration) -> bool {
         let mut heights = self.heights();
         if *heights.borrow() >= height {
             return true;
         }
         let _waiting = self.wait();
         let reached = heights.wait_for(|complete| *complete >= height);
-        matches!(tokio::time::timeout(patience, reached).await, Ok(Ok(_)))
+        matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_)))
     }
 
     /// Up to `most` transactions whose asset or metadata contains the words, found and scored like

@@ -20,11 +20,11 @@ use super::{
     order::{Order, Position},
     text::Wanted,
 };
-use cairn_store::{Store, StoreError};
+use cairn_store::{StoreError, StoreReader};
 
 /// Calls a function for every committed transaction up to a height, in the order of the chain.
 fn each(
-    store: &dyn Store,
+    store: &dyn StoreReader,
     to: Height,
     mut call: impl FnMut(Place, &Arc<[u8]>),
 ) -> Result<(), StoreError> {
@@ -41,7 +41,7 @@ fn each(
 
 /// Finds transactions that contain the words, the best first.
 pub(super) fn text(
-    store: &dyn Store,
+    store: &dyn StoreReader,
     to: Height,
     collection: Collection,
     words: &str,
@@ -62,7 +62,7 @@ pub(super) fn text(
 
 /// A page of rows.
 pub(super) fn select(
-    store: &dyn Store,
+    store: &dyn StoreReader,
     to: Height,
     selection: &Selection,
 ) -> Result<Page, SearchError> {

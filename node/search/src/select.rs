@@ -19,7 +19,7 @@ use super::{
     order::{Order, Position},
 };
 use cairn_query::At;
-use cairn_store::{Located, Spent, Store, StoreError};
+use cairn_store::{Located, Spent, StoreError, StoreReader};
 
 /// Maximum number of transactions that are read for one page.
 pub(super) const EXAMINED_MAX: usize = 20_000;
@@ -33,7 +33,7 @@ pub(super) type Placed = (Position, Row);
 
 /// A page of rows.
 pub(super) fn page(
-    store: &dyn Store,
+    store: &dyn StoreReader,
     index: &Index,
     selection: &Selection,
 ) -> Result<At<Page>, SearchError> {
@@ -79,7 +79,7 @@ pub(super) fn page(
 
 /// Reads transactions, and selects their rows.
 pub(super) struct Reading<'s> {
-    pub(super) store: &'s dyn Store,
+    pub(super) store: &'s dyn StoreReader,
     pub(super) selection: &'s Selection,
     pub(super) order: Order<'s>,
     pub(super) after: Option<Position>,

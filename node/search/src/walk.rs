@@ -8,7 +8,7 @@ use cairn_ledger::{
     ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads},
 };
-use cairn_store::{Located, Spent, StoreError, Stretch};
+use cairn_store::{AssetRange, Located, Spent, StoreError};
 
 use super::{
     SearchError,
@@ -118,8 +118,8 @@ impl Reading<'_> {
         let mut after = self.after.as_ref().map(|after| beside(after.place, newest_first));
         let (mut rows, mut seen) = (Vec::new(), 0);
         loop {
-            let stretch = Stretch { to: self.as_of, newest_first, after, most: PART };
-            let places = self.store.transactions_along(&asset, &stretch)?;
+            let range = AssetRange { to: self.as_of, newest_first, after, most: PART };
+            let places = self.store.transactions_along(&asset, &range)?;
             seen += places.len();
             let end = places.last().filter(|_| places.len() == PART).copied();
             self.take(places.into_iter().map(|place| (place, None)).collect(), &mut rows)?;

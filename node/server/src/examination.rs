@@ -1,17 +1,68 @@
 //! Checks everything that a stopped validator keeps, and repairs it as its next start would, without a
 //! connection to anybody.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
-use cairn_store::embedded::Embedded;
+use cairn_search::{IndexProblem, Search};
+use cairn_store::{Finding, Findings, Snapshots, StoreError};
 
-use super::{OpenedNode, founding, log::raft_of, open_search, store_failure};
+use super::{OpenedNode, founding, log::raft_of, store_failure};
 use crate::config::{Config, OrderKind};
 use cairn_base::exit::{ExitCode, Failure};
 
-const LOG_TARGET: &str = "cairn_node::node::examination";
+/// The result of [`examine`].
+pub struct Examination {
+    /// What was wrong: in the store, the search index, the ordered log and the signing state, in this order.
+    pub findings: Vec<Finding<Problem>>,
+    /// The state of the validator after the repairs.
+    pub outcome: Result<Examined, CannotStart>,
+}
+
+/// What was wrong with a part of a validator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Problem {
+    /// With the store.
+    Store(cairn_store::Problem),
+    /// With the search index.
+    Search(IndexProblem),
+    /// The ordered log cannot be read. It is set aside, and the next start fetches it.
+    DamagedOrderedLog,
+    /// The validator may not sign.
+    CannotSign,
+}
+
+/// Why a validator cannot start.
+#[derive(Debug)]
+pub enum CannotStart {
+    /// Another process has locked its data directory.
+    InUse(Failure),
+    /// Any other reason.
+    Other(Failure),
+}
+
+impl From<StoreError> for CannotStart {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::InUse { .. } => Self::InUse(store_failure(error)),
+            _ => Self::Other(store_failure(error)),
+        }
+    }
+}
+
+impl From<Failure> for CannotStart {
+    fn from(failure: Failure) -> Self {
+        Self::Other(failure)
+    }
+}
+
+impl From<CannotStart> for Failure {
+    fn from(reason: CannotStart) -> Self {
+        let (CannotStart::InUse(failure) | CannotStart::Other(failure)) = reason;
+        failure
+    }
+}
 
 /// The state of a validator that could start now.
 pub struct Examined {
@@ -25,20 +76,34 @@ pub struct Examined {
     pub not_voting_because: Option<String>,
 }
 
-/// Reads and repairs everything. What was damaged, and what was done about it, is logged as warnings.
-///
-/// # Errors
-/// Why the validator cannot start.
-pub fn examine(config: &Config) -> Result<Examined, Failure> {
+/// The findings of each part.
+struct Found {
+    store: Findings,
+    search: Findings<IndexProblem>,
+    others: Findings<Problem>,
+}
+
+/// Reads everything, and repairs what needs no other validator.
+pub fn examine(config: &Config) -> Examination {
+    let (store, search, others) =
+        (Findings::recorded(), Findings::recorded(), Findings::recorded());
+    let found = Found { store, search, others };
+    let outcome = check(config, &found);
+    let store = found.store.take().into_iter().map(|it| it.map(Problem::Store));
+    let search = found.search.take().into_iter().map(|it| it.map(Problem::Search));
+    Examination { findings: store.chain(search).chain(found.others.take()).collect(), outcome }
+}
+
+fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     if !founding::has_chain(&config.data) {
         let data = config.data.display();
-        return Err(Failure::new(ExitCode::DataDirectory, format!("{data} holds no ledger")));
+        return Err(Failure::new(ExitCode::DataDirectory, format!("{data} holds no ledger")).into());
     }
     let runtime = tokio::runtime::Runtime::new().map_err(Failure::general)?;
     let _within = runtime.enter();
-    let opened = OpenedNode::open(config, None)?;
+    let opened = OpenedNode::open(config, None, &found.store)?;
     let store = &opened.store;
-    store.scrub().map_err(store_failure)?;
+    store.scrub()?;
     let (height, damaged) = (store.tip().0.height, store.damaged());
     if opened.history.era().set.validators().len() == 1 && !damaged.is_empty() {
         let blocks: Vec<_> = damaged.iter().take(10).map(ToString::to_string).collect();
@@ -46,9 +111,10 @@ pub fn examine(config: &Config) -> Result<Examined, Failure> {
             "blocks {} are damaged, and no other validator has them: put the files back from a backup",
             blocks.join(", ")
         );
-        return Err(Failure::new(ExitCode::Corrupt, why));
+        return Err(Failure::new(ExitCode::Corrupt, why).into());
     }
-    let search = open_search(config, store, &opened.http.api.metrics)?;
+    let (directory, metrics) = (config.data.join("search"), Arc::clone(&opened.http.api.metrics));
+    let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
     // A missing block delays the search index, but not the check of its files.
     let has_all = damaged.is_empty() && store.incomplete_because().is_none();
     while search.nearly().is_none() || search.height().is_err() && has_all {
@@ -57,18 +123,18 @@ pub fn examine(config: &Config) -> Result<Examined, Failure> {
     search.stop();
     if config.order == OrderKind::Raft {
         let (name, chain) = raft_of(&opened.history);
-        let repaired = raft::repair(&config.data.join(name), chain);
+        let directory = config.data.join(name);
+        let repaired = raft::repair(&directory, chain);
         let repaired = repaired.map_err(|error| Failure::new(ExitCode::StorageFailed, error))?;
         if let Some(why) = repaired {
-            tracing::warn!(
-                target: LOG_TARGET,
-                why,
-                "the ordered log is damaged: the next start fetches it from the others"
-            );
+            found.others.add(Problem::DamagedOrderedLog, directory, why);
         }
     }
     let not_voting_because = opened.signing(config)?.not_because;
+    if let Some(why) = &not_voting_because {
+        found.others.add(Problem::CannotSign, &config.data, why);
+    }
     store.stop();
-    let absent = store.embedded().map_or(0, Embedded::absent_count);
+    let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because })
 }

@@ -20,8 +20,8 @@ pub fn store_failure(error: StoreError) -> Failure {
         StoreError::Full { .. } => ExitCode::DiskFull,
         StoreError::Io { .. } => ExitCode::StorageFailed,
         StoreError::Corrupt { .. } | StoreError::Damaged { .. } => ExitCode::Corrupt,
-        StoreError::Foreign(text) if text.contains("FORMAT_TOO_NEW") => ExitCode::FormatTooNew,
-        StoreError::Foreign(_) => ExitCode::DataDirectory,
+        StoreError::FormatTooNew { .. } => ExitCode::FormatTooNew,
+        StoreError::InUse { .. } | StoreError::Foreign(_) => ExitCode::DataDirectory,
         StoreError::Unreachable(_) => ExitCode::StorageFailed,
     };
     Failure::new(code, error)

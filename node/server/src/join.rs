@@ -30,7 +30,7 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 use cairn_mesh::{AskError, Mesh, Peer, PeerEvent};
-use cairn_store::{StoreError, embedded::Embedded};
+use cairn_store::{Snapshots, StoreError};
 use futures_util::{
     StreamExt,
     future::join_all,
@@ -103,11 +103,11 @@ impl EraOpener {
     ) -> Option<AbortHandle> {
         let least = self.config.snapshot_min_outputs?;
         let attempts = Arc::clone(&self.join_attempts);
-        self.store.embedded().filter(|_| !attempts.has_joined.load(Ordering::Relaxed))?;
+        self.store.snapshots().filter(|_| !attempts.has_joined.load(Ordering::Relaxed))?;
         may_fetch.send_replace(attempts.has_waited.load(Ordering::Relaxed));
         let store = Arc::clone(&self.store);
         let is_worthwhile = move |offer: &Offer| {
-            let own = store.embedded().map_or(u64::MAX, Embedded::output_count);
+            let own = store.snapshots().map_or(u64::MAX, Snapshots::output_count);
             let is_ahead = offer.height > store.tip().0.height.next();
             is_ahead && offer.outputs >= least && offer.outputs / LARGER_BY > own
         };
@@ -165,8 +165,8 @@ impl EraOpener {
         let (sender, mut receiver) = mpsc::channel(SHARDS_AT_ONCE);
         let store = Arc::clone(&self.store);
         let installed = spawn_blocking(move || {
-            let store = store.embedded().expect("no other store asks for a snapshot");
-            store.install(&last, next.state_root, iter::from_fn(|| receiver.blocking_recv()))
+            let store = store.snapshots().expect("no other store asks for a snapshot");
+            store.install(&last, next.state_root, &mut iter::from_fn(|| receiver.blocking_recv()))
         });
         let sources = Sources::new(&*known.mesh, &known.history.era().set, height);
         let shards = stream::iter(0..=u8::MAX).map(|shard| sources.shard(shard));

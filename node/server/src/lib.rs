@@ -26,7 +26,7 @@ use cairn_mempool::Mempool;
 use cairn_mesh::Peer;
 use cairn_query::{Query, streams::StreamLimits};
 use cairn_search::Search;
-use cairn_store::{DamagedBlocks, Located, Store, StoreError, embedded::Embedded};
+use cairn_store::{DamagedBlocks, Findings, Located, Store, StoreError, embedded::Embedded};
 use cairn_telemetry::{metrics::Metrics, traces::Traces};
 
 mod branch_check;
@@ -56,9 +56,11 @@ mod volume;
 mod voting;
 
 pub use cairn_history::History;
+pub use cairn_search::IndexProblem;
+pub use cairn_store::{Finding, Problem as StoreProblem};
 pub use elections::{RunningMembers, power_advice};
 use era::{Era, EraOpener, Peers};
-pub use examination::{Examined, examine};
+pub use examination::{CannotStart, Examination, Examined, Problem, examine};
 pub use failures::store_failure;
 use failures::{fatal_failure, unmade};
 use founding::{FoundedNode, ShutdownSignal};
@@ -113,7 +115,8 @@ async fn live(config: Config, founded: Option<FoundedNode>) -> Result<(), Failur
         }
         None => (None, None, None, None),
     };
-    let opened = tokio::task::block_in_place(|| OpenedNode::open(&config, http))?;
+    let opened =
+        tokio::task::block_in_place(|| OpenedNode::open(&config, http, &Findings::ignored()))?;
     // Before the signing state, which opening changes: a busy port must change no file. After the
     // store: a second process on one directory should report that, and not its ports.
     let listeners = Listeners::take(&config, admin)?;
@@ -167,7 +170,11 @@ struct OpenedNode {
 }
 
 impl OpenedNode {
-    fn open(config: &Config, http: Option<HttpServices>) -> Result<Self, Failure> {
+    fn open(
+        config: &Config,
+        http: Option<HttpServices>,
+        findings: &Findings,
+    ) -> Result<Self, CannotStart> {
         fork::check_none_recorded(&config.data)?;
         let genesis = Arc::new(genesis_of(config)?);
         if config.create_keys {
@@ -193,7 +200,7 @@ impl OpenedNode {
             1 if !was_changed => DamagedBlocks::Refuse,
             _ => DamagedBlocks::Fetch,
         };
-        let store = store(config, &genesis, tikv.as_ref(), &http.api.metrics, damaged)?;
+        let store = store(config, &genesis, tikv.as_ref(), &http.api.metrics, damaged, findings)?;
         if config.create_keys {
             founding::pin(config, &genesis)?;
         }
@@ -223,7 +230,14 @@ pub fn open_store(config: &Config, genesis: &Arc<Genesis>) -> Result<Arc<dyn Sto
         Some(cluster) => Some(Tikv::open(cluster, genesis.chain(), &metrics)?),
         None => None,
     };
-    store(config, genesis, tikv.as_ref(), &metrics, DamagedBlocks::Refuse)
+    Ok(store(
+        config,
+        genesis,
+        tikv.as_ref(),
+        &metrics,
+        DamagedBlocks::Refuse,
+        &Findings::ignored(),
+    )?)
 }
 
 fn store(
@@ -232,19 +246,22 @@ fn store(
     tikv: Option<&Tikv>,
     metrics: &Metrics,
     damaged: DamagedBlocks,
-) -> Result<Arc<dyn Store>, Failure> {
+    findings: &Findings,
+) -> Result<Arc<dyn Store>, CannotStart> {
     if let (StoreKind::Tikv, Some(tikv)) = (config.store, tikv) {
-        return tikv.store(&config.data, genesis, &config.name);
+        return tikv.store(&config.data, genesis, &config.name, findings);
     }
-    let opened = Embedded::open(&config.data, Arc::clone(genesis), damaged).map_err(|error| {
+    let opened = Embedded::open_recording(&config.data, Arc::clone(genesis), damaged, findings);
+    let opened = opened.map_err(|error| {
         let alone = genesis.validators().len() == 1;
-        let is_damaged = matches!(error, StoreError::Corrupt { .. });
-        let failure = store_failure(error);
         let advice = match alone {
             true => "no other validator has the blocks of this chain: put the file back from a backup, or make a new data directory of an exported ledger with `cairn import`",
             false => "start the validator: it fetches what is damaged from the others",
         };
-        if is_damaged { failure.advise(advice) } else { failure }
+        match error {
+StoreError::Corrupt { .. } => CannotStart::Other(store_failure(error).advise(advice)),
+_ => error.into(),
+}
     })?;
     opened.count_snapshots(metrics.snapshot.clone());
     Ok(Arc::new(opened))

@@ -10,7 +10,7 @@ use cairn_ledger::{
 };
 use cairn_tikv::{CallError, Called, ClaimError, Client, Settings, Space, TlsFiles};
 
-use super::store_failure;
+use super::CannotStart;
 use crate::config::TikvConfig;
 use cairn_base::clock::Stopwatch;
 use cairn_base::exit::{ExitCode, Failure};
@@ -20,7 +20,7 @@ use cairn_order::{
     forward::Transport,
     tikv::{Tikv as TikvOrder, TikvConfig as OrderConfig},
 };
-use cairn_store::{Store, StoreError, tikv::TikvStore};
+use cairn_store::{Findings, Store, StoreError, tikv::TikvStore};
 use cairn_telemetry::metrics::Metrics;
 
 const LOG_TARGET: &str = "cairn_node::node::tikv";
@@ -88,11 +88,18 @@ impl Tikv {
         directory: &Path,
         genesis: &Arc<Genesis>,
         validator: &str,
-    ) -> Result<Arc<dyn Store>, Failure> {
+        findings: &Findings,
+    ) -> Result<Arc<dyn Store>, CannotStart> {
         let (started, mut said) = (Stopwatch::start(), false);
         loop {
             let space = self.space.clone();
-            match TikvStore::open(space, directory, Arc::clone(genesis), validator) {
+            match TikvStore::open_recording(
+                space,
+                directory,
+                Arc::clone(genesis),
+                validator,
+                findings,
+            ) {
                 Ok(store) => return Ok(Arc::new(store)),
                 Err(StoreError::Unreachable(why)) if started.elapsed() < PATIENCE => {
                     if !std::mem::replace(&mut said, true) {
@@ -101,7 +108,7 @@ impl Tikv {
                     // What is known to be away answers at once.
                     std::thread::sleep(PAUSE);
                 }
-                Err(error) => return Err(store_failure(error)),
+                Err(error) => return Err(error.into()),
             }
         }
     }

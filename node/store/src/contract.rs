@@ -19,7 +19,7 @@ use cairn_ledger::{
     state::{Changes, StateHash},
 };
 
-use super::{Located, Spent, Store, Stretch};
+use super::{AssetRange, Located, Spent, Store};
 use crate::testing::{Federation, Signed, create, create_once, key, transfer};
 
 /// Opens the same store again after it was stopped.
@@ -176,7 +176,7 @@ impl Scenario {
         assert_eq!(store.transactions_of(&self.first.id, 2).unwrap(), places[..2]);
         assert_eq!(store.transactions_of(&self.first.id, 0).unwrap(), []);
         assert_eq!(store.transactions_of(&self.second.id, 9).unwrap(), [place(1, 1)]);
-        self.check_stretches(store, &places);
+        self.check_ranges(store, &places);
         // The places of transfers and refused transactions are no assets.
         assert_eq!(store.transactions_of(&self.split.id, 9).unwrap(), []);
         assert_eq!(store.last_transaction_of(&self.first.id).unwrap(), Some(place(4, 1)));
@@ -184,8 +184,8 @@ impl Scenario {
         assert_eq!(store.last_transaction_of(&self.split.id).unwrap(), None);
     }
 
-    /// Checks that every stretch of an asset's transactions equals the filtered list of all.
-    fn check_stretches(&self, store: &dyn Store, places: &[Place]) {
+    /// Checks that every range of an asset's transactions equals the filtered list of all.
+    fn check_ranges(&self, store: &dyn Store, places: &[Place]) {
         let order = |place: &Place| (place.height, place.index);
         let afters = places.iter().copied().map(Some).chain([None, Some(place(2, 7))]);
         for after in afters {
@@ -202,9 +202,9 @@ impl Scenario {
                     expected.retain(|it| after.is_none_or(|after| order(it) > order(&after)));
                 }
                 expected.truncate(most);
-                let stretch = Stretch { to: Height(to), newest_first, after, most };
-                let found = store.transactions_along(&self.first.id, &stretch).unwrap();
-                assert_eq!(found, expected, "{stretch:?}");
+                let range = AssetRange { to: Height(to), newest_first, after, most };
+                let found = store.transactions_along(&self.first.id, &range).unwrap();
+                assert_eq!(found, expected, "{range:?}");
             }
         }
     }

@@ -11,7 +11,7 @@ use cairn_ledger::{block::Header, genesis::Genesis, ids::ChainId, protocol::Prot
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 
-use super::StoreError;
+use super::{Findings, Problem, StoreError};
 
 /// The newest format that this version reads. A directory has format 1 until its chain is upgraded,
 /// and then the number of the protocol.
@@ -43,6 +43,14 @@ pub(super) fn io_error<'a>(
 /// The error for unexpected data at the offset `at`.
 pub(super) fn corrupt(path: &Path, at: u64, what: impl Into<String>) -> StoreError {
     StoreError::Corrupt { path: path.display().to_string(), at, what: what.into() }
+}
+
+/// The file that an error of damaged data names, or else the directory.
+pub(super) fn damaged_path<'a>(error: &'a StoreError, directory: &'a Path) -> &'a Path {
+    match error {
+        StoreError::Corrupt { path, .. } => Path::new(path),
+        _ => directory,
+    }
 }
 
 /// Syncs a directory, which makes the names of its files durable.
@@ -106,10 +114,11 @@ impl Directory {
     pub(super) fn claim(
         path: &Path,
         chain: ChainId,
+        findings: &Findings,
         is_of_chain: impl Fn(&Path) -> Result<Option<bool>, StoreError>,
     ) -> Result<Self, StoreError> {
         let directory = Self::hold(path)?;
-        directory.check_label(chain, is_of_chain)?;
+        directory.check_label(chain, findings, is_of_chain)?;
         Ok(directory)
     }
 
@@ -125,12 +134,16 @@ impl Directory {
             .map_err(io_error("opening", &lock_path))?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|errno| {
             if errno == rustix::io::Errno::WOULDBLOCK {
-                StoreError::Foreign(format!("{} is in use by another process", path.display()))
+                StoreError::InUse { path: path.display().to_string() }
             } else {
                 io_error("locking", &lock_path)(errno.into())
             }
         })?;
         Ok(Self { path: path.to_owned(), format: Mutex::new(1), _lock: lock })
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
     }
 
     /// The path of a file or directory in it.
@@ -141,6 +154,7 @@ impl Directory {
     fn check_label(
         &self,
         chain: ChainId,
+        findings: &Findings,
         is_of_chain: impl Fn(&Path) -> Result<Option<bool>, StoreError>,
     ) -> Result<(), StoreError> {
         let path = self.join("store.json");
@@ -154,12 +168,8 @@ impl Directory {
         if let Some(Ok(label)) = &label
             && label.format > FORMAT
         {
-            return Err(StoreError::Foreign(format!(
-                "FORMAT_TOO_NEW: {} has format {}, this version reads up to {FORMAT}; \
-                 run the version that wrote it",
-                path.display(),
-                label.format
-            )));
+            let (path, found) = (path.display().to_string(), label.format);
+            return Err(StoreError::FormatTooNew { path, found, supported: FORMAT });
         }
         if let Some(Ok(label)) = &label
             && label.chain == Some(chain)
@@ -186,8 +196,11 @@ impl Directory {
         if text.is_some() {
             let aside = set_aside(&path)?;
             tracing::warn!(target: "cairn_node::store::files", path = %aside.display(), "a damaged label was renamed and written again");
+            findings.add(Problem::DamagedLabel, aside, "");
         }
-        self.write_label(1, chain)
+        self.write_label(1, chain)?;
+        findings.mark_repaired(Problem::DamagedLabel);
+        Ok(())
     }
 
     fn write_label(&self, format: u32, chain: ChainId) -> Result<(), StoreError> {

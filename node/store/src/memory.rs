@@ -15,7 +15,10 @@ use cairn_ledger::{
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
-use super::{Located, Spent, Store, StoreError, Stretch, owners, rows::Rows, whole_blocks};
+use super::{
+    AssetRange, Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter, owners,
+    rows::Rows, whole_blocks,
+};
 
 /// Blocks and state in maps.
 #[derive(Debug)]
@@ -92,7 +95,7 @@ impl Tables {
     }
 }
 
-impl Store for MemoryStore {
+impl StoreReader for MemoryStore {
     fn tip(&self) -> (Tip, StateHash) {
         let tables = self.tables.read();
         (tables.tip.clone(), tables.state.clone())
@@ -112,24 +115,6 @@ impl Store for MemoryStore {
         })
     }
 
-    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        let rows = Rows::of(block, changes);
-        let mut tables = self.tables.write();
-        super::assert_next(&tables.tip, block);
-        tables.apply(rows);
-        assert_eq!(
-            tables.unspent.len() as u64,
-            changes.state.rows(),
-            "changes and their state hash count the same outputs"
-        );
-        tables.tip = Tip::after(&block.header, changes.state.root());
-        tables.state = changes.state.clone();
-        tables.blocks.push(Arc::clone(block));
-        drop(tables);
-        self.tips.send_replace(block.header.height);
-        Ok(())
-    }
-
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         let tables = self.tables.read();
         let index = height.0.checked_sub(1).and_then(|index| usize::try_from(index).ok());
@@ -145,11 +130,11 @@ impl Store for MemoryStore {
     fn transactions_along(
         &self,
         asset: &TransactionId,
-        stretch: &Stretch,
+        range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
         let tables = self.tables.read();
         let places = tables.assets.get(asset).into_iter().flatten().copied();
-        stretch.select(places.map(Ok))
+        range.select(places.map(Ok))
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
@@ -185,7 +170,31 @@ impl Store for MemoryStore {
         let within = outputs.filter(|(height, _)| heights.contains(height)).map(Ok);
         if newest_first { whole_blocks(within.rev(), least) } else { whole_blocks(within, least) }
     }
+}
 
+impl StoreWriter for MemoryStore {
+    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
+        let rows = Rows::of(block, changes);
+        let mut tables = self.tables.write();
+        super::assert_next(&tables.tip, block);
+        tables.apply(rows);
+        assert_eq!(
+            tables.unspent.len() as u64,
+            changes.state.rows(),
+            "changes and their state hash count the same outputs"
+        );
+        tables.tip = Tip::after(&block.header, changes.state.root());
+        tables.state = changes.state.clone();
+        tables.blocks.push(Arc::clone(block));
+        drop(tables);
+        self.tips.send_replace(block.header.height);
+        Ok(())
+    }
+}
+
+impl Maintenance for MemoryStore {}
+
+impl Store for MemoryStore {
     fn stop(&self) {}
 }
 

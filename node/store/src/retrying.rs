@@ -14,7 +14,10 @@ use cairn_ledger::{
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
 
-use super::{DamageCounts, Located, Spent, Store, StoreError, Stretch};
+use super::{
+    AssetRange, DamageCounts, Located, Maintenance, Spent, Store, StoreError, StoreReader,
+    StoreWriter,
+};
 
 /// The interval between attempts.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -64,7 +67,7 @@ impl RetryingStore {
     }
 }
 
-impl Store for RetryingStore {
+impl StoreReader for RetryingStore {
     fn tip(&self) -> (Tip, StateHash) {
         self.store.tip()
     }
@@ -75,14 +78,6 @@ impl Store for RetryingStore {
 
     fn view(&self, reads: &Reads) -> Result<View, StoreError> {
         self.wait("reading the state", || self.store.view(reads))
-    }
-
-    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        self.wait("storing a block", || self.store.commit(block, changes))
-    }
-
-    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
-        self.store.require(protocol)
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
@@ -108,9 +103,9 @@ impl Store for RetryingStore {
     fn transactions_along(
         &self,
         asset: &TransactionId,
-        stretch: &Stretch,
+        range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
-        self.wait("reading an index", || self.store.transactions_along(asset, stretch))
+        self.wait("reading an index", || self.store.transactions_along(asset, range))
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
@@ -141,7 +136,19 @@ impl Store for RetryingStore {
     fn unavailable_because(&self) -> Option<String> {
         self.store.unavailable_because()
     }
+}
 
+impl StoreWriter for RetryingStore {
+    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
+        self.wait("storing a block", || self.store.commit(block, changes))
+    }
+
+    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
+        self.store.require(protocol)
+    }
+}
+
+impl Maintenance for RetryingStore {
     fn damage_counts(&self) -> DamageCounts {
         self.store.damage_counts()
     }
@@ -158,7 +165,9 @@ impl Store for RetryingStore {
         // The caller retries repairs itself.
         self.store.repair(block)
     }
+}
 
+impl Store for RetryingStore {
     fn interrupt(&self) {
         *self.interrupted.lock() = true;
         self.changed.notify_all();

@@ -1,21 +1,26 @@
 //! The store in TiKV: one validator, one key prefix. Its memory does not grow with the ledger.
 //!
-//! * [`families`]: the keys, one module for each family. The blocks are in TiKV, in pieces. The
-//!   rows for transactions, spent outputs, owners and assets follow from them.
-//! * [`stored_tip`]: the tip, which is one key. The pieces of a block are written, and the tip is moved
-//!   to it, at the same time; then the validator pins that tip, which commits the block. Blocks
-//!   above the pinned tip do not exist.
-//! * [`index`]: those rows, on the validator's own volume. [`writer`] writes them behind the
-//!   commits; [`overlay`] answers for the blocks that they do not cover yet. [`reading`] asks the
-//!   overlay, then the rows ([`index_reads`]).
-//! * [`authenticated`]: every value in TiKV has a keyed hash, whose secret is on that volume.
-//! * [`pinned`]: the tip on that volume, which takes precedence, so that a rollback of TiKV is
-//!   detected.
-//! * [`opening`]: the tip from which a validator continues. [`scrub`]: compares every row with the
-//!   blocks, and writes wrong ones again. [`remote`]: the calls to TiKV. [`fault_injection`]: faults for the
-//!   simulation.
+//! | part | holds |
+//! |---|---|
+//! | [`AuthenticatedKeys`] | the keys in TiKV ([`families`]), each value with a keyed hash whose secret is on the validator's volume |
+//! | [`BlockKeys`] | the blocks among them, in pieces; a cache; the damaged blocks |
+//! | [`Committer`] | the tip: one key in TiKV ([`stored_tip`]), and a copy on the volume ([`pinned`]) |
+//! | [`Index`] | the rows for transactions, spent outputs, owners and assets, on the volume |
+//! | [`State`] | the tip, and the rows that the index does not have yet ([`overlay`]) |
+//! | [`RowReader`], [`RowWriter`] | the reads of rows; the thread that writes them behind the commits |
+//! | [`Scrub`] | the thread that compares every row with the blocks, and writes wrong ones again |
+//!
+//! The pieces of a block are written, and the tip is moved to it, at the same time; then the validator
+//! pins that tip, which commits the block. Blocks above the pinned tip do not exist. The pinned tip takes
+//! precedence, so that a rollback of TiKV is detected ([`opening`]). [`remote`] has the calls to TiKV,
+//! and [`fault_injection`] the faults for the simulation.
+//!
+//! A thread that holds several locks takes them in this order: [`Committer::commits`], [`Signals`],
+//! [`State`].
 
 mod authenticated;
+mod block_keys;
+mod commit;
 mod families;
 pub mod fault_injection;
 mod index;
@@ -26,19 +31,13 @@ mod pinned;
 mod reading;
 mod remote;
 mod scrub;
+mod signals;
 mod stored_tip;
 #[cfg(test)]
 mod tests;
 mod writer;
 
-use std::{
-    collections::BTreeSet,
-    ops::RangeInclusive,
-    path::Path,
-    sync::Arc,
-    thread::{self, JoinHandle},
-    time::Duration,
-};
+use std::{ops::RangeInclusive, path::Path, sync::Arc, time::Duration};
 
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
@@ -48,26 +47,27 @@ use cairn_ledger::{
     rules::{Reads, View},
     state::{Changes, StateHash},
 };
-use cairn_tikv::{Pair, Space};
-use parking_lot::{Condvar, Mutex, RwLock};
+use cairn_tikv::Space;
+use parking_lot::RwLock;
 pub use scrub::ScrubReport;
 use tokio::sync::watch;
 
 use self::{
     authenticated::{AuthenticatedKeys, Secret},
-    families::{TIP, block_rows},
+    block_keys::BlockKeys,
+    commit::Committer,
     index::Index,
+    opening::Opened,
     overlay::Overlay,
-    pinned::Pinned,
+    reading::RowReader,
     remote::{RemoteKeys, TikvKeys},
-    stored_tip::StoredTip,
-    writer::Work,
+    scrub::Scrub,
+    signals::Signals,
+    writer::RowWriter,
 };
 use super::{
-    DamageCounts, Located, Spent, Store, StoreError, Stretch,
-    files::{Directory, io_error},
-    recent::Recent,
-    rows::Rows,
+    AssetRange, DamageCounts, Findings, Located, Maintenance, Spent, Store, StoreError,
+    StoreReader, StoreWriter, files::Directory, threads::Workers,
 };
 
 /// Limits that tests reduce.
@@ -94,29 +94,16 @@ impl Default for Options {
 
 /// Blocks and state in TiKV.
 pub struct TikvStore {
-    shared: Arc<Shared>,
-    workers: Mutex<Vec<JoinHandle<()>>>,
-}
-
-struct Shared {
-    genesis: Arc<Genesis>,
-    options: Options,
     tikv: Arc<AuthenticatedKeys>,
-    index: Index,
-    /// Identifies this process in the tip, so that an older process detects a newer one.
-    me: [u8; 16],
-    state: RwLock<State>,
-    commits: Mutex<Commits>,
-    recent: Mutex<Recent>,
-    /// Blocks that could not be read.
-    damaged: Mutex<BTreeSet<Height>>,
-    counts: Mutex<DamageCounts>,
-    tips: watch::Sender<Height>,
-    work: Mutex<Work>,
-    /// Signals a change of `work` or `state`.
-    changed: Condvar,
-    /// Signals the end of the store, or a reason to scrub.
-    ending: Condvar,
+    blocks: Arc<BlockKeys>,
+    index: Arc<Index>,
+    state: Arc<RwLock<State>>,
+    reader: RowReader,
+    writer: Arc<RowWriter>,
+    committer: Committer,
+    scrub: Arc<Scrub>,
+    signals: Arc<Signals>,
+    workers: Workers,
     /// Dropped last, so that the directory stays locked until then.
     directory: Directory,
 }
@@ -128,16 +115,9 @@ struct State {
     overlay: Overlay,
 }
 
-/// The state of commits.
-struct Commits {
-    pinned: Pinned,
-    /// Why all later commits fail.
-    over: Option<String>,
-}
-
 impl std::fmt::Debug for TikvStore {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("TikvStore").field("keys", &self.shared.tikv.name()).finish_non_exhaustive()
+        f.debug_struct("TikvStore").field("keys", &self.tikv.name()).finish_non_exhaustive()
     }
 }
 
@@ -147,18 +127,32 @@ impl TikvStore {
     /// authenticates the rows, and the pinned tip.
     ///
     /// # Errors
-    /// [`StoreError::Foreign`] when the directory belongs to another chain or a newer version, or
-    /// is in use; [`StoreError::Unreachable`] when TiKV does not respond. Removed or rolled back
-    /// rows cause no error: they are logged, and the store continues from the last tip whose blocks
-    /// exist.
+    /// [`StoreError::InUse`], [`StoreError::FormatTooNew`]; [`StoreError::Foreign`] when the directory
+    /// belongs to another chain; [`StoreError::Unreachable`] when TiKV does not respond. Removed or
+    /// rolled back rows cause no error: they are logged, and the store continues from the last tip
+    /// whose blocks exist.
     pub fn open(
         space: Space,
         directory: &Path,
         genesis: Arc<Genesis>,
         validator: &str,
     ) -> Result<Self, StoreError> {
+        Self::open_recording(space, directory, genesis, validator, &Findings::ignored())
+    }
+
+    /// Like [`TikvStore::open`], and adds to `findings` what is wrong, now and later.
+    ///
+    /// # Errors
+    /// Those of [`TikvStore::open`].
+    pub fn open_recording(
+        space: Space,
+        directory: &Path,
+        genesis: Arc<Genesis>,
+        validator: &str,
+        findings: &Findings,
+    ) -> Result<Self, StoreError> {
         let plain = |remote: TikvKeys| -> Arc<dyn RemoteKeys> { Arc::new(remote) };
-        Self::open_over(space, directory, genesis, validator, Options::default(), plain)
+        Self::open_over(space, directory, genesis, validator, Options::default(), findings, plain)
     }
 
     fn open_over(
@@ -167,33 +161,18 @@ impl TikvStore {
         genesis: Arc<Genesis>,
         validator: &str,
         options: Options,
+        findings: &Findings,
         over: impl FnOnce(TikvKeys) -> Arc<dyn RemoteKeys>,
     ) -> Result<Self, StoreError> {
         let chain = genesis.chain();
-        let held = Directory::claim(directory, chain, |path| Ok(pinned::is_of_chain(path, chain)))?;
+        let held = Directory::claim(directory, chain, findings, |path| {
+            Ok(pinned::is_of_chain(path, chain))
+        })?;
         let secret = Secret::read_or_make(&held.join("tikv.secret"))?;
         let all = space.below(&format!("v-{validator}"));
         let remote = over(TikvKeys::new(all.below(&secret.volume())));
-        opening::log_other_volumes(&TikvKeys::new(all), &secret.volume())?;
-        Self::start(Shared::open(remote, held, secret, genesis, options)?, directory)
-    }
-
-    fn start(shared: Shared, directory: &Path) -> Result<Self, StoreError> {
-        let shared = Arc::new(shared);
-        let run = |name: &str, work: fn(&Shared)| {
-            let shared = Arc::clone(&shared);
-            thread::Builder::new()
-                .name(name.to_owned())
-                .spawn(move || work(&shared))
-                .map_err(io_error("starting a thread for", directory))
-        };
-        let store = Self { shared: Arc::clone(&shared), workers: Mutex::default() };
-        shared.fill_index()?;
-        store.workers.lock().push(run("rows", Shared::write_rows)?);
-        shared.replay()?;
-        shared.scrub_after_damage()?;
-        store.workers.lock().push(run("scrub", Shared::scrub_periodically)?);
-        Ok(store)
+        opening::log_other_volumes(&TikvKeys::new(all), &secret.volume(), findings)?;
+        Self::start(Opened::open(remote, held, secret, genesis, findings)?, options, findings)
     }
 
     /// Compares all rows with the blocks, and the blocks with their certificates and the state in
@@ -202,157 +181,75 @@ impl TikvStore {
     /// # Errors
     /// [`StoreError::Unreachable`] when TiKV does not respond.
     pub fn scrub(&self) -> Result<ScrubReport, StoreError> {
-        self.shared.scrub(true)
+        self.scrub.run(true)
+    }
+
+    /// Reads a part of a block. A damaged block is fetched from a peer.
+    fn of_block<T>(
+        &self,
+        height: Height,
+        read: impl FnOnce() -> Result<Option<T>, StoreError>,
+    ) -> Result<Option<T>, StoreError> {
+        if height == Height(0) || height > self.state.read().tip.height {
+            return Ok(None);
+        }
+        read().map_err(|error| match error {
+            StoreError::Corrupt { .. } => {
+                self.scrub.was_found_damaged(height, &error);
+                StoreError::Damaged { height }
+            }
+            other => other,
+        })
     }
 }
 
 impl Drop for TikvStore {
     fn drop(&mut self) {
-        self.shared.end(|work| work.abandoned = true);
-        for worker in self.workers.get_mut().drain(..) {
-            // A panic of the thread was already printed.
-            let _ = worker.join();
-        }
+        self.signals.request(|work| work.abandoned = true);
+        self.workers.join();
     }
 }
 
-impl Shared {
-    fn end(&self, how: impl Fn(&mut Work)) {
-        how(&mut self.work.lock());
-        self.changed.notify_all();
-        self.ending.notify_all();
-    }
-
-    /// Wakes threads that wait for blocks or for their rows.
-    fn notify(&self) {
-        // With the lock, no thread is between its check and its wait, where it would miss the
-        // signal.
-        drop(self.work.lock());
-        self.changed.notify_all();
-    }
-
-    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        let rows = Rows::of(block, changes);
-        let mut commits = self.commits.lock();
-        let before = {
-            // Detects errors of the caller before anything is written.
-            let state = self.state.read();
-            super::assert_next(&state.tip, block);
-            let after = state.hash.rows() + rows.created.len() as u64;
-            assert_eq!(
-                after.checked_sub(rows.spent.len() as u64),
-                Some(changes.state.rows()),
-                "changes and their state hash count the same outputs"
-            );
-            state.tip.clone()
-        };
-        if let Some(why) = &commits.over {
-            return Err(StoreError::Foreign(why.clone()));
-        }
-        self.wait_for_rows()?;
-        self.directory.prepare_for(&block.header, &self.genesis)?;
-        let pieces = block_rows(block, self.genesis.validators().len(), &rows);
-        let tip = Tip::after(&block.header, changes.state.root());
-        let stored = StoredTip { tip, state: changes.state.clone(), writer: self.me };
-        let written =
-            self.write(before, &stored, pieces).and_then(|()| commits.pinned.pin(&stored));
-        if let Err(error) = written {
-            // An unreachable store may have stored the block, so the caller repeats the commit.
-            // After any other error, all later commits fail.
-            if !matches!(error, StoreError::Unreachable(_)) {
-                commits.over = Some(error.to_string());
-            }
-            return Err(error);
-        }
-        self.recent.lock().put(Arc::clone(block));
-        {
-            let mut state = self.state.write();
-            state.overlay.push(stored.tip.block, Arc::new(rows));
-            state.tip = stored.tip;
-            state.hash = stored.state;
-        }
-        self.notify();
-        self.tips.send_replace(block.header.height);
-        Ok(())
-    }
-
-    /// Writes the pieces of a block and updates the tip concurrently. The block is committed when
-    /// the validator has pinned the tip after that.
-    fn write(&self, before: Tip, stored: &StoredTip, pieces: Vec<Pair>) -> Result<(), StoreError> {
-        let (stored, tikv) = (stored.clone(), Arc::clone(&self.tikv));
-        let next = move |value: Option<&[u8]>| {
-            let found = value.and_then(|value| StoredTip::decode(value).ok());
-            match found {
-                Some(found) if found.writer == stored.writer && found.tip == before => {
-                    Ok(Some(stored.encode()))
-                }
-                // An earlier attempt whose response was lost.
-                Some(found) if found == stored => Ok(None),
-                Some(found) if found.writer != stored.writer => Err(StoreError::Foreign(format!(
-                    "another process writes the keys below {} in TiKV; one is to go on alone",
-                    tikv.name()
-                ))),
-                _ => Err(StoreError::Corrupt {
-                    path: tikv.readable(TIP),
-                    at: 0,
-                    what: "the tip was removed or put back by another hand; \
-                           the next start goes on from what is there"
-                        .to_owned(),
-                }),
-            }
-        };
-        self.tikv.update_and_put(TIP, next, pieces)
-    }
-}
-
-impl Store for TikvStore {
+impl StoreReader for TikvStore {
     fn tip(&self) -> (Tip, StateHash) {
-        let state = self.shared.state.read();
+        let state = self.state.read();
         (state.tip.clone(), state.hash.clone())
     }
 
     fn tips(&self) -> watch::Receiver<Height> {
-        self.shared.tips.subscribe()
+        self.committer.tips.subscribe()
     }
 
     fn view(&self, reads: &Reads) -> Result<View, StoreError> {
-        self.shared.view(reads)
-    }
-
-    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        self.shared.commit(block, changes)
-    }
-
-    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
-        self.shared.directory.require(protocol, &self.shared.genesis)
+        self.reader.view(reads)
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.shared.of_block(height, || self.shared.block(height))
+        self.of_block(height, || self.blocks.block(height))
     }
 
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
-        self.shared.of_block(height, || self.shared.header(height))
+        self.of_block(height, || self.blocks.header(height))
     }
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
-        self.shared.of_block(place.height, || self.shared.transaction(place))
+        self.of_block(place.height, || self.blocks.transaction(place))
     }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
-        self.shared.locate(id)
+        self.reader.locate(id)
     }
 
     fn transactions_along(
         &self,
         asset: &TransactionId,
-        stretch: &Stretch,
+        range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
-        self.shared.transactions_along(asset, stretch)
+        self.reader.transactions_along(asset, range)
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
-        self.shared.last_transaction_of(asset)
+        self.reader.last_transaction_of(asset)
     }
 
     fn outputs_of(
@@ -361,7 +258,7 @@ impl Store for TikvStore {
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
-        self.shared.outputs_of(owner, spent, most)
+        self.reader.outputs_of(owner, spent, most)
     }
 
     fn outputs_between(
@@ -371,48 +268,59 @@ impl Store for TikvStore {
         newest_first: bool,
         least: usize,
     ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-        self.shared.outputs_between(owner, &heights, newest_first, least)
+        self.reader.outputs_between(owner, &heights, newest_first, least)
     }
 
-    fn damaged(&self) -> Vec<Height> {
-        self.shared.damaged.lock().iter().copied().collect()
+    fn unavailable_because(&self) -> Option<String> {
+        self.tikv.unavailable_because()
+    }
+}
+
+impl StoreWriter for TikvStore {
+    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
+        self.committer.commit(block, changes, &self.directory)
     }
 
-    fn repair(&self, block: &Block) -> Result<(), StoreError> {
-        self.shared.repair(block)
+    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
+        self.directory.require(protocol, self.blocks.genesis())
     }
+}
 
+impl Maintenance for TikvStore {
     fn damage_counts(&self) -> DamageCounts {
-        *self.shared.counts.lock()
+        *self.blocks.counts()
     }
 
     fn scrub(&self) -> Result<(), StoreError> {
-        self.shared.scrub(true).map(|_| ())
+        self.scrub.run(true).map(|_| ())
     }
 
     fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
-        self.shared.end(|work| work.scrub_every = Some(period));
+        self.signals.request(|work| work.scrub_every = Some(period));
         Ok(())
     }
 
     fn suspect(&self) {
-        self.shared.tikv.suspect();
+        self.tikv.suspect();
     }
 
-    fn unavailable_because(&self) -> Option<String> {
-        self.shared.tikv.unavailable_because()
+    fn damaged(&self) -> Vec<Height> {
+        self.blocks.damaged()
     }
 
+    fn repair(&self, block: &Block) -> Result<(), StoreError> {
+        self.scrub.repair(block)
+    }
+}
+
+impl Store for TikvStore {
     fn interrupt(&self) {
-        self.shared.tikv.close();
-        self.shared.end(|work| work.closing = true);
+        self.tikv.close();
+        self.signals.request(|work| work.closing = true);
     }
 
     fn stop(&self) {
-        self.shared.end(|work| work.stopping = true);
-        for worker in self.workers.lock().drain(..) {
-            // A panic of the thread was already printed.
-            let _ = worker.join();
-        }
+        self.signals.request(|work| work.stopping = true);
+        self.workers.join();
     }
 }

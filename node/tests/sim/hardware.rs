@@ -21,7 +21,9 @@ use cairn_node::chain::{
     journal::{Disk, SimulatedDisk},
     shell::Clock,
 };
-use cairn_store::{Located, Spent, Store, StoreError, Stretch};
+use cairn_store::{
+    Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter, Stretch,
+};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -125,28 +127,7 @@ pub(crate) struct PoweredStore {
     pub(crate) power: Arc<Mutex<Power>>,
 }
 
-impl Store for PoweredStore {
-    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        let (mut power, mut volume) = (self.power.lock(), self.volume.lock());
-        let Power { random, dies_in_commit, store_faults, is_off, stored, .. } = &mut *power;
-        let off = || StoreError::Unreachable("the power is off".to_owned());
-        if *is_off {
-            return Err(off());
-        }
-        if random.permille(*dies_in_commit) {
-            let death = random.pick(&Death::ALL);
-            volume.die(death, &mut || self.store.commit(block, changes).unwrap());
-            if death.is_stored() {
-                *stored = block.header.height;
-            }
-            *is_off = true;
-            return Err(off());
-        }
-        volume.inject_faults(luck(random, *store_faults));
-        *stored = block.header.height;
-        self.store.commit(block, changes)
-    }
-
+impl StoreReader for PoweredStore {
     fn tip(&self) -> (Tip, StateHash) {
         self.store.tip()
     }
@@ -193,7 +174,34 @@ impl Store for PoweredStore {
     ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
         unreachable!("the executor reads no index of owners")
     }
+}
 
+impl StoreWriter for PoweredStore {
+    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
+        let (mut power, mut volume) = (self.power.lock(), self.volume.lock());
+        let Power { random, dies_in_commit, store_faults, is_off, stored, .. } = &mut *power;
+        let off = || StoreError::Unreachable("the power is off".to_owned());
+        if *is_off {
+            return Err(off());
+        }
+        if random.permille(*dies_in_commit) {
+            let death = random.pick(&Death::ALL);
+            volume.die(death, &mut || self.store.commit(block, changes).unwrap());
+            if death.is_stored() {
+                *stored = block.header.height;
+            }
+            *is_off = true;
+            return Err(off());
+        }
+        volume.inject_faults(luck(random, *store_faults));
+        *stored = block.header.height;
+        self.store.commit(block, changes)
+    }
+}
+
+impl Maintenance for PoweredStore {}
+
+impl Store for PoweredStore {
     fn stop(&self) {
         self.store.stop();
     }

@@ -33,7 +33,7 @@ pub struct Exported {
 impl<'a> Export<'a> {
     /// Prepares the export of an open store. `data` is its data directory.
     pub fn new(store: &'a dyn Store, genesis: &'a Genesis, data: &Path) -> Result<Self, Error> {
-        if store.embedded().is_some_and(|store| store.absent_count() > 0) {
+        if store.snapshots().is_some_and(|store| store.absent_count() > 0) {
             return Err(Error::StoreIncomplete);
         }
         Ok(Self { store, genesis, history: History::read(store, genesis, data)? })

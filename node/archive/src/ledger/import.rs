@@ -9,7 +9,7 @@ use std::{
 
 use cairn_base::files::sync_directory_of;
 use cairn_ledger::audit::Audit;
-use cairn_store::{DamagedBlocks, Store, embedded::Embedded};
+use cairn_store::{DamagedBlocks, Store, StoreWriter, embedded::Embedded};
 
 use super::{records::LedgerReader, walk};
 use crate::{Error, Monitor, Trusted, error::DirectoryFault};
@@ -87,7 +87,9 @@ impl DraftDirectory {
                 PathBuf::from(path)
             }
             Err(source) => {
-                return Err(DirectoryFault::Unreadable { path: directory.to_owned(), source }.into());
+                return Err(
+                    DirectoryFault::Unreadable { path: directory.to_owned(), source }.into()
+                );
             }
         };
         let mark = path.join(MARK);

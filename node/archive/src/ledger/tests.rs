@@ -13,7 +13,7 @@ use super::{Export, LedgerReader, certificates_of, verify};
 use crate::{Error, Trusted, Unattended, error::DirectoryFault};
 use cairn_history::History;
 use cairn_store::testing::{Federation, create, key, transfer};
-use cairn_store::{DamagedBlocks, Store, embedded::Embedded, memory::MemoryStore};
+use cairn_store::{DamagedBlocks, Store, StoreReader, embedded::Embedded, memory::MemoryStore};
 
 /// A temporary directory for a test, removed when dropped.
 struct Scratch(PathBuf);

@@ -123,7 +123,7 @@ impl Repair {
 }
 
 fn first_absent(store: &dyn Store) -> Option<Height> {
-    store.embedded()?.first_absent()
+    store.snapshots()?.first_absent()
 }
 
 /// Stores blocks of a peer that the store lacks. Returns their number, and the error if not all were

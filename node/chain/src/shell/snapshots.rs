@@ -114,17 +114,17 @@ fn answer(
     history: &History,
     request: SnapshotRequest,
 ) -> Result<Vec<u8>, StoreError> {
-    let store = store.embedded();
-    let store =
-        store.ok_or_else(|| StoreError::Foreign("its store has no snapshots".to_owned()))?;
-    let chunk = |height, range| store.chunk(height, range).map(Option::unwrap_or_default);
+    let snapshots = store.snapshots();
+    let snapshots =
+        snapshots.ok_or_else(|| StoreError::Foreign("its store has no snapshots".to_owned()))?;
+    let chunk = |height, range| snapshots.chunk(height, range).map(Option::unwrap_or_default);
     let (changed, founders) = (history.tip().changed(), history.era().set.founders());
     let block = |height| -> Result<_, StoreError> {
         Ok(store.block(height)?.map(|block| block.encode(founders)).unwrap_or_default())
     };
     match request {
         SnapshotRequest::Offer => {
-            let (height, outputs) = (store.tip().0.height, store.output_count());
+            let (height, outputs) = (store.tip().0.height, snapshots.output_count());
             Ok(Offer { height, changed, outputs }.encode())
         }
         SnapshotRequest::ChangeAfter(after) => block(first_change(store, after, changed)?),

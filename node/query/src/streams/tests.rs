@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::*;
 use cairn_store::testing::{Federation, Signed, create, key, transfer};
-use cairn_store::{Store, memory::MemoryStore};
+use cairn_store::{Store, StoreReader, memory::MemoryStore};
 
 struct Chain {
     federation: Federation,

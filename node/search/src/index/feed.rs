@@ -23,13 +23,13 @@ use tantivy::{
 use tokio::runtime::Runtime;
 
 use super::{
-    Asked, Shared, Snapshot,
-    mark::{Opened, Unopened},
+    Asked, IndexState, Snapshot,
+    checkpoint::{Opened, Unopened},
     merges::CheckedMerges,
 };
-use crate::document::Transaction;
+use crate::{IndexProblem, document::Transaction};
 use cairn_base::{clock::Stopwatch, files::is_full};
-use cairn_store::{Located, Store, StoreError, embedded::Embedded};
+use cairn_store::{Located, StoreError, StoreReader};
 use cairn_telemetry::metrics::Metrics;
 
 const LOG_TARGET: &str = "cairn_node::search::index::feed";
@@ -50,7 +50,7 @@ const ASSETS_KEPT: usize = 512;
 
 /// Settings that tests change.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Options {
+pub(crate) struct Options {
     /// Maximum number of documents in one commit.
     pub(super) batch_documents: usize,
     /// Maximum number of bytes of transactions in one commit.
@@ -112,8 +112,8 @@ impl FeedError {
 }
 
 pub(super) struct Feed {
-    shared: Arc<Shared>,
-    store: Arc<dyn Store>,
+    state: Arc<IndexState>,
+    store: Arc<dyn StoreReader>,
     metrics: Arc<Metrics>,
     options: Options,
     runtime: Runtime,
@@ -138,15 +138,15 @@ pub(super) struct Feed {
 
 impl Feed {
     pub(super) fn new(
-        shared: Arc<Shared>,
-        store: Arc<dyn Store>,
+        state: Arc<IndexState>,
+        store: Arc<dyn StoreReader>,
         metrics: Arc<Metrics>,
         options: Options,
     ) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
         Ok(Self {
             goal: store.tip().0.height,
-            shared,
+            state,
             store,
             metrics,
             options,
@@ -179,7 +179,7 @@ impl Feed {
     }
 
     fn is_asked_to(&self, what: Asked) -> bool {
-        *self.shared.asked.borrow() == what
+        *self.state.asked.borrow() == what
     }
 
     /// Waits after a failure, with exponential backoff.
@@ -191,11 +191,11 @@ impl Feed {
         // Opening the index again compares its files with their checksums. If it fails even so, and
         // the disk is not full, the index is rebuilt.
         let is_index = matches!(error, FeedError::Index(_) | FeedError::Panic);
-        if is_index && !error.is_full() && self.failures > 1 && has_room(&self.shared.path) {
+        if is_index && !error.is_full() && self.failures > 1 && has_room(&self.state.path) {
             self.useless = Some(error.to_string());
         }
         let pause = self.options.retry * (1 << self.failures.saturating_sub(1).min(6));
-        let mut asked = self.shared.asked.subscribe();
+        let mut asked = self.state.asked.subscribe();
         self.runtime.block_on(async {
             let stopped = asked.wait_for(|asked| *asked == Asked::Stop);
             let _ = tokio::time::timeout(pause, stopped).await;
@@ -203,19 +203,20 @@ impl Feed {
     }
 
     fn log(&mut self, error: &FeedError) {
-        let (error, path) = (error.to_string(), self.shared.path.display());
+        let (error, path) = (error.to_string(), self.state.path.display());
         if !self.logged.contains(&error) {
             tracing::error!(
                 target: LOG_TARGET, error, %path,
                 "the search index takes no blocks, and tries again"
             );
+            self.state.findings.add(IndexProblem::IndexingFailed, &self.state.path, &error);
             self.logged.insert(error);
         }
     }
 
     /// Opens or creates the index, and adds blocks until another request arrives.
     fn open_and_follow(&mut self) -> Result<(), FeedError> {
-        self.shared.asked.send_if_modified(|asked| {
+        self.state.asked.send_if_modified(|asked| {
             let checks = *asked == Asked::Check;
             if checks {
                 *asked = Asked::Follow;
@@ -223,8 +224,8 @@ impl Feed {
             checks
         });
         let Some(mut opened) = self.open()? else { return Ok(()) };
-        (self.committed, self.documents, self.bytes) = (opened.mark.height, 0, 0);
-        self.tell_height(opened.mark.height);
+        (self.committed, self.documents, self.bytes) = (opened.checkpoint.height, 0, 0);
+        self.tell_height(opened.checkpoint.height);
         self.show(&opened);
         let options = IndexWriterOptions::builder()
             .num_worker_threads(1)
@@ -232,7 +233,7 @@ impl Feed {
             .num_merge_threads(1)
             .build();
         let mut writer: IndexWriter = opened.index.writer_with_options(options)?;
-        writer.set_merge_policy(Box::new(CheckedMerges(Arc::clone(&self.shared))));
+        writer.set_merge_policy(Box::new(CheckedMerges(Arc::clone(&self.state))));
         self.follow(&mut opened, &mut writer)?;
         // Merging threads write to the directory, which may be opened again immediately.
         if self.options.finish_merges || !self.is_asked_to(Asked::Stop) {
@@ -244,12 +245,12 @@ impl Feed {
     /// Opens the index, or creates an empty one if there is none that can be used. `None` if the
     /// thread was asked to stop.
     fn open(&mut self) -> Result<Option<Opened>, FeedError> {
-        let shared = Arc::clone(&self.shared);
+        let state = Arc::clone(&self.state);
         let (file, why) = if let Some(why) = self.useless.take() {
-            (shared.path.clone(), why)
+            (state.path.clone(), why)
         } else {
             let goes_on = || !self.is_asked_to(Asked::Stop);
-            match Opened::open(&shared.path, &shared.fields, &*self.store, &goes_on) {
+            match Opened::open(&state.path, &state.fields, &*self.store, &goes_on) {
                 Ok(opened) => return Ok(Some(opened)),
                 Err(Unopened::Interrupted) => return Ok(None),
                 Err(Unopened::Store(error)) => return Err(error.into()),
@@ -263,31 +264,36 @@ impl Feed {
             tracing::warn!(
                 target: LOG_TARGET, %path, why, "the search index is built again from the blocks"
             );
+            state.findings.add(IndexProblem::Unusable, &file, &why);
             self.logged.insert(why);
         }
         // At the start, a new or restored ledger has no list of files, and another layout concerns
         // the directory. Neither is damage.
-        if self.committed > Height(0) || (file != shared.path && !file.ends_with("meta.json")) {
+        if self.committed > Height(0) || (file != state.path && !file.ends_with("meta.json")) {
             self.metrics.search_repairs.inc();
         }
-        shared.hide();
+        state.hide();
         self.tell_height(Height(0));
         self.goal = tip.height;
-        Ok(Some(Opened::make(&shared.path, &shared.fields, tip.chain)?))
+        Ok(Some(Opened::make(&state.path, &state.fields, tip.chain)?))
+    }
+
+    /// Without the blocks before the store's snapshot, an answer would lack most of the ledger.
+    fn hide_until_backfilled(&mut self, indexed: Height) {
+        let snapshot = self.store.snapshot_height();
+        if let Some(snapshot) = snapshot.filter(|it| *it > self.goal.max(indexed)) {
+            self.goal = snapshot;
+            self.state.hide();
+        }
     }
 
     fn follow(&mut self, opened: &mut Opened, writer: &mut IndexWriter) -> Result<(), FeedError> {
-        let (mut tips, mut asked) = (self.store.tips(), self.shared.asked.subscribe());
-        let mut waiting = self.shared.waiting.subscribe();
+        let (mut tips, mut asked) = (self.store.tips(), self.state.asked.subscribe());
+        let mut waiting = self.state.waiting.subscribe();
         while *asked.borrow_and_update() == Asked::Follow {
             let tip = *tips.borrow_and_update();
-            // Without the blocks before a snapshot, an answer would lack most of the ledger.
-            let snapshot = self.store.embedded().and_then(Embedded::snapshot_height);
-            if let Some(snapshot) = snapshot.filter(|it| *it > self.goal.max(opened.mark.height)) {
-                self.goal = snapshot;
-                self.shared.hide();
-            }
-            while opened.mark.height < tip && self.is_asked_to(Asked::Follow) {
+            self.hide_until_backfilled(opened.checkpoint.height);
+            while opened.checkpoint.height < tip && self.is_asked_to(Asked::Follow) {
                 let documents = match self.take_next(opened) {
                     // This passes by itself: the block is fetched from a peer, the store is
                     // reachable again, or disk space is freed. Earlier blocks become searchable
@@ -298,7 +304,7 @@ impl Feed {
                             StoreError::Damaged { .. } | StoreError::Unreachable(_),
                         )),
                     ) => {
-                        if opened.mark.height > self.committed {
+                        if opened.checkpoint.height > self.committed {
                             self.commit(opened, writer)?;
                         }
                         if matches!(error, FeedError::NoRoom) {
@@ -319,9 +325,9 @@ impl Feed {
                     self.commit(opened, writer)?;
                 }
             }
-            let new = opened.mark.height > self.committed;
+            let new = opened.checkpoint.height > self.committed;
             let is_awaited = *waiting.borrow_and_update() > 0;
-            let pause = match self.shared.is_shown() {
+            let pause = match self.state.is_shown() {
                 false => Duration::ZERO,
                 true if is_awaited => self.pause,
                 true => self.options.unasked,
@@ -348,7 +354,7 @@ impl Feed {
                 }
             });
         }
-        if opened.mark.height > self.committed {
+        if opened.checkpoint.height > self.committed {
             self.commit(opened, writer)?;
         }
         Ok(())
@@ -360,10 +366,10 @@ impl Feed {
 
     /// Reads the next block, and creates its documents.
     fn take_next(&mut self, opened: &mut Opened) -> Result<Vec<TantivyDocument>, FeedError> {
-        if self.documents == 0 && !self.shared.is_shown() && !has_room(&self.shared.path) {
+        if self.documents == 0 && !self.state.is_shown() && !has_room(&self.state.path) {
             return Err(FeedError::NoRoom);
         }
-        let height = opened.mark.height.next();
+        let height = opened.checkpoint.height.next();
         let block = self.store.block_to_index(height)?.ok_or(FeedError::Gap(height))?;
         let Block { header, body, outcomes, certificate: _ } = &*block;
         let mut documents = Vec::with_capacity(body.len());
@@ -375,12 +381,13 @@ impl Feed {
             let moved = if transaction.makes() { None } else { self.data_of(&transaction)? };
             let moved = moved.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
             let data = moved.as_ref().or(transaction.data());
-            let (place, fields) = (Place { height, index }, &self.shared.fields);
+            let (place, fields) = (Place { height, index }, &self.state.fields);
             documents.push(fields.document(place, &transaction, data, &mut opened.columns));
             self.bytes += bytes.len();
         }
         self.documents += documents.len();
-        opened.mark = opened.mark.after(height, header.id(), &opened.columns, documents.len());
+        opened.checkpoint =
+            opened.checkpoint.after(height, header.id(), &opened.columns, documents.len());
         self.tell_height(height);
         Ok(documents)
     }
@@ -403,17 +410,17 @@ impl Feed {
         Ok(Some(data))
     }
 
-    /// Commits the added documents together with the mark, and makes them searchable.
+    /// Commits the added documents together with the checkpoint, and makes them searchable.
     fn commit(&mut self, opened: &Opened, writer: &mut IndexWriter) -> Result<(), FeedError> {
         let committing = Stopwatch::start();
         let mut prepared = writer.prepare_commit()?;
-        prepared.set_payload(&opened.mark.encode());
+        prepared.set_payload(&opened.checkpoint.encode());
         prepared.commit()?;
         opened.reader.reload()?;
-        (self.committed, self.documents, self.bytes) = (opened.mark.height, 0, 0);
+        (self.committed, self.documents, self.bytes) = (opened.checkpoint.height, 0, 0);
         self.failures = 0;
         self.show(opened);
-        if self.shared.is_shown() && !self.logged.is_empty() {
+        if self.state.is_shown() && !self.logged.is_empty() {
             tracing::info!(
                 target: LOG_TARGET, height = self.committed.0, "the search index is in order again"
             );
@@ -427,18 +434,19 @@ impl Feed {
 
     /// Publishes a snapshot, unless blocks are missing that were stored at the start.
     fn show(&mut self, opened: &Opened) {
-        let height = opened.mark.height;
+        let height = opened.checkpoint.height;
         if height < self.goal {
             return;
         }
         let (searcher, columns) = (opened.reader.searcher(), opened.columns.known());
-        *self.shared.snapshot.write() = Some(Arc::new(Snapshot { searcher, columns, height }));
-        self.shared.heights.send_replace(height);
+        self.state.findings.mark_repaired(IndexProblem::Unusable);
+        *self.state.snapshot.write() = Some(Arc::new(Snapshot { searcher, columns, height }));
+        self.state.heights.send_replace(height);
     }
 
     /// Publishes the height of the last block that was read.
     fn tell_height(&self, height: Height) {
-        *self.shared.read.write() = Some(height);
+        *self.state.read.write() = Some(height);
         self.metrics.search_height.set(i64::try_from(height.0).unwrap_or(i64::MAX));
     }
 }

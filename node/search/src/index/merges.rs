@@ -9,17 +9,17 @@ use tantivy::{
 };
 
 use super::{
-    Shared,
-    mark::{Unopened, check, files_of},
+    IndexState,
+    checkpoint::{Unopened, check, files_of},
 };
 
 /// tantivy's usual policy, for segments that are not damaged.
-pub(super) struct CheckedMerges(pub(super) Arc<Shared>);
+pub(super) struct CheckedMerges(pub(super) Arc<IndexState>);
 
 impl CheckedMerges {
     /// Reads the files of a segment from the page cache, as the merge will. Reports damage.
     fn is_intact(&self, segment: &SegmentMeta) -> bool {
-        let Shared { path, fields, .. } = &*self.0;
+        let IndexState { path, fields, .. } = &*self.0;
         let mut metas = IndexMeta::with_schema(fields.schema.clone());
         metas.segments.push(segment.clone());
         let mut files = files_of(&metas).into_iter();

@@ -10,15 +10,15 @@ use cairn_base::{
 };
 
 use super::{
-    Asked, Shared,
-    mark::{CHECKED_BYTES, Listed, Unopened, check},
+    Asked, IndexState,
+    checkpoint::{CHECKED_BYTES, Listed, Unopened, check},
 };
-use cairn_store::Store;
+use cairn_store::StoreReader;
 
 /// The thread that reads them.
 pub(super) struct Scrub {
-    pub(super) shared: Arc<Shared>,
-    pub(super) store: Arc<dyn Store>,
+    pub(super) state: Arc<IndexState>,
+    pub(super) store: Arc<dyn StoreReader>,
     pub(super) period: Duration,
 }
 
@@ -27,10 +27,10 @@ impl Scrub {
         loop {
             let watch = Stopwatch::start();
             // Without a snapshot, the index is checked or built anyway.
-            if self.shared.is_shown()
+            if self.state.is_shown()
                 && let Some((path, why)) = self.damaged()
             {
-                self.shared.report_damage(&path, &why);
+                self.state.report_damage(&path, &why);
             }
             if !self.wait(self.period.saturating_sub(watch.elapsed())) {
                 return;
@@ -39,12 +39,12 @@ impl Scrub {
     }
 
     fn wait(&self, time: Duration) -> bool {
-        pause(time, || *self.shared.asked.borrow() != Asked::Stop)
+        pause(time, || *self.state.asked.borrow() != Asked::Stop)
     }
 
     /// The files that the index has now.
     fn files(&self) -> Result<Vec<PathBuf>, Unopened> {
-        let Shared { path, fields, .. } = &*self.shared;
+        let IndexState { path, fields, .. } = &*self.state;
         Listed::read(path, fields, &*self.store).map(|listed| listed.files())
     }
 
@@ -55,7 +55,7 @@ impl Scrub {
             Err(Unopened::Unusable { path, why }) => return Some((path, why)),
             Err(Unopened::Store(_) | Unopened::Interrupted) => return None,
         };
-        let directory = &self.shared.path;
+        let directory = &self.state.path;
         let size = |file: &PathBuf| directory.join(file).metadata().map_or(0, |file| file.len());
         let wait = |time| self.wait(time);
         let pace = Pace::over(self.period, files.iter().map(size).sum(), &wait);

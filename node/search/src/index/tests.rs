@@ -1,6 +1,8 @@
 //! Compares the index with a scan of the blocks, over random ledgers. Also tests an index that is
 //! lost, damaged, or belongs to another chain.
 
+mod figures;
+
 use std::{collections::BTreeSet, fs, os::unix::fs::PermissionsExt, path::PathBuf, time::Duration};
 
 use cairn_ledger::{
@@ -17,16 +19,16 @@ use super::*;
 use crate::{Filter, Mark, Path, Search, SearchError};
 use cairn_store::testing::{Federation, key};
 use cairn_store::{
-    DamagedBlocks,
+    DamagedBlocks, Maintenance, Store,
     embedded::{Embedded, IdRange},
     memory::MemoryStore,
 };
 
 /// A directory that is removed after the test.
-pub(super) struct Scratch(pub(super) PathBuf);
+struct Scratch(PathBuf);
 
 impl Scratch {
-    pub(super) fn new() -> Self {
+    fn new() -> Self {
         let name = hex::encode(cairn_base::clock::random::<8>());
         Self(std::env::temp_dir().join(format!("cairn-search-{name}")))
     }
@@ -123,9 +125,15 @@ impl Ledger {
     }
 
     fn search_with(&self, scratch: &Scratch, options: Options) -> Search {
-        let store = Arc::clone(&self.store);
-        let index =
-            Index::open_with(&scratch.0, Arc::clone(&store), Arc::default(), options).unwrap();
+        let store: Arc<dyn StoreReader> = self.store.clone();
+        let index = Index::open(
+            &scratch.0,
+            Arc::clone(&store),
+            Arc::default(),
+            options,
+            Findings::ignored(),
+        )
+        .unwrap();
         Search { store, index: Some(index) }
     }
 }
@@ -156,9 +164,9 @@ fn wait(search: &Search, height: Height) {
     wait_for(search, height, Duration::from_secs(60));
 }
 
-pub(super) fn wait_for(search: &Search, height: Height, patience: Duration) {
+fn wait_for(search: &Search, height: Height, timeout: Duration) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    let reached = runtime.block_on(search.reaches(height, patience));
+    let reached = runtime.block_on(search.reaches(height, timeout));
     assert!(reached, "the index is at {:?}, not {height}", search.height());
     eventually("searches are answered", || search.height().is_ok());
 }
@@ -178,7 +186,7 @@ fn pages(search: &Search, selection: &Selection) -> Vec<(Vec<crate::Row>, Option
     }
 }
 
-pub(super) fn everything() -> Selection {
+fn everything() -> Selection {
     Selection {
         rows: Rows::Assets,
         filter: None,
@@ -357,7 +365,7 @@ proptest! {
             ledger.commit(steps);
         }
         wait(&search, ledger.tip());
-        let naive = Search::over(Arc::clone(&ledger.store));
+        let naive = Search::over(ledger.store.clone());
         for asked in &asked {
             let selection = asked.selection(&ledger);
             prop_assert_eq!(pages(&search, &selection), pages(&naive, &selection), "{:?}", asked);
@@ -660,7 +668,8 @@ fn an_index_that_a_search_cannot_read_is_made_again() {
 fn a_merge_does_not_hide_a_damaged_file() {
     let (mut ledger, scratch) = (numbers(1), Scratch::new());
     let (store, metrics) = (Arc::clone(&ledger.store), Arc::<Metrics>::default());
-    let index = Index::open_with(&scratch.0, Arc::clone(&store), Arc::clone(&metrics), SWIFT);
+    let index =
+        Index::open(&scratch.0, store.clone(), Arc::clone(&metrics), SWIFT, Findings::ignored());
     let search = Search { store, index: Some(index.unwrap()) };
     assert_whole(&ledger, &search);
     // Any byte is a valid length of a field, so only the checksum shows this damage.

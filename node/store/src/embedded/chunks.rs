@@ -10,7 +10,7 @@
 //!       ‖ steps                             their unspent outputs; each part is sorted
 //! ```
 
-use std::{collections::BTreeSet, ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
@@ -20,15 +20,17 @@ use cairn_ledger::{
     json::Strictness,
     transaction,
 };
+use parking_lot::{Mutex, RwLock};
 
 use super::{
-    Embedded, Shared,
+    block_files::BlockFiles,
     index::{Index, RuleRows},
     outputs::{self, Outputs},
-    replay::Blocks,
+    query_index::QueryIndex,
+    state::State,
 };
 use crate::{
-    Store, StoreError,
+    StoreError, StoreReader,
     files::corrupt,
     pending::{Stored, TransactionStatus},
 };
@@ -89,7 +91,7 @@ impl IdRange {
 
 /// The outputs that the blocks after a height have spent.
 #[derive(Debug)]
-pub(super) struct SpentSince {
+struct SpentSince {
     height: Height,
     /// The last block that was read.
     to: Height,
@@ -97,12 +99,29 @@ pub(super) struct SpentSince {
     used: Stopwatch,
 }
 
-impl Embedded {
+/// Computes chunks for peers.
+#[derive(Debug)]
+pub(super) struct Chunks {
+    /// One entry for each height that peers are fetching, the last requested first.
+    spent_since: Mutex<Vec<SpentSince>>,
+    /// The maximum size of a chunk.
+    bytes_max: usize,
+    index: Arc<QueryIndex>,
+    state: Arc<RwLock<State>>,
+    blocks: Arc<BlockFiles>,
+}
+
+impl Chunks {
+    pub(super) fn new(index: Arc<QueryIndex>, bytes_max: usize) -> Self {
+        let (state, blocks) = (Arc::clone(&index.state), Arc::clone(&index.blocks));
+        Self { spent_since: Mutex::default(), bytes_max, index, state, blocks }
+    }
+
     /// The approximate number of outputs, spent or not: a measure of the work to execute all blocks.
-    pub fn output_count(&self) -> u64 {
-        let state = self.shared.state.read();
+    pub(super) fn output_count(&self) -> u64 {
+        let state = self.state.read();
         let pending: usize = state.pending.blocks().map(|(_, rows)| rows.spenders().count()).sum();
-        let indexed = self.shared.index.read().as_ref().map_or(0, Index::spent_count);
+        let indexed = self.index.current().as_ref().map_or(0, Index::spent_count);
         state.outputs.len() + pending as u64 + indexed
     }
 
@@ -110,9 +129,14 @@ impl Embedded {
     ///
     /// # Errors
     /// [`StoreError::Unreachable`] when the height is not reached, or too far back.
-    pub fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError> {
-        let (shared, ids) = (&self.shared, range.ids());
-        let (mut steps, pending, indexed) = shared.with_index(|state, _| {
+    pub(super) fn chunk(
+        &self,
+        store: &dyn StoreReader,
+        height: Height,
+        range: IdRange,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
+        let ids = range.ids();
+        let (mut steps, pending, indexed) = self.index.read(|state, _| {
             if state.tip.height < height {
                 return Err(StoreError::Unreachable(format!("block {height} is not here yet")));
             }
@@ -120,12 +144,12 @@ impl Embedded {
             let pending: Vec<_> = state.pending.blocks().cloned().collect();
             Ok((steps, pending, state.pending.indexed()))
         })?;
-        let (mut committed, mut spent) = shared.rule_rows(&ids, indexed, &pending)?;
+        let (mut committed, mut spent) = self.rule_rows(&ids, indexed, &pending)?;
         // Last, so that it covers every block whose rows were read above.
-        let spent_later = shared.spent_since(height, &ids)?;
+        let spent_later = self.spent_since(height, &ids)?;
         committed.retain(|(_, status)| status.place().height <= height);
         spent.retain(|(at, _)| spent_later.binary_search(at).is_err());
-        steps.extend(self.restore_outputs(&spent_later, &committed)?);
+        steps.extend(self.restore_outputs(store, &spent_later, &committed)?);
         let mut unspent = Vec::new();
         outputs::split(&steps, |at, step| unspent.push((at, step)))
             .expect("they were just written");
@@ -133,12 +157,13 @@ impl Embedded {
         unspent.dedup_by_key(|(at, _)| *at);
         unspent.retain(|(at, _)| status_of(&committed, &at.transaction).is_some());
         let chunk = encode(&(committed, spent), unspent.into_iter().map(|(_, step)| step));
-        Ok(Some(chunk).filter(|chunk| chunk.len() <= shared.options.chunk_bytes))
+        Ok(Some(chunk).filter(|chunk| chunk.len() <= self.bytes_max))
     }
 
     /// The steps that create spent outputs again, if they are of these transactions.
     fn restore_outputs(
         &self,
+        store: &dyn StoreReader,
         spent: &[OutputReference],
         committed: &[(TransactionId, TransactionStatus)],
     ) -> Result<Vec<u8>, StoreError> {
@@ -146,8 +171,9 @@ impl Embedded {
         for outputs in spent.chunk_by(|a, b| a.transaction == b.transaction) {
             let id = outputs[0].transaction;
             let Some(status) = status_of(committed, &id) else { continue };
-            let lost = || corrupt(&self.shared.blocks, 0, format!("outputs of {id} are not there"));
-            let bytes = self.transaction(status.place())?.ok_or_else(lost)?;
+            let lost =
+                || corrupt(self.blocks.directory(), 0, format!("outputs of {id} are not there"));
+            let bytes = store.transaction(status.place())?.ok_or_else(lost)?;
             let made = transaction::parse(bytes, Strictness::Lenient).map_err(|_| lost())?;
             for at in outputs {
                 let output = made.outputs().get(at.index as usize).ok_or_else(lost)?;
@@ -156,9 +182,7 @@ impl Embedded {
         }
         Ok(restored.take_steps())
     }
-}
 
-impl Shared {
     /// The committed transactions of a range and their spent outputs, from the index and the blocks
     /// that were pending when it had the height `indexed`.
     fn rule_rows(
@@ -196,7 +220,7 @@ impl Shared {
         let mut rows: Vec<(K, V)> = Vec::new();
         loop {
             let after = rows.last().map(|(key, _)| *key);
-            let more = self.with_index(|state, index| match state.pending.indexed() < indexed {
+            let more = self.index.read(|state, index| match state.pending.indexed() < indexed {
                 true => Err(StoreError::Unreachable("the query index was rebuilt".to_owned())),
                 false => slice(index, after),
             })?;
@@ -244,13 +268,13 @@ impl Shared {
         if let Some(rows) = self.state.read().pending.rows(height) {
             return Ok(rows.spenders().copied().collect());
         }
-        let blocks = Blocks { genesis: &self.genesis, directory: &self.blocks, log: &self.log };
-        let (_, rows) = self.of_block(height, || blocks.parse(height, height).remove(0))?;
+        let blocks = self.blocks.reader();
+        let (_, rows) = self.blocks.of_block(height, || blocks.parse(height, height).remove(0))?;
         Ok(rows.spenders().copied().collect())
     }
 
     /// Frees the memory for heights of which no chunk was requested for [`UNUSED_AFTER`].
-    pub(super) fn forget_unused_snapshots(&self) {
+    pub(super) fn forget_unused(&self) {
         if let Some(mut all) = self.spent_since.try_lock() {
             all.retain(|since| since.used.elapsed() < UNUSED_AFTER);
         }

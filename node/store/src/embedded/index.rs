@@ -34,7 +34,7 @@ use fjall::{
 
 pub(super) use self::partial::RuleRows;
 use crate::{
-    StoreError, Stretch,
+    AssetRange, Findings, Problem, StoreError,
     files::{corrupt, io_error, is_damage},
     owners as owners_of,
     pending::{Stored, TransactionStatus},
@@ -117,6 +117,7 @@ impl Index {
     pub(super) fn open(
         path: &Path,
         chain: &ChainId,
+        findings: &Findings,
     ) -> Result<(Self, Option<IndexedBlock>), StoreError> {
         let why = if Self::damage_note(path).exists() {
             "it could not be read".to_owned()
@@ -130,6 +131,7 @@ impl Index {
             }
         };
         tracing::warn!(target: "cairn_node::store::embedded::index", path = %path.display(), why, "rebuilds the query index from the blocks");
+        findings.add(Problem::UnusableIndex, path, why);
         Ok((Self::reset(path, chain)?, None))
     }
 
@@ -340,17 +342,17 @@ impl Index {
         found.map(|guard| self.place_of(guard.key()))
     }
 
-    /// The places of an asset's transfers in a stretch.
+    /// The places of an asset's transfers in a range.
     pub(super) fn transfers_along(
         &self,
         asset: &TransactionId,
         to: Height,
-        stretch: &Stretch,
+        range: &AssetRange,
     ) -> impl DoubleEndedIterator<Item = Result<Place, StoreError>> {
         let mut bounds = assets::range(asset, to).into_inner();
-        if let Some(after) = stretch.after {
+        if let Some(after) = range.after {
             let key = assets::key(asset, after);
-            if stretch.newest_first {
+            if range.newest_first {
                 bounds.1 = key.min(bounds.1);
             } else {
                 bounds.0 = key.max(bounds.0);

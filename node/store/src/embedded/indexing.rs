@@ -4,24 +4,21 @@
 //! because it was damaged or a block could not be read at the start, it reads those first. Until it
 //! has them, reads that need the index fail with [`StoreError::Unreachable`], and the chain waits.
 
-use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::ids::Height;
+use parking_lot::RwLock;
 
 use super::{
-    Shared, State, Work,
+    Options, Work,
+    block_files::BlockFiles,
     index::Index,
-    renewal::{RETRY_AFTER, Renewal},
-    replay::{Blocks, CHUNK_BLOCKS},
+    query_index::QueryIndex,
+    renewal::{NewIndex, RETRY_AFTER, Renewal},
+    replay::CHUNK_BLOCKS,
+    state::State,
 };
-use crate::{
-    StoreError,
-    pending::{Pending, Stored},
-};
+use crate::{Findings, Problem, StoreError, pending::Stored, threads::Monitor};
 
 /// The interval between attempts to write to a full disk.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -48,56 +45,26 @@ pub(super) fn lower_priority() {
     let _ = rustix::process::setpriority_process(None, 5);
 }
 
-impl State {
-    /// Whether the rows of all blocks are in the index, or pending.
-    fn is_indexed(&self) -> bool {
-        self.pending.end() >= self.tip.height
-    }
-
-    /// The error of reads that need the index while it is incomplete.
-    pub(super) fn unindexed(&self) -> Option<StoreError> {
-        let (has, all) = (self.pending.end(), self.tip.height);
-        let why = format!("the query index is being rebuilt, it has {has} of {all} blocks");
-        (!self.is_indexed()).then_some(StoreError::Unreachable(why))
-    }
+/// Writes the rows of blocks to the query index, and holds commits back while it is too far behind.
+#[derive(Debug)]
+pub(super) struct Indexer {
+    pub(super) options: Options,
+    pub(super) index: Arc<QueryIndex>,
+    pub(super) renewal: Renewal,
+    pub(super) state: Arc<RwLock<State>>,
+    pub(super) blocks: Arc<BlockFiles>,
+    pub(super) work: Arc<Monitor<Work>>,
+    pub(super) findings: Findings,
 }
 
-impl Shared {
-    /// Reads from the index. If it turns out to be damaged, it is rebuilt.
-    ///
-    /// # Errors
-    /// [`StoreError::Unreachable`] while the index does not have all blocks.
-    pub(super) fn with_index<T>(
-        &self,
-        read: impl FnOnce(&State, &Index) -> Result<T, StoreError>,
-    ) -> Result<T, StoreError> {
-        {
-            let state = self.state.read();
-            let index = self.index.read();
-            if let Some(unindexed) = state.unindexed() {
-                return Err(unindexed);
-            }
-            if let Some(index) = &*index {
-                // The tree is a library, which may panic on damaged files.
-                let found = catch_unwind(AssertUnwindSafe(|| read(&state, index)));
-                match found {
-                    Ok(found) if !index.is_damaged() => return found,
-                    Ok(_) => {}
-                    Err(_) => index.note_damage(),
-                }
-            }
-        }
-        self.notify();
-        Err(StoreError::Unreachable("the query index is being rebuilt".to_owned()))
-    }
-
+impl Indexer {
     /// The main function of the thread. It returns when the store stops, or when the index cannot
     /// be written.
-    pub(super) fn keep_index(&self) {
+    pub(super) fn run(&self) {
         lower_priority();
         let (mut failures, mut reopen, mut full) = (0, false, false);
         while self.wait_for_task(reopen) {
-            let mut renewal = self.renewal.lock();
+            let mut renewal = self.renewal.new_index.lock();
             // A snapshot may have been installed since.
             let task = self.due_task(reopen, &self.work.lock());
             let Some(task) = task else { continue };
@@ -115,21 +82,23 @@ impl Shared {
                 Err(error @ StoreError::Full { .. }) => {
                     if !std::mem::replace(&mut full, true) {
                         tracing::warn!(target: "cairn_node::store::embedded", %error, "the query index waits for room on the disk");
+                        self.findings.add(Problem::IndexWithoutSpace, &self.index.path, error);
                     }
                     let mut work = self.work.lock();
                     if work.stopping {
                         return;
                     }
-                    self.changed.wait_for(&mut work, PAUSE);
+                    self.work.wait_for(&mut work, PAUSE);
                 }
                 Err(error) if failures < FAILURES_MAX => {
                     tracing::warn!(target: "cairn_node::store::embedded", %error, "the query index is opened again");
+                    self.findings.add(Problem::IndexWriteFailed, &self.index.path, error);
                     (failures, reopen) = (failures + 1, true);
                 }
                 Err(error) => {
                     tracing::error!(target: "cairn_node::store::embedded", %error, "the index takes no more blocks");
-                    self.work.lock().index_error = Some(error.to_string());
-                    self.changed.notify_all();
+                    self.findings.add(Problem::IndexStopped, &self.index.path, &error);
+                    self.work.update(|work| work.index_error = Some(error.to_string()));
                     return;
                 }
             }
@@ -147,9 +116,9 @@ impl Shared {
                 Some(_) => return true,
                 None if work.stopping => return false,
                 None if work.renewal_error.is_some() => {
-                    self.changed.wait_for(&mut work, RETRY_AFTER);
+                    self.work.wait_for(&mut work, RETRY_AFTER);
                 }
-                None => self.changed.wait(&mut work),
+                None => self.work.wait(&mut work),
             }
         }
     }
@@ -157,12 +126,12 @@ impl Shared {
     fn due_task(&self, reopen: bool, work: &Work) -> Option<Task> {
         let stopping = work.stopping;
         let state = self.state.read();
-        if reopen || self.index.read().as_ref().is_none_or(Index::is_damaged) {
+        if reopen || self.index.current().as_ref().is_none_or(Index::is_damaged) {
             return (!stopping).then_some(Task::Reopen);
         }
         let next = state.pending.end().next();
         // Rows after a damaged block wait until it is repaired.
-        let is_readable = |height: &Height| !self.damage.lock().lacks(*height);
+        let is_readable = |height: &Height| !self.blocks.lacks(*height);
         let can_read = !state.is_indexed() && is_readable(&next);
         let is_due = state.pending.weight() >= self.options.index_weight;
         if is_due || stopping && state.pending.weight() > 0 {
@@ -176,44 +145,30 @@ impl Shared {
     }
 
     /// Returns whether the index can still be written to.
-    fn perform(&self, task: Task, renewal: &mut Option<Renewal>) -> Result<bool, StoreError> {
+    fn perform(&self, task: Task, renewal: &mut Option<NewIndex>) -> Result<bool, StoreError> {
         match task {
-            Task::Reopen => self.reopen_index(),
+            Task::Reopen => self.index.reopen().map(|()| true),
             Task::Write(blocks) => self.write_rows(&blocks),
             Task::Renew => {
-                self.renew_index(renewal);
+                self.renewal.advance(renewal);
                 Ok(true)
             }
             Task::Read(from) => self.read_rows(from),
         }
     }
 
-    pub(super) fn reopen_index(&self) -> Result<bool, StoreError> {
-        // All readers have finished, and the tree is closed, before it is opened again.
-        *self.index.write() = None;
-        let (index, indexed_block) =
-            Index::open(&self.directory.join("index"), &self.genesis.chain())?;
-        let indexed = indexed_block.map_or(Height(0), |indexed_block| indexed_block.height);
-        let mut state = self.state.write();
-        if state.pending.indexed() != indexed {
-            state.pending = Pending::new(indexed);
-        }
-        *self.index.write() = Some(index);
-        Ok(true)
-    }
-
     fn write_rows(&self, blocks: &[Stored]) -> Result<bool, StoreError> {
         let is_sound = {
-            let index = self.index.read();
+            let index = self.index.current();
             let index = index.as_ref().expect("only this thread closes the index");
-            index.write(&self.genesis.chain(), blocks)?;
+            index.write(&self.blocks.chain(), blocks)?;
             index.is_sound()
         };
         // One block at a time, because commits need the lock in between.
         for _ in blocks {
             self.state.write().pending.forget_first();
         }
-        self.notify();
+        self.work.notify();
         Ok(is_sound)
     }
 
@@ -221,14 +176,14 @@ impl Shared {
         let tip = self.state.read().tip.height;
         // A block that arrives while it is read would be reported as damaged afterwards.
         let heights = (from.0..from.0 + CHUNK_BLOCKS).map(Height);
-        let readable = heights.take_while(|it| *it <= tip && !self.damage.lock().lacks(*it));
+        let readable = heights.take_while(|it| *it <= tip && !self.blocks.lacks(*it));
         let Some(to) = readable.last() else { return Ok(true) };
-        let blocks = Blocks { genesis: &self.genesis, directory: &self.blocks, log: &self.log };
+        let blocks = self.blocks.reader();
         for (height, parsed) in (from.0..).map(Height).zip(blocks.parse(from, to)) {
             let (header, rows) = match parsed {
                 Ok(parsed) => parsed,
                 Err(error @ StoreError::Corrupt { .. }) => {
-                    self.found_damaged(height, &error);
+                    self.blocks.found_damaged(height, &error);
                     return Ok(true);
                 }
                 Err(error) => return Err(error),
@@ -248,7 +203,9 @@ impl Shared {
         loop {
             if let Some(why) = &work.index_error {
                 let source = std::io::Error::other(why.clone());
-                return Err(crate::files::io_error("indexing for", &self.blocks)(source));
+                return Err(crate::files::io_error("indexing for", self.blocks.directory())(
+                    source,
+                ));
             }
             {
                 let state = self.state.read();
@@ -263,7 +220,7 @@ impl Shared {
                 let why = "the query index is behind, and the process is about to end".to_owned();
                 return Err(StoreError::Unreachable(why));
             }
-            self.changed.wait(&mut work);
+            self.work.wait(&mut work);
         }
     }
 }

@@ -15,11 +15,12 @@ use cairn_ledger::{
 };
 
 use super::{
-    Embedded, Shared, State, chunks,
+    Embedded, chunks,
     cores::on_all_cores,
     index::{Index, RuleRows},
     opening::seed,
     outputs::{COMES_BYTES, Outputs, SHARDS, Shard},
+    state::State,
 };
 use crate::{StoreError, files::io_error, pending::Pending};
 
@@ -30,29 +31,24 @@ pub(super) const DIRECTORY: &str = "index-partial";
 const SHARDS_AT_ONCE: usize = 8;
 
 impl Embedded {
-    /// Continues after the block `last`, whose certificate the caller has verified. `shards` has the
-    /// chunks of each first byte of an id, all in order; `state_root` is from the header after `last`.
-    /// Nothing may be committed meanwhile.
+    /// [`crate::Snapshots::install`], for chunks of any type.
     ///
     /// # Errors
-    /// [`StoreError::Foreign`] when the snapshot was not taken, and the store is as before. After any
-    /// other error it must be opened again.
+    /// Those of that method.
     pub fn install<C: AsRef<[u8]> + Sync>(
         &self,
         last: &Block,
         state_root: Hash,
         shards: impl Iterator<Item = Vec<C>>,
     ) -> Result<(), StoreError> {
-        let state = self.shared.build(last, state_root, shards).map_err(|error| {
+        let state = self.build(last, state_root, shards).map_err(|error| {
             // Where it cannot be removed, it takes space only.
-            let _ = fs::remove_dir_all(self.shared.directory.join(DIRECTORY));
+            let _ = fs::remove_dir_all(self.directory.join(DIRECTORY));
             StoreError::Foreign(error.to_string())
         })?;
-        self.shared.switch_to(last, state)
+        self.switch_to(last, state)
     }
-}
 
-impl Shared {
     /// Builds the state in memory, and the index in its own directory.
     fn build<C: AsRef<[u8]> + Sync>(
         &self,
@@ -69,7 +65,8 @@ impl Shared {
         let mut decode_next = || {
             let some: Vec<_> = shards.by_ref().take(SHARDS_AT_ONCE).collect();
             // The rest of the disk is for blocks.
-            check_room(&self.blocks, 4 * RESERVE_BYTES).map_err(io_error("making", &path))?;
+            check_room(self.blocks.directory(), 4 * RESERVE_BYTES)
+                .map_err(io_error("making", &path))?;
             let mut rows = RuleRows::default();
             for shard in on_all_cores(&some, |(number, chunks)| decode(&outputs, *number, chunks)) {
                 let (more, shard, of_shard) =
@@ -94,20 +91,20 @@ impl Shared {
 
     fn switch_to(&self, last: &Block, state: State) -> Result<(), StoreError> {
         let (header, height) = (&last.header, last.header.height);
-        let (mut renewal, mut keeper) = (self.renewal.lock(), self.keeper.lock());
-        self.discard_renewal(&mut renewal);
-        self.directory.prepare_for(header, &self.genesis)?;
-        let skipped = self.log.height().next().0..height.0;
-        self.damage.lock().absent.extend(skipped.map(Height));
-        self.log.append(height, &last.encode(self.genesis.validators().len()))?;
-        self.replace_index(&self.directory.join(DIRECTORY))?;
+        let (mut renewal, mut writer) =
+            (self.indexer.renewal.new_index.lock(), self.state_files.writer.lock());
+        self.indexer.renewal.discard(&mut renewal);
+        self.directory.prepare_for(header, self.blocks.genesis())?;
+        let skipped = self.blocks.log().height().next().0..height.0;
+        self.blocks.damage().absent.extend(skipped.map(Height));
+        self.blocks.append(last)?;
+        self.index.replace(&self.directory.join(DIRECTORY))?;
         *self.state.write() = state;
-        self.reopen_index()?;
-        keeper.skip_to(header);
+        self.index.reopen()?;
+        writer.skip_to(header);
         // If it fails, that is logged, and the next start begins at the old height.
-        self.write_snapshot(&mut keeper);
-        self.work.lock().renewal = Some(Height(1));
-        self.changed.notify_all();
+        self.state_files.write_snapshot(&mut writer);
+        self.work.update(|work| work.renewal = Some(Height(1)));
         self.tips.send_replace(height);
         Ok(())
     }

@@ -8,7 +8,7 @@
 use std::{
     fs, mem, panic,
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::Arc,
     thread,
 };
 
@@ -16,33 +16,43 @@ use cairn_ledger::{
     genesis::Genesis,
     ids::{ChainId, Height},
 };
-use parking_lot::{Condvar, Mutex, RwLock};
-use tokio::sync::watch;
 
 use super::{
-    Options, Shared, State, Work,
+    Options,
+    block_files::BlockFiles,
+    damage::Damage,
     index::{Index, IndexedBlock},
     indexing::lower_priority,
-    install,
+    install, query_index,
     record::Framing,
     renewal,
-    repair::Damage,
     replay::{Blocks, Replay, Replayed},
     scan::Scan,
     segments::{self, Known, Log},
-    snapshot::{self, Keeper, Kept},
+    snapshot::{self, SavedState, SnapshotWriter},
+    state::State,
 };
-use crate::{DamagedBlocks, StoreError, files::Directory, pending::Pending};
+use crate::{DamagedBlocks, Findings, Problem, StoreError, files::Directory, pending::Pending};
 
-impl Shared {
+/// The files of a store, and the state after its last block.
+pub(super) struct Opened {
+    pub(super) blocks: BlockFiles,
+    pub(super) index: Option<Index>,
+    pub(super) state: State,
+    pub(super) writer: SnapshotWriter,
+    pub(super) directory: Directory,
+}
+
+impl Opened {
     pub(super) fn open(
         path: &Path,
         genesis: Arc<Genesis>,
         damaged: DamagedBlocks,
         options: Options,
+        findings: &Findings,
     ) -> Result<Self, StoreError> {
         let alone = (genesis.validators().len() == 1).then(|| genesis.chain());
-        let opened = Self::try_open(path, genesis, damaged, options);
+        let opened = Self::try_open(path, genesis, damaged, options, findings);
         let (Err(StoreError::Corrupt { path: file, at, what }), Some(chain)) = (&opened, alone)
         else {
             return opened;
@@ -60,18 +70,20 @@ impl Shared {
         genesis: Arc<Genesis>,
         damaged: DamagedBlocks,
         options: Options,
+        findings: &Findings,
     ) -> Result<Self, StoreError> {
         let chain = genesis.chain();
-        let directory = Directory::claim(path, chain, |path| {
+        let directory = Directory::claim(path, chain, findings, |path| {
             segments::are_of_chain(&path.join("blocks"), &chain)
         })?;
         // A replacement that was not complete. Where it cannot be removed, it takes space only.
         for name in [renewal::DIRECTORY, install::DIRECTORY] {
             let _ = fs::remove_dir_all(directory.join(name));
         }
-        let (blocks, snapshots) = (directory.join("blocks"), directory.join("snapshot"));
-        let index_path = directory.join("index");
-        let (kept, (index, indexed_block)) = read_derived(&snapshots, &index_path, &chain)?;
+        let (blocks, snapshots) = (directory.join("blocks"), directory.join(snapshot::DIRECTORY));
+        let index_path = directory.join(query_index::DIRECTORY);
+        let (saved, (index, indexed_block)) =
+            read_derived(&snapshots, &index_path, &chain, findings)?;
         let index = Some(index);
         let mut opening = Opening {
             genesis,
@@ -79,41 +91,29 @@ impl Shared {
             options,
             snapshots,
             index_path,
-            kept,
+            saved,
             index,
             indexed_block,
+            findings: findings.clone(),
         };
         let committed = indexed_block
             .map_or(Height(0), |indexed_block| indexed_block.height)
-            .max(opening.kept.end.height);
+            .max(opening.saved.end.height);
         let absent_to = Height(opening.partial_to().map_or(0, |last| last.0 - 1));
-        let known = Known { spans: mem::take(&mut opening.kept.spans), committed, absent_to };
-        let (log, missing) = Log::open(&blocks, &chain, options.segment_bytes, known, damaged)?;
-        let (replayed, keeper) = opening.replay(&blocks, &log)?;
+        let known = Known { spans: mem::take(&mut opening.saved.spans), committed, absent_to };
+        let (log, missing) =
+            Log::open(&blocks, &chain, options.segment_bytes, known, damaged, findings)?;
+        let (replayed, writer) = opening.replay(&blocks, &log)?;
+        findings.mark_repaired(Problem::UnusableSnapshot);
         let Replayed { tip, header, state: hash, outputs, pending, damaged } = replayed;
         let missing = missing.into_iter().filter(|height| *height <= tip.height);
         let partial_to = opening.partial_to();
         let (absent, damaged) =
             damaged.into_iter().chain(missing).partition(|height| Some(*height) < partial_to);
         let Opening { genesis, index, .. } = opening;
-        Ok(Self {
-            genesis,
-            options,
-            blocks,
-            log,
-            index: RwLock::new(index),
-            tips: watch::Sender::new(tip.height),
-            renewal: Mutex::default(),
-            spent_since: Mutex::default(),
-            state: RwLock::new(State { tip, header, hash, outputs, pending }),
-            keeper: Mutex::new(keeper),
-            recent: Mutex::default(),
-            damage: Mutex::new(Damage::of(damaged, absent)),
-            work: Mutex::new(Work { renewal: partial_to.map(|_| Height(1)), ..Work::default() }),
-            snapshot_seconds: OnceLock::new(),
-            changed: Condvar::new(),
-            directory,
-        })
+        let blocks = BlockFiles::new(genesis, log, Damage::of(damaged, absent), findings.clone());
+        let state = State { tip, header, hash, outputs, pending };
+        Ok(Self { blocks, index, state, writer, directory })
     }
 }
 
@@ -122,15 +122,16 @@ fn read_derived(
     snapshots: &Path,
     index: &Path,
     chain: &ChainId,
-) -> Result<(Kept, (Index, Option<IndexedBlock>)), StoreError> {
-    let (kept, opened) = thread::scope(|scope| {
+    findings: &Findings,
+) -> Result<(SavedState, (Index, Option<IndexedBlock>)), StoreError> {
+    let (saved, opened) = thread::scope(|scope| {
         let index = scope.spawn(|| {
             lower_priority();
-            Index::open(index, chain)
+            Index::open(index, chain, findings)
         });
-        (snapshot::read(snapshots, chain, seed()), index.join())
+        (snapshot::read(snapshots, chain, seed(), findings), index.join())
     });
-    Ok((kept, opened.unwrap_or_else(|panic| panic::resume_unwind(panic))?))
+    Ok((saved, opened.unwrap_or_else(|panic| panic::resume_unwind(panic))?))
 }
 
 /// The hash seed for the table of unspent outputs.
@@ -145,9 +146,10 @@ struct Opening {
     options: Options,
     snapshots: PathBuf,
     index_path: PathBuf,
-    kept: Kept,
+    saved: SavedState,
     index: Option<Index>,
     indexed_block: Option<IndexedBlock>,
+    findings: Findings,
 }
 
 impl Opening {
@@ -156,7 +158,11 @@ impl Opening {
     }
 
     /// Computes the state at the last block; without the snapshot if it does not match the blocks.
-    fn replay(&mut self, directory: &Path, log: &Log) -> Result<(Replayed, Keeper), StoreError> {
+    fn replay(
+        &mut self,
+        directory: &Path,
+        log: &Log,
+    ) -> Result<(Replayed, SnapshotWriter), StoreError> {
         let genesis = Arc::clone(&self.genesis);
         let blocks = Blocks { genesis: &genesis, directory, log };
         let chain = genesis.chain();
@@ -166,18 +172,18 @@ impl Opening {
         {
             self.reset_index()?;
         }
-        let end = &self.kept.end;
+        let end = &self.saved.end;
         if end.height > Height(0) && !blocks.has(end.height, end.block)? {
-            self.kept = Kept::nothing(&chain, seed());
+            self.saved = SavedState::nothing(&chain, seed());
         }
-        let has_snapshot = self.kept.end.height > Height(0);
-        let kept = mem::replace(&mut self.kept, Kept::nothing(&chain, seed()));
-        match self.replay_from(kept, blocks) {
+        let has_snapshot = self.saved.end.height > Height(0);
+        let saved = mem::replace(&mut self.saved, SavedState::nothing(&chain, seed()));
+        match self.replay_from(saved, blocks) {
             Err(StoreError::Corrupt { what, .. })
                 if has_snapshot && self.damaged == DamagedBlocks::Fetch =>
             {
-                snapshot::discard(&self.snapshots, &what);
-                self.replay_from(Kept::nothing(&chain, seed()), blocks)
+                snapshot::discard(&self.snapshots, &what, &self.findings);
+                self.replay_from(SavedState::nothing(&chain, seed()), blocks)
             }
             replayed => replayed,
         }
@@ -185,24 +191,30 @@ impl Opening {
 
     fn replay_from(
         &mut self,
-        kept: Kept,
+        saved: SavedState,
         blocks: Blocks<'_>,
-    ) -> Result<(Replayed, Keeper), StoreError> {
-        let mut keeper = Keeper::behind(&kept, &self.snapshots, &self.genesis.chain());
+    ) -> Result<(Replayed, SnapshotWriter), StoreError> {
+        let mut writer = SnapshotWriter::behind(
+            &saved,
+            &self.snapshots,
+            &self.genesis.chain(),
+            self.findings.clone(),
+        );
         let replay = Replay {
             blocks,
             index: self.index.as_ref().expect("it is open"),
             indexed_block: self.indexed_block,
             index_weight: self.options.index_weight,
             damaged: self.damaged,
+            findings: &self.findings,
         };
-        let mut replayed = replay.run(kept, &mut keeper)?;
+        let mut replayed = replay.run(saved, &mut writer)?;
         if replayed.pending.indexed() > replayed.tip.height {
             // The index has rows of blocks that are fetched again.
             self.reset_index()?;
             replayed.pending = Pending::new(Height(0));
         }
-        Ok((replayed, keeper))
+        Ok((replayed, writer))
     }
 
     /// Replaces the index by an empty one.

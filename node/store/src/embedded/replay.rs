@@ -20,9 +20,14 @@ use super::{
     index::{Index, IndexedBlock},
     outputs::Outputs,
     segments::Log,
-    snapshot::{End, Keeper, Kept},
+    snapshot::{End, SavedState, SnapshotWriter},
 };
-use crate::{DamagedBlocks, StoreError, files::corrupt, pending::Pending, rows::Rows};
+use crate::{
+    DamagedBlocks, Findings, Problem, StoreError,
+    files::{corrupt, damaged_path},
+    pending::Pending,
+    rows::Rows,
+};
 
 /// The number of blocks that are read and parsed together, which limits the memory.
 pub(super) const CHUNK_BLOCKS: u64 = 32;
@@ -110,6 +115,7 @@ pub(super) struct Replay<'a> {
     /// The rows of blocks are written to the index when they have this weight in total.
     pub(super) index_weight: usize,
     pub(super) damaged: DamagedBlocks,
+    pub(super) findings: &'a Findings,
 }
 
 /// The progress of a replay.
@@ -126,13 +132,17 @@ struct Progress {
 }
 
 impl Replay<'_> {
-    /// Updates state and index to the last block, and passes the changes to the keeper.
+    /// Updates state and index to the last block, and passes the changes to the writer.
     ///
     /// If damaged blocks are fetched, a damaged block below a known state only delays the rows of
     /// the index. Any other damaged block ends the log, because the blocks after it cannot be
     /// executed.
-    pub(super) fn run(&self, kept: Kept, keeper: &mut Keeper) -> Result<Replayed, StoreError> {
-        let Kept { outputs, end, .. } = kept;
+    pub(super) fn run(
+        &self,
+        saved: SavedState,
+        writer: &mut SnapshotWriter,
+    ) -> Result<Replayed, StoreError> {
+        let SavedState { outputs, end, .. } = saved;
         let (indexed, log) = (
             self.indexed_block.map_or(Height(0), |indexed_block| indexed_block.height),
             self.blocks.log,
@@ -165,7 +175,7 @@ impl Replay<'_> {
                 let (height, block) = (last.height, last.id());
                 let header = Some(last.clone());
                 let end = End { height, block, state: progress.state.clone(), header };
-                keeper.follow(log, &end, &progress.outputs.take_steps());
+                writer.follow(log, &end, &progress.outputs.take_steps());
             }
             let pending = &mut progress.pending;
             if pending.weight() >= self.index_weight {
@@ -191,6 +201,8 @@ impl Replay<'_> {
                 // Of several consecutive damaged blocks, only the first one is logged.
                 if progress.parent.take().is_some() {
                     tracing::warn!(target: "cairn_node::store::embedded", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
+                    let path = damaged_path(&error, self.blocks.directory);
+                    self.findings.add(Problem::DamagedBlock(height), path, &error);
                 }
                 progress.damaged.push(height);
                 return Ok(height <= progress.known);

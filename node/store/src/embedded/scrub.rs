@@ -1,12 +1,12 @@
 //! Reads everything that the store keeps, slowly and for ever, so that damage is found while it can
 //! be repaired.
 //!
-//! * A damaged block is fetched from a peer ([`Shared::repair`]).
+//! * A damaged block is fetched from a peer ([`BlockFiles::repair`]).
 //! * A snapshot with a damaged or missing file is replaced by one of the state in memory.
-//! * A query index with one is replaced by a new one ([`Shared::renew_index`]).
+//! * A query index with one is replaced by a new one ([`super::renewal`]).
 //! * Small files are written again.
 
-use std::{path::Path, thread, time::Duration};
+use std::{path::Path, sync::Arc, thread, time::Duration};
 
 use cairn_base::{
     clock::{self, Stopwatch},
@@ -14,18 +14,33 @@ use cairn_base::{
     pace::{Pace, pause},
 };
 use cairn_ledger::ids::Height;
+use parking_lot::RwLock;
 
 use super::{
-    Shared, index::Index, indexing::lower_priority, segments::segment_path, snapshot::Part,
+    Work, block_files::BlockFiles, index::Index, indexing::lower_priority, query_index::QueryIndex,
+    segments::segment_path, snapshot::Part, state::State, state_files::StateFiles,
 };
 use crate::{
-    StoreError,
-    files::{io_error, is_damage},
+    Findings, Problem, StoreError,
+    files::{Directory, io_error, is_damage},
+    threads::Monitor,
 };
 
-impl Shared {
+/// Checks the files of each part of a store. It has no state of its own.
+#[derive(Debug)]
+pub(super) struct Scrub {
+    pub(super) blocks: Arc<BlockFiles>,
+    pub(super) index: Arc<QueryIndex>,
+    pub(super) state: Arc<RwLock<State>>,
+    pub(super) state_files: Arc<StateFiles>,
+    pub(super) work: Arc<Monitor<Work>>,
+    pub(super) findings: Findings,
+    pub(super) directory: Arc<Directory>,
+}
+
+impl Scrub {
     /// The main function of the thread.
-    pub(super) fn scrub_periodically(&self, period: Duration) {
+    pub(super) fn run_periodically(&self, period: Duration) {
         lower_priority();
         let goes_on = || {
             let work = self.work.lock();
@@ -33,14 +48,14 @@ impl Shared {
         };
         let wait = |time| pause(time, goes_on);
         loop {
-            let (watch, before) = (Stopwatch::start(), self.damage.lock().counts());
-            self.scrub(&Pace::over(period, self.bytes(), &wait));
-            let now = self.damage.lock().counts();
+            let (watch, before) = (Stopwatch::start(), self.blocks.damage().counts());
+            self.run(&Pace::over(period, self.bytes(), &wait));
+            let now = self.blocks.damage().counts();
             let (blocks, damaged) = (now.blocks - before.blocks, now.damaged - before.damaged);
             if !wait(Duration::ZERO) {
                 return;
             }
-            self.damage.lock().read_ms = Some(clock::unix_ms());
+            self.blocks.damage().read_ms = Some(clock::unix_ms());
             tracing::info!(target: "cairn_node::store::embedded::scrub", blocks, damaged, seconds = watch.seconds(), "all files of the store were read");
             if !wait(period.saturating_sub(watch.elapsed())) {
                 return;
@@ -51,14 +66,15 @@ impl Shared {
     /// The size of everything that is read.
     fn bytes(&self) -> u64 {
         let size = |path: &Path| path.metadata().map_or(0, |file| file.len());
-        let index = self.index.read().as_ref().and_then(|index| index.files().ok());
+        let index = self.index.current().as_ref().and_then(|index| index.files().ok());
         let index: u64 = index.iter().flatten().map(|file| size(&file.path)).sum();
-        let state: u64 = self.keeper.lock().parts().iter().map(|part| size(&part.path)).sum();
-        self.log.bytes() + index + state
+        let state: u64 =
+            self.state_files.writer.lock().parts().iter().map(|part| size(&part.path)).sum();
+        self.blocks.log().bytes() + index + state
     }
 
     /// Reads everything once. The repair of the query index continues after that.
-    pub(super) fn scrub(&self, pace: &Pace<'_>) {
+    pub(super) fn run(&self, pace: &Pace<'_>) {
         self.scrub_small_files();
         self.scrub_blocks(pace);
         self.scrub_state(pace);
@@ -77,33 +93,61 @@ impl Shared {
                 work.renewal.filter(|_| work.renewal_error.is_none())
             };
             let is_behind = self.state.read().unindexed().is_some();
-            let damage = self.damage.lock();
+            let damage = self.blocks.damage();
             renewal.is_some_and(|next| !damage.lacks(next))
                 || is_behind && damage.heights.is_empty() && damage.absent.is_empty()
         };
         while waits() {
             thread::sleep(Duration::from_millis(10));
         }
+        if self.is_index_whole() {
+            let solved =
+                [Problem::UnusableIndex, Problem::DamagedIndexFile, Problem::IndexWriteFailed];
+            solved.into_iter().for_each(|problem| self.findings.mark_repaired(problem));
+        }
+    }
+
+    /// Whether the query index has all blocks, and is not waiting to be replaced.
+    fn is_index_whole(&self) -> bool {
+        let work = self.work.lock();
+        work.index_error.is_none() && work.renewal.is_none() && self.state.read().is_indexed()
     }
 
     /// Logs and counts a file that is replaced without a peer.
-    fn replaces(&self, path: &Path, why: &dyn std::fmt::Display) {
-        self.damage.lock().found += 1;
+    fn replaces(&self, problem: Problem, path: &Path, why: &dyn std::fmt::Display) {
+        self.blocks.damage().found += 1;
         tracing::warn!(target: "cairn_node::store::embedded::scrub", path = %path.display(), %why, "a file is damaged or missing: it is made again");
+        self.findings.add(problem, path, why);
+    }
+
+    /// The next scrub tries again.
+    fn not_repaired(&self, error: &StoreError) {
+        tracing::warn!(target: "cairn_node::store::embedded::scrub", %error, "a file could not be checked or repaired");
+        self.findings.add(Problem::UncheckedFile, self.directory.path(), error);
+    }
+
+    fn has_repaired(&self, problem: Problem) {
+        self.blocks.damage().repaired += 1;
+        self.findings.mark_repaired(problem);
     }
 
     fn scrub_small_files(&self) {
-        let label = self.directory.restore_label(self.genesis.chain());
-        let header = self.keeper.lock().restore_header();
-        let header = header.map_err(io_error("writing", &self.directory.join("snapshot")));
-        for restored in [self.log.leave_lost_segment(), self.log.restore_moved(), label, header] {
+        let label = self.directory.restore_label(self.blocks.chain());
+        let header = self.state_files.writer.lock().restore_header();
+        let header = header.map_err(io_error("writing", &self.state_files.directory));
+        for restored in [
+            self.blocks.log().leave_lost_segment(),
+            self.blocks.log().restore_moved(),
+            label,
+            header,
+        ] {
             match restored {
                 Ok(None) => {}
                 Ok(Some(path)) => {
-                    self.replaces(&path, &"it is not as it was written");
-                    self.damage.lock().repaired += 1;
+                    self.replaces(Problem::DamagedSmallFile, &path, &"it is not as it was written");
+                    self.has_repaired(Problem::DamagedSmallFile);
                 }
-                Err(error) => not_repaired(&error),
+                Err(error) => self.not_repaired(&error),
             }
         }
     }
@@ -111,23 +155,23 @@ impl Shared {
     fn scrub_blocks(&self, pace: &Pace<'_>) {
         let mut segment = None;
         for height in (1..).map(Height) {
-            let Some(span) = self.log.span(height) else { return };
+            let Some(span) = self.blocks.log().span(height) else { return };
             if segment.replace(span.segment) != Some(span.segment) {
                 // So that its blocks are read from the disk. A missing file is found below.
-                let _ = open_uncached(&segment_path(&self.blocks, span.segment));
+                let _ = open_uncached(&segment_path(self.blocks.directory(), span.segment));
             }
-            if self.damage.lock().absent.contains(&height) {
+            if self.blocks.damage().absent.contains(&height) {
                 continue;
             }
-            let bytes = match self.log.read(height) {
+            let bytes = match self.blocks.log().read(height) {
                 Ok(block) => block.map_or(0, |bytes| bytes.len()),
                 Err(error @ StoreError::Corrupt { .. }) => {
-                    self.found_damaged(height, &error);
+                    self.blocks.found_damaged(height, &error);
                     0
                 }
-                Err(error) => return not_repaired(&error),
+                Err(error) => return self.not_repaired(&error),
             };
-            self.damage.lock().scrubbed += 1;
+            self.blocks.damage().scrubbed += 1;
             if !pace.has_read(bytes as u64) {
                 return;
             }
@@ -135,18 +179,18 @@ impl Shared {
     }
 
     fn scrub_state(&self, pace: &Pace<'_>) {
-        let (chain, parts) = (self.genesis.chain(), self.keeper.lock().parts());
+        let (chain, parts) = (self.blocks.chain(), self.state_files.writer.lock().parts());
         for Part { path, .. } in parts.iter().filter(|part| part.check(&chain, pace).is_err()) {
-            let mut keeper = self.keeper.lock();
+            let mut writer = self.state_files.writer.lock();
             // A newer snapshot may have replaced the file. With the lock, nothing is written to it.
-            let now = keeper.parts().into_iter().find(|now| now.path == *path);
+            let now = writer.parts().into_iter().find(|now| now.path == *path);
             let checked = now.map_or(Ok(()), |now| now.check(&chain, &Pace::at_once()));
             if let Err(why) = checked
                 && is_damage(&why)
             {
-                self.replaces(path, &why);
-                if self.write_snapshot(&mut keeper) {
-                    self.damage.lock().repaired += 1;
+                self.replaces(Problem::DamagedSnapshotFile, path, &why);
+                if self.state_files.write_snapshot(&mut writer) {
+                    self.has_repaired(Problem::DamagedSnapshotFile);
                 }
                 return;
             }
@@ -155,10 +199,10 @@ impl Shared {
 
     fn scrub_index(&self, pace: &Pace<'_>) {
         // `None` while it is opened again.
-        let files = || self.index.read().as_ref().map(Index::files);
+        let files = || self.index.current().as_ref().map(Index::files);
         let damaged = match files() {
             None => return,
-            Some(Err(why)) => Some((self.directory.join("index"), why)),
+            Some(Err(why)) => Some((self.index.path.clone(), why)),
             Some(Ok(all)) => all.into_iter().find_map(|file| {
                 let why = file.check(pace).err()?;
                 // Files that were merged into others are removed.
@@ -168,14 +212,9 @@ impl Shared {
         };
         let Some((path, why)) = damaged.filter(|(_, why)| is_damage(why)) else { return };
         if self.work.lock().renewal.is_none() {
-            self.replaces(&path, &why);
+            self.replaces(Problem::DamagedIndexFile, &path, &why);
             self.work.lock().renewal = Some(Height(1));
-            self.notify();
+            self.work.notify();
         }
     }
-}
-
-/// The next scrub tries again.
-fn not_repaired(error: &dyn std::fmt::Display) {
-    tracing::warn!(target: "cairn_node::store::embedded::scrub", %error, "a file could not be checked or repaired");
 }

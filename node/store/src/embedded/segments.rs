@@ -32,8 +32,8 @@ use super::{
     scan::{Found, Scan},
 };
 use crate::{
-    DamagedBlocks, StoreError,
-    files::{corrupt, io_error, is_damage, replace, sync_directory},
+    DamagedBlocks, Findings, Problem, StoreError,
+    files::{corrupt, damaged_path, io_error, is_damage, replace, sync_directory},
 };
 
 /// The size of a segment. Larger segments make the first start slower, smaller ones need more
@@ -137,6 +137,7 @@ impl Log {
         segment_bytes: u64,
         mut known: Known,
         damaged: DamagedBlocks,
+        findings: &Findings,
     ) -> Result<(Self, Vec<Height>), StoreError> {
         fs::create_dir_all(directory).map_err(io_error("making", directory))?;
         let framing = Framing::new(chain);
@@ -154,11 +155,16 @@ impl Log {
             Some(damage) => {
                 let missing = missing.len();
                 tracing::warn!(target: "cairn_node::store::embedded", error = %damage, blocks = missing, "the block log is damaged: what is missing is fetched from peers");
+                let path = damaged_path(&damage, directory);
+                findings.add(Problem::DamagedBlockLog { missing }, path, &damage);
             }
             None => {}
         }
         for span in torn {
+            let problem = Problem::TornBlock { sector: span.sector, sectors: span.sectors };
+            findings.add(problem, segment_path(directory, span.segment), "");
             wipe(directory, span)?;
+            findings.mark_repaired(problem);
         }
         let path = segment_path(directory, segment);
         let file = open_segment(&path, segment_bytes)?;
@@ -179,6 +185,10 @@ impl Log {
         };
         log.prepare_next(&mut log.tail.lock());
         Ok((log, missing))
+    }
+
+    pub(super) fn directory(&self) -> &Path {
+        &self.directory
     }
 
     /// The last height.
@@ -403,7 +413,7 @@ impl Log {
     }
 
     /// Restores the file after [`Log::break_disk`].
-    pub(super) fn mend_disk(&self) {
+    pub(super) fn restore_disk(&self) {
         let mut tail = self.tail.lock();
         let path = segment_path(&self.directory, tail.segment);
         tail.file = Arc::new(open_segment(&path, self.segment_bytes).unwrap());

@@ -35,10 +35,12 @@ use super::{
     segments::{Log, Span},
 };
 use crate::{
-    StoreError,
+    Findings, Problem, StoreError,
     files::{io_error, replace, set_aside},
 };
 
+/// The name of the directory with these files.
+pub(super) const DIRECTORY: &str = "snapshot";
 /// The version of the layout of both files.
 const HEAD: &[u8] = b"cairn/snapshot/2";
 /// The maximum size of a section.
@@ -56,7 +58,7 @@ pub(super) struct End {
 
 /// The state that was read from the disk.
 #[derive(Debug)]
-pub(super) struct Kept {
+pub(super) struct SavedState {
     pub(super) outputs: Outputs,
     pub(super) end: End,
     /// The places of the blocks up to that height.
@@ -90,7 +92,7 @@ impl Part {
     }
 }
 
-impl Kept {
+impl SavedState {
     /// The state before the first block.
     pub(super) fn nothing(chain: &ChainId, seed: [u64; 2]) -> Self {
         let (height, block, state) = (Height(0), BlockId(chain.0), StateHash::default());
@@ -168,15 +170,20 @@ fn tip_path(directory: &Path) -> PathBuf {
 }
 
 /// Reads the state at the last height for which the files are consistent.
-pub(super) fn read(directory: &Path, chain: &ChainId, seed: [u64; 2]) -> Kept {
+pub(super) fn read(
+    directory: &Path,
+    chain: &ChainId,
+    seed: [u64; 2],
+    findings: &Findings,
+) -> SavedState {
     match read_all(directory, chain, seed) {
-        Ok(mut kept) => {
-            kept.end.header = read_header(directory, kept.end.block);
-            kept
+        Ok(mut saved) => {
+            saved.end.header = read_header(directory, saved.end.block);
+            saved
         }
         Err(error) => {
-            discard(directory, &error.to_string());
-            Kept::nothing(chain, seed)
+            discard(directory, &error.to_string(), findings);
+            SavedState::nothing(chain, seed)
         }
     }
 }
@@ -191,18 +198,19 @@ fn read_header(directory: &Path, block: BlockId) -> Option<Header> {
 }
 
 /// Renames an unusable snapshot, and removes its deltas.
-pub(super) fn discard(directory: &Path, why: &str) {
+pub(super) fn discard(directory: &Path, why: &str, findings: &Findings) {
     let aside = set_aside(&snapshot_path(directory));
-    let path = aside.as_deref().unwrap_or(directory).display();
-    tracing::warn!(target: "cairn_node::store::embedded::snapshot", %path, why, "the state is computed from the blocks again");
+    let path = aside.as_deref().unwrap_or(directory);
+    tracing::warn!(target: "cairn_node::store::embedded::snapshot", path = %path.display(), why, "the state is computed from the blocks again");
+    findings.add(Problem::UnusableSnapshot, path, why);
     for path in delta_paths(directory).unwrap_or_default() {
         // A delta that cannot be removed is skipped later, or belongs to the same chain.
         let _ = fs::remove_file(path);
     }
 }
 
-fn read_all(directory: &Path, chain: &ChainId, seed: [u64; 2]) -> io::Result<Kept> {
-    let mut kept = Kept::nothing(chain, seed);
+fn read_all(directory: &Path, chain: &ChainId, seed: [u64; 2]) -> io::Result<SavedState> {
+    let mut saved = SavedState::nothing(chain, seed);
     let snapshot = match File::open(snapshot_path(directory)) {
         Ok(file) => Some(Snapshot::find(file, chain)?),
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -211,15 +219,15 @@ fn read_all(directory: &Path, chain: &ChainId, seed: [u64; 2]) -> io::Result<Kep
     let mut heights = vec![Height(0); SHARDS];
     if let Some(Snapshot { shards, end, spans, .. }) = &snapshot {
         heights = shards.iter().map(|(height, _)| *height).collect();
-        (kept.end, kept.spans) = (end.clone(), spans.clone());
+        (saved.end, saved.spans) = (end.clone(), spans.clone());
         let path = snapshot_path(directory);
         let bytes = path.metadata()?.len();
-        kept.parts.push(Part { path, bytes });
+        saved.parts.push(Part { path, bytes });
     }
-    let since = read_deltas(directory, chain, &heights, &mut kept)?;
+    let since = read_deltas(directory, chain, &heights, &mut saved)?;
     // Ids are hashes, so all shards have nearly the same size.
     let each =
-        usize::try_from(kept.end.state.rows()).map_err(|_| io::ErrorKind::FileTooLarge)? / SHARDS;
+        usize::try_from(saved.end.state.rows()).map_err(|_| io::ErrorKind::FileTooLarge)? / SHARDS;
     let likely = each + each / 32;
     let numbered: Vec<_> = since.iter().enumerate().collect();
     let shards = on_all_cores(&numbered, |(number, since)| {
@@ -228,12 +236,12 @@ fn read_all(directory: &Path, chain: &ChainId, seed: [u64; 2]) -> io::Result<Kep
             None => vec![0; size_of::<Height>()],
         };
         let rows = section.get(size_of::<Height>()..).ok_or(io::ErrorKind::UnexpectedEof)?;
-        kept.outputs.decode_shard(*number, rows, since, likely).map_err(malformed)
+        saved.outputs.decode_shard(*number, rows, since, likely).map_err(malformed)
     });
     for (number, shard) in shards.into_iter().enumerate() {
-        kept.outputs.set_shard(number, shard?);
+        saved.outputs.set_shard(number, shard?);
     }
-    Ok(kept)
+    Ok(saved)
 }
 
 /// Applies the deltas to shards of different heights. Returns the height that they reach.
@@ -241,7 +249,7 @@ fn read_deltas(
     directory: &Path,
     chain: &ChainId,
     shards: &[Height],
-    kept: &mut Kept,
+    saved: &mut SavedState,
 ) -> io::Result<Vec<Vec<u8>>> {
     let mut since = vec![Vec::new(); SHARDS];
     let mut reached = shards[0];
@@ -269,17 +277,17 @@ fn read_deltas(
                 }
             };
             outputs::split(delta.steps, hand).map_err(malformed)?;
-            kept.delta_bytes += bytes.len() as u64;
+            saved.delta_bytes += bytes.len() as u64;
             reached = height;
             end = Some(sections.at);
-            if kept.end.height < reached {
-                kept.spans.extend(delta.spans);
-                kept.end = delta.end;
+            if saved.end.height < reached {
+                saved.spans.extend(delta.spans);
+                saved.end = delta.end;
             }
         }
-        kept.parts.extend(end.map(|bytes| Part { path, bytes }));
+        saved.parts.extend(end.map(|bytes| Part { path, bytes }));
     }
-    if reached < kept.end.height || kept.spans.len() as u64 != reached.0 {
+    if reached < saved.end.height || saved.spans.len() as u64 != reached.0 {
         return Err(invalid("deltas are missing"));
     }
     Ok(since)
@@ -352,7 +360,7 @@ enum Deltas {
 
 /// Writes snapshots and deltas.
 #[derive(Debug)]
-pub(super) struct Keeper {
+pub(super) struct SnapshotWriter {
     directory: PathBuf,
     chain: ChainId,
     /// The height up to which it has received the changes.
@@ -364,15 +372,21 @@ pub(super) struct Keeper {
     parts: Vec<Part>,
     /// The size of the deltas since the snapshot.
     delta_bytes: u64,
+    findings: Findings,
 }
 
-impl Keeper {
+impl SnapshotWriter {
     /// Continues after the state that was read.
-    pub(super) fn behind(kept: &Kept, directory: &Path, chain: &ChainId) -> Self {
-        let (height, header) = (kept.end.height, kept.end.header.clone());
-        let (directory, delta_bytes) = (directory.to_owned(), kept.delta_bytes);
-        let (deltas, parts) = (Deltas::Unbegun, kept.parts.clone());
-        Self { directory, chain: *chain, height, header, deltas, parts, delta_bytes }
+    pub(super) fn behind(
+        saved: &SavedState,
+        directory: &Path,
+        chain: &ChainId,
+        findings: Findings,
+    ) -> Self {
+        let (height, header) = (saved.end.height, saved.end.header.clone());
+        let (directory, delta_bytes) = (directory.to_owned(), saved.delta_bytes);
+        let (deltas, parts) = (Deltas::Unbegun, saved.parts.clone());
+        Self { directory, chain: *chain, height, header, deltas, parts, delta_bytes, findings }
     }
 
     /// Continues after a state that is not on the disk. The caller writes a snapshot next.
@@ -431,6 +445,7 @@ impl Keeper {
             self.deltas = Deltas::Nowhere;
             let path = self.directory.display();
             tracing::warn!(target: "cairn_node::store::embedded::snapshot", %path, %error, "changes cannot be written down: the next start replays more");
+            self.findings.add(Problem::DeltaNotWritten, &self.directory, error);
         }
         (self.height, self.header) = (end.height, end.header.clone());
     }

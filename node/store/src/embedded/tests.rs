@@ -1,17 +1,29 @@
 mod damage;
+mod findings;
 mod joining;
 
 use std::{
     fs, io,
     os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
+    thread,
 };
 
-use cairn_ledger::ids::ChainId;
+use cairn_ledger::{
+    block::Place,
+    ids::{ChainId, TransactionId},
+    rules::Reads,
+};
 
-use super::{record::SECTOR, segments::Known, *};
+use super::{
+    record::SECTOR,
+    segments::{Known, Log},
+    *,
+};
 use crate::{
+    Spent, StoreReader,
     contract::{self, Scenario},
+    files::io_error,
     memory::MemoryStore,
     retrying::RetryingStore,
     testing::{Federation, create, key, transfer},
@@ -92,12 +104,23 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 }
 
 fn open(path: &Path, federation: &Federation) -> Result<Embedded, StoreError> {
-    Embedded::open_with(path, Arc::clone(&federation.genesis), DamagedBlocks::Refuse, OPTIONS)
+    open_with(path, Arc::clone(&federation.genesis), DamagedBlocks::Refuse, OPTIONS)
+}
+
+fn open_with(
+    path: &Path,
+    genesis: Arc<Genesis>,
+    damaged: DamagedBlocks,
+    options: Options,
+) -> Result<Embedded, StoreError> {
+    let findings = Findings::ignored();
+    Embedded::start(Opened::open(path, genesis, damaged, options, &findings)?, options, &findings)
 }
 
 fn open_log(directory: &Path, chain: &ChainId) -> Result<Log, StoreError> {
     let (bytes, known) = (OPTIONS.segment_bytes, Known::default());
-    Log::open(directory, chain, bytes, known, DamagedBlocks::Refuse).map(|(log, _)| log)
+    Log::open(directory, chain, bytes, known, DamagedBlocks::Refuse, &Findings::ignored())
+        .map(|(log, _)| log)
 }
 
 /// A stopped store with the blocks of the scenario.
@@ -128,7 +151,7 @@ fn the_embedded_store_fulfils_the_contract() {
         let genesis = Arc::clone(genesis);
         let open = move || -> Arc<dyn Store> {
             let damaged = DamagedBlocks::Refuse;
-            Arc::new(Embedded::open_with(&path, Arc::clone(&genesis), damaged, OPTIONS).unwrap())
+            Arc::new(open_with(&path, Arc::clone(&genesis), damaged, OPTIONS).unwrap())
         };
         (
             open(),
@@ -170,7 +193,7 @@ fn the_state_is_correct_after_many_restarts() {
     let options = Options { delta_bytes: 8_000, ..OPTIONS };
     let open = || {
         let genesis = Arc::clone(&federation.genesis);
-        Embedded::open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap()
+        open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap()
     };
     let (alice, bob) = (key(1), key(2));
     let (a, b) = ([alice.public()], [alice.public(), bob.public()]);
@@ -193,7 +216,7 @@ fn the_state_is_correct_after_many_restarts() {
     }
     store.stop();
     let chain = federation.genesis.chain();
-    let kept = snapshot::read(&scratch.0.join("snapshot"), &chain, [1, 2]);
+    let kept = snapshot::read(&scratch.0.join("snapshot"), &chain, [1, 2], &Findings::ignored());
     assert_eq!(kept.end.height, Height(80), "after a regular stop, nothing is replayed");
     let names = files(&scratch.0.join("snapshot"));
     assert!(names.iter().any(|name| name.ends_with("outputs.snapshot")), "{names:?}");
@@ -206,8 +229,7 @@ fn a_truncated_state_is_completed_from_blocks() {
         let (scratch, federation) = (Scratch::new(), Federation::new(4));
         let options = Options { delta_bytes, ..OPTIONS };
         let genesis = Arc::clone(&federation.genesis);
-        let store =
-            Embedded::open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap();
+        let store = open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap();
         let scenario = Scenario::run(federation, &store);
         store.stop();
         drop(store);
@@ -350,7 +372,8 @@ fn an_index_with_families_of_different_heights_is_completed() {
         let put_back = families(&copy.0).join(&name);
         fs::remove_dir_all(&put_back).unwrap();
         copy_all(&families(&kept[0].0).join(&name), &put_back);
-        let (index, indexed_block) = Index::open(&copy.0.join("index"), &genesis.chain()).unwrap();
+        let (index, indexed_block) =
+            Index::open(&copy.0.join("index"), &genesis.chain(), &Findings::ignored()).unwrap();
         drop(index);
         // The first one contains the names of the others.
         let behind = if name == "0" { Height(4) } else { Height(2) };
@@ -380,17 +403,15 @@ fn the_error_names_the_damaged_block() {
 fn another_chain_process_or_newer_format_is_rejected() {
     let (scratch, scenario) = stored_scenario();
     let held = open(&scratch.0, &scenario.federation).unwrap();
-    let foreign = |federation: &Federation| match open(&scratch.0, federation) {
-        Err(StoreError::Foreign(why)) => why,
-        other => panic!("{other:?}"),
-    };
-    assert!(foreign(&scenario.federation).contains("in use"));
+    let error = |federation: &Federation| open(&scratch.0, federation).unwrap_err();
+    assert!(matches!(error(&scenario.federation), StoreError::InUse { .. }));
     drop(held);
-    assert!(foreign(&Federation::named("another", 4)).contains("belongs to"));
+    let other = error(&Federation::named("another", 4));
+    assert!(matches!(other, StoreError::Foreign(why) if why.contains("belongs to")));
     let label = scratch.0.join("store.json");
     let newer = r#"{"format":4,"what":"ever"}"#;
     fs::write(&label, newer).unwrap();
-    assert!(foreign(&scenario.federation).contains("FORMAT_TOO_NEW"));
+    assert!(matches!(error(&scenario.federation), StoreError::FormatTooNew { found: 4, .. }));
     assert_eq!(fs::read_to_string(&label).unwrap(), newer);
 }
 
@@ -402,7 +423,7 @@ fn an_error_of_the_disk_poisons_the_store() {
     log.append(Height(1), b"one").unwrap();
     log.break_disk();
     assert!(matches!(log.append(Height(2), b"two"), Err(StoreError::Io { .. })));
-    log.mend_disk();
+    log.restore_disk();
     // Also after the disk works again, because data that was not synced may be lost.
     assert!(matches!(log.append(Height(2), b"two"), Err(StoreError::Io { .. })));
     assert_eq!(log.height(), Height(1));

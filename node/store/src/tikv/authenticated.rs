@@ -18,7 +18,7 @@ use cairn_tikv::Pair;
 
 use super::remote::{RemoteKeys, Update};
 use crate::{
-    StoreError,
+    Findings, Problem, StoreError,
     files::{corrupt, io_error, replace},
 };
 
@@ -79,6 +79,7 @@ pub(super) struct AuthenticatedKeys {
     key: [u8; 32],
     /// A file that exists after damage was found. The next start then verifies all rows.
     note: PathBuf,
+    findings: Findings,
 }
 
 impl AuthenticatedKeys {
@@ -87,10 +88,11 @@ impl AuthenticatedKeys {
         secret: &Secret,
         chain: &ChainId,
         note: PathBuf,
+        findings: Findings,
     ) -> Self {
         let name = remote.name();
         let material = [&secret.0[..], &chain.0, name.as_bytes()].concat();
-        Self { remote, name, key: blake3::derive_key(CONTEXT, &material), note }
+        Self { remote, name, key: blake3::derive_key(CONTEXT, &material), note, findings }
     }
 
     /// The binding for the index of these blocks.
@@ -231,6 +233,7 @@ impl AuthenticatedKeys {
     pub(super) fn suspect(&self) {
         if let Err(error) = fs::write(&self.note, b"") {
             tracing::warn!(target: "cairn_node::store::tikv::vault", %error, "a note of a damaged row could not be left");
+            self.findings.add(Problem::NoteNotWritten, &self.note, error);
         }
     }
 

@@ -11,7 +11,7 @@ use super::{
     families::{TIP, blocks},
     remote::{RemoteKeys, TikvKeys, Update},
 };
-use crate::StoreError;
+use crate::{Findings, StoreError};
 
 /// The kind of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +73,7 @@ impl TikvStore {
         let disturb = |remote: TikvKeys| -> Arc<dyn RemoteKeys> {
             Arc::new(FaultyKeys { remote: Arc::new(remote), by })
         };
-        Self::open_over(space, directory, genesis, validator, SMALL, disturb)
+        Self::open_over(space, directory, genesis, validator, SMALL, &Findings::ignored(), disturb)
     }
 }
 

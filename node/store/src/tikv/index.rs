@@ -28,7 +28,7 @@ use cairn_tikv::Pair;
 
 use super::{authenticated::IndexBinding, families::subject_bytes};
 use crate::{
-    StoreError,
+    Findings, Problem, StoreError,
     files::{corrupt, io_error},
     sorted::{self, failed},
 };
@@ -91,6 +91,7 @@ impl Index {
         path: &Path,
         binding: &IndexBinding,
         tip: Height,
+        findings: &Findings,
     ) -> Result<Self, StoreError> {
         let note = damage_note(path);
         if !note.exists() {
@@ -102,6 +103,7 @@ impl Index {
                 Err(_) => "it cannot be read".to_owned(),
             };
             tracing::warn!(target: "cairn_node::store::tikv::index", path = %path.display(), why, "makes the index again");
+            findings.add(Problem::UnusableRows, path, why);
         }
         remove(path)?;
         if note.exists() {

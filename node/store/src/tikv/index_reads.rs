@@ -7,23 +7,23 @@ use cairn_ledger::ids::{Height, OutputReference, TransactionId};
 use cairn_tikv::Pair;
 
 use super::{
-    Shared,
     families::{
         spenders,
         transactions::{self, TransactionRow},
     },
+    index::Index,
 };
 use crate::StoreError;
 
-impl Shared {
+impl Index {
     /// The values of those keys that exist.
-    pub(super) fn read_index(
+    pub(super) fn get_many(
         &self,
         keys: Vec<Vec<u8>>,
     ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
         let mut found = HashMap::with_capacity(keys.len());
         for key in keys {
-            match self.index.get(&key)? {
+            match self.get(&key)? {
                 Some(value) => drop(found.insert(key, value)),
                 None => self.assert_certain()?,
             }
@@ -32,19 +32,19 @@ impl Shared {
     }
 
     /// The first or the last rows in a range.
-    pub(super) fn scan_index(
+    pub(super) fn scan_complete(
         &self,
         range: &Range<Vec<u8>>,
         most: usize,
         backwards: bool,
     ) -> Result<Vec<Pair>, StoreError> {
         self.assert_certain()?;
-        self.index.scan(range, most, backwards)
+        self.scan(range, most, backwards)
     }
 
     /// With a gap, a missing row may belong to the missing block.
     fn assert_certain(&self) -> Result<(), StoreError> {
-        match self.index.gap() {
+        match self.gap() {
             None => Ok(()),
             Some(gap) => Err(StoreError::Unreachable(format!(
                 "block {gap} was removed from TiKV, and is awaited from a peer"
@@ -59,7 +59,7 @@ impl Shared {
         id: &TransactionId,
         settled: Height,
     ) -> Result<Option<TransactionRow>, StoreError> {
-        let found = self.read_index(vec![transactions::key(id)])?;
+        let found = self.get_many(vec![transactions::key(id)])?;
         self.transaction_row_in(id, &found, settled)
     }
 
@@ -71,8 +71,7 @@ impl Shared {
     ) -> Result<Option<TransactionRow>, StoreError> {
         let key = transactions::key(id);
         let Some(value) = found.get(&key) else { return Ok(None) };
-        let entry =
-            TransactionRow::decode(&key, value).map_err(|error| self.index.malformed(error))?;
+        let entry = TransactionRow::decode(&key, value).map_err(|error| self.malformed(error))?;
         Ok(Some(entry).filter(|entry| entry.place.height <= settled))
     }
 
@@ -84,8 +83,7 @@ impl Shared {
     ) -> Result<Option<TransactionId>, StoreError> {
         let key = spenders::key(at);
         let Some(value) = found.get(&key) else { return Ok(None) };
-        let (spender, height) =
-            spenders::decode(value).map_err(|error| self.index.malformed(error))?;
+        let (spender, height) = spenders::decode(value).map_err(|error| self.malformed(error))?;
         Ok((height <= settled).then_some(spender))
     }
 }

@@ -11,25 +11,29 @@
 use std::{fs, sync::Arc, time::Duration};
 
 use cairn_ledger::{genesis::Genesis, ids::Height};
-use parking_lot::{Condvar, Mutex, RwLock};
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use super::{
-    Commits, Options, Shared, State,
+    Options, State, TikvStore,
     authenticated::{AuthenticatedKeys, Secret},
+    block_keys::BlockKeys,
+    commit::{Commits, Committer},
     families::{CHECKPOINT, Checkpoint, TIP, rows_of},
     index::Index,
     overlay::Overlay,
     pinned::{self, Pinned},
+    reading::RowReader,
     remote::{RemoteKeys, TikvKeys},
+    scrub::Scrub,
+    signals::Signals,
     stored_tip::StoredTip,
-    writer::Work,
+    writer::RowWriter,
 };
 use crate::{
-    StoreError,
+    Findings, Problem, StoreError,
     files::{Directory, io_error},
-    recent::Recent,
-    rows::Rows,
+    threads::Workers,
 };
 use cairn_base::clock::Stopwatch;
 
@@ -42,38 +46,61 @@ const ROWS_TOGETHER: usize = 100_000;
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 
 /// Logs keys that an earlier volume of the same validator left in TiKV. They are unused.
-pub(super) fn log_other_volumes(all: &TikvKeys, volume: &str) -> Result<(), StoreError> {
+pub(super) fn log_other_volumes(
+    all: &TikvKeys,
+    volume: &str,
+    findings: &Findings,
+) -> Result<(), StoreError> {
     let ours = format!("{volume}/").into_bytes();
     let behind = format!("{volume}0").into_bytes();
     for range in [vec![0]..ours, behind..vec![0xFF]] {
         for (key, _) in all.scan(range, 1, false)? {
-            let name = all.name();
             let volume =
                 String::from_utf8_lossy(key.split(|byte| *byte == b'/').next().unwrap_or(&[]));
+            let prefix = format!("{}{volume}/", all.name());
             tracing::warn!(
-                target: "cairn_node::store::tikv::opening", prefix = format!("{name}{volume}/"),
+                target: "cairn_node::store::tikv::opening", prefix,
                 "keys of a volume that this validator had before: they may be removed"
             );
+            findings.add(Problem::KeysOfEarlierVolume, prefix, "");
         }
     }
     Ok(())
 }
 
-impl Shared {
+/// The files and keys of a store, and the tip from which it continues.
+pub(super) struct Opened {
+    genesis: Arc<Genesis>,
+    tikv: Arc<AuthenticatedKeys>,
+    index: Index,
+    state: State,
+    pinned: Pinned,
+    /// The id of this process in the tip.
+    me: [u8; 16],
+    directory: Directory,
+}
+
+impl Opened {
     pub(super) fn open(
         remote: Arc<dyn RemoteKeys>,
         directory: Directory,
         secret: Secret,
         genesis: Arc<Genesis>,
-        options: Options,
+        findings: &Findings,
     ) -> Result<Self, StoreError> {
         let note = directory.join("tikv.damaged");
-        let tikv = Arc::new(AuthenticatedKeys::new(remote, &secret, &genesis.chain(), note));
+        let tikv = Arc::new(AuthenticatedKeys::new(
+            remote,
+            &secret,
+            &genesis.chain(),
+            note,
+            findings.clone(),
+        ));
         let mut pinned = Pinned::open(directory.join(pinned::FILE))?;
         let checkpoint = read_authentic(&tikv, CHECKPOINT, |value| Checkpoint::decode(value).ok())?
             .unwrap_or_default();
-        let stored =
-            TipSelection { tikv: &tikv, genesis: &genesis, checkpoint }.claim(pinned.stored())?;
+        let stored = TipSelection { tikv: &tikv, genesis: &genesis, checkpoint, findings }
+            .claim(pinned.stored())?;
         if !pinned.stored().is_some_and(|pinned| pinned.is_at(&stored)) {
             pinned.pin(&stored)?;
         }
@@ -84,43 +111,98 @@ impl Shared {
             tikv.update(CHECKPOINT, move |_| Ok(Some(lower.encode())))?;
         }
         // The index has its own damage note in the same directory.
-        let index = Index::open(&directory.join("rows"), &tikv.binding(), stored.tip.height)?;
+        let index =
+            Index::open(&directory.join("rows"), &tikv.binding(), stored.tip.height, findings)?;
         let state =
             State { tip: stored.tip.clone(), hash: stored.state, overlay: Overlay::new(settled) };
-        Ok(Self {
-            genesis,
+        Ok(Self { genesis, tikv, index, state, pinned, me: stored.writer, directory })
+    }
+}
+
+impl TikvStore {
+    /// Brings the rows up to the tip, and starts the threads.
+    pub(super) fn start(
+        opened: Opened,
+        options: Options,
+        findings: &Findings,
+    ) -> Result<Self, StoreError> {
+        let store = Self::connect(opened, options, findings);
+        let (writer, scrub) = (Arc::clone(&store.writer), Arc::clone(&store.scrub));
+        store.fill_index(findings)?;
+        store.workers.spawn("rows", store.directory.path(), move || writer.run())?;
+        store.replay()?;
+        if store.index.gap().is_none() {
+            findings.mark_repaired(Problem::UnusableRows);
+        }
+        store.scrub_after_damage(findings)?;
+        let work = move || scrub.run_periodically(options.scrub_every);
+        store.workers.spawn("scrub", store.directory.path(), work)?;
+        Ok(store)
+    }
+
+    /// Makes the parts. Each refers only to those before it.
+    fn connect(opened: Opened, options: Options, findings: &Findings) -> Self {
+        let Opened { genesis, tikv, index, state, pinned, me, directory } = opened;
+        let (tips, signals) = (watch::Sender::new(state.tip.height), Arc::<Signals>::default());
+        let (index, state) = (Arc::new(index), Arc::new(RwLock::new(state)));
+        let blocks = Arc::new(BlockKeys::new(genesis, Arc::clone(&tikv)));
+        let reader = RowReader { state: Arc::clone(&state), index: Arc::clone(&index) };
+        let writer = Arc::new(RowWriter {
             options,
-            tikv,
-            index,
-            me: stored.writer,
-            tips: watch::Sender::new(stored.tip.height),
-            state: RwLock::new(state),
+            state: Arc::clone(&state),
+            index: Arc::clone(&index),
+            tikv: Arc::clone(&tikv),
+            signals: Arc::clone(&signals),
+            findings: findings.clone(),
+        });
+        let committer = Committer {
+            me,
             commits: Mutex::new(Commits { pinned, over: None }),
-            recent: Mutex::<Recent>::default(),
-            damaged: Mutex::default(),
-            counts: Mutex::default(),
-            work: Mutex::<Work>::default(),
-            changed: Condvar::new(),
-            ending: Condvar::new(),
+            tips,
+            tikv: Arc::clone(&tikv),
+            blocks: Arc::clone(&blocks),
+            state: Arc::clone(&state),
+            writer: Arc::clone(&writer),
+            signals: Arc::clone(&signals),
+        };
+        let scrub = Arc::new(Scrub {
+            tikv: Arc::clone(&tikv),
+            blocks: Arc::clone(&blocks),
+            index: Arc::clone(&index),
+            state: Arc::clone(&state),
+            writer: Arc::clone(&writer),
+            signals: Arc::clone(&signals),
+            findings: findings.clone(),
+        });
+        let workers = Workers::default();
+        Self {
+            tikv,
+            blocks,
+            index,
+            state,
+            reader,
+            writer,
+            committer,
+            scrub,
+            signals,
+            workers,
             directory,
-        })
+        }
     }
 
     /// Writes the rows that the index lacks for blocks up to the checkpoint. Normally there are
     /// none.
-    pub(super) fn fill_index(&self) -> Result<(), StoreError> {
+    fn fill_index(&self, findings: &Findings) -> Result<(), StoreError> {
         let (from, to) = (self.index.height().0 + 1, self.state.read().overlay.settled().0);
         let mut said = Stopwatch::start();
         let mut rows = Vec::new();
         for height in (from..=to).map(Height) {
-            match self.retry(|| self.tikv.block(height, &self.genesis)) {
-                Ok(block) => {
-                    let block = Rows::replayed(&block);
-                    rows.extend(rows_of(&block.map_err(|what| self.invalid_block(height, what))?));
-                }
+            match self.signals.retry(|| self.blocks.read(height)) {
+                Ok(block) => rows.extend(rows_of(&self.blocks.rows(&block)?)),
                 Err(error @ StoreError::Corrupt { .. }) => {
                     tracing::error!(target: "cairn_node::store::tikv::opening", %error, height = height.0, "the rows of a block are not known until a peer has given it");
-                    self.is_damaged(height);
+                    findings.add(Problem::UnknownRows(height), self.tikv.name(), error);
+                    self.blocks.add_damaged(height);
                     self.index.add_gap(height)?;
                 }
                 Err(error) => return Err(error),
@@ -137,29 +219,23 @@ impl Shared {
     }
 
     /// Replays the blocks after the checkpoint, whose rows may be missing.
-    pub(super) fn replay(&self) -> Result<(), StoreError> {
+    fn replay(&self) -> Result<(), StoreError> {
         let (from, to) = {
             let state = self.state.read();
             (state.overlay.settled().0 + 1, state.tip.height.0)
         };
         for height in (from..=to).map(Height) {
-            self.wait_for_rows()?;
-            let block = self.tikv.block(height, &self.genesis)?;
-            let rows = Rows::replayed(&block).map_err(|what| self.invalid_block(height, what))?;
+            self.writer.wait_for_rows()?;
+            let block = self.blocks.read(height)?;
+            let rows = self.blocks.rows(&block)?;
             self.state.write().overlay.push(block.header.id(), Arc::new(rows));
-            self.notify();
+            self.signals.work.notify();
         }
         Ok(())
     }
 
-    /// The error for a certified block with invalid content.
-    pub(super) fn invalid_block(&self, height: Height, what: &str) -> StoreError {
-        let path = self.tikv.name().to_owned();
-        StoreError::Corrupt { path, at: height.0, what: format!("block {height} {what}") }
-    }
-
     /// If damage was found earlier, verifies all rows before they are served.
-    pub(super) fn scrub_after_damage(&self) -> Result<(), StoreError> {
+    fn scrub_after_damage(&self, findings: &Findings) -> Result<(), StoreError> {
         let note = self.tikv.note();
         if !note.exists() {
             return Ok(());
@@ -168,7 +244,10 @@ impl Shared {
             target: "cairn_node::store::tikv::opening", prefix = self.tikv.name(),
             "rows were damaged: compares all with the blocks"
         );
-        self.scrub(true)?;
+        findings.add(Problem::NotedDamage, self.tikv.name(), "");
+        if self.scrub.run(true)?.damaged.is_empty() {
+            findings.mark_repaired(Problem::NotedDamage);
+        }
         fs::remove_file(note).map_err(io_error("removing", note))
     }
 }
@@ -188,6 +267,7 @@ struct TipSelection<'a> {
     tikv: &'a Arc<AuthenticatedKeys>,
     genesis: &'a Genesis,
     checkpoint: Checkpoint,
+    findings: &'a Findings,
 }
 
 impl TipSelection<'_> {
@@ -252,6 +332,7 @@ impl TipSelection<'_> {
                 found = found.map(|height| height.0),
                 "TiKV does not have the tip that this validator pinned"
             );
+            self.findings.add(Problem::RolledBack { expected, found }, prefix, "");
         }
         let under_way = there
             .zip(pinned)
@@ -268,6 +349,7 @@ impl TipSelection<'_> {
                 prefix,
                 "no tip has its blocks in TiKV: starting over from genesis, with the blocks of peers"
             );
+            self.findings.add(Problem::NoUsableTip, prefix, "");
         }
         Ok(genesis)
     }
@@ -282,6 +364,7 @@ impl TipSelection<'_> {
                 Ok(_) => return Ok(false),
                 Err(error @ StoreError::Corrupt { .. }) => {
                     tracing::error!(target: "cairn_node::store::tikv::opening", %error, height = height.0, "a block below the tip is not there");
+                    self.findings.add(Problem::MissingBlockOfTip(height), self.tikv.name(), error);
                     return Ok(false);
                 }
                 Err(error) => return Err(error),

@@ -1,5 +1,5 @@
-//! Reads: the overlay answers first, under one lock, and the index answers the rest. TiKV is asked
-//! only for the contents of blocks.
+//! Reads rows: the overlay answers first, under one lock, and the index answers the rest. TiKV is not
+//! asked.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -8,167 +8,35 @@ use std::{
 };
 
 use cairn_ledger::{
-    block::{self, Block, Header, Place},
+    block::Place,
     encoding::DecodeError,
-    genesis::Genesis,
     idempotency::IdempotencyKey,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads, View},
 };
+use parking_lot::RwLock;
 
 use super::{
-    Shared,
-    authenticated::AuthenticatedKeys,
-    families::{
-        assets,
-        blocks::{self, PIECE_BYTES, PIECES_MAX},
-        ends::{self, Ends},
-        owners, refusals, spenders, transactions,
-    },
+    State,
+    families::{assets, owners, refusals, spenders, transactions},
+    index::Index,
     overlay::PartialView,
 };
-use crate::{Located, Spent, StoreError, Stretch, pending::TransactionStatus, whole_blocks};
+use crate::{AssetRange, Located, Spent, StoreError, pending::TransactionStatus, whole_blocks};
 
 /// The maximum number of rows of a list per read.
 const PAGE_ROWS: usize = 64;
 /// The number for the first read, because most requests need only a few.
 const FIRST_ROWS: usize = 4;
 
-impl Shared {
-    /// Reads the rows that the overlay lacks.
-    fn complete(&self, partial: PartialView) -> Result<View, StoreError> {
-        let PartialView { mut view, transactions, outputs, settled } = partial;
-        let makers = outputs.iter().map(|at| at.transaction);
-        let named: HashSet<_> = transactions.iter().copied().chain(makers).collect();
-        let keys = named.iter().map(transactions::key).chain(outputs.iter().map(spenders::key));
-        let found = self.read_index(keys.collect())?;
-        let mut entries = HashMap::with_capacity(named.len());
-        for id in named {
-            entries.insert(id, self.transaction_row_in(&id, &found, settled)?);
-        }
-        for id in transactions {
-            view.transactions.insert(id, entries[&id].is_some());
-        }
-        for at in outputs {
-            let spender = self.spender_in(&at, &found, settled)?;
-            let state = match (&entries[&at.transaction], spender) {
-                (None, None) => OutputState::Unknown,
-                (None, Some(user)) if IdempotencyKey::is_row(&at) => OutputState::Spent(user),
-                (None, Some(_)) => {
-                    let what = "a spent output does not exist";
-                    return Err(self.index.damaged(what));
-                }
-                (Some(_), Some(spender)) => OutputState::Spent(spender),
-                (Some(entry), None) => match entry.outputs.get(at.index as usize) {
-                    Some(row) => OutputState::Unspent(row.clone()),
-                    None => OutputState::Unknown,
-                },
-            };
-            view.outputs.insert(at, state);
-        }
-        Ok(view)
-    }
-
-    /// The place of the last refusal of a transaction, up to a height.
-    fn refusal(&self, id: &TransactionId, settled: Height) -> Result<Option<Place>, StoreError> {
-        let last = self.scan_index(&refusals::range(id, settled), 1, true)?.pop();
-        let place = last.map(|(key, value)| refusals::decode(&key, &value));
-        place.transpose().map_err(|error| self.index.malformed(error))
-    }
-
-    /// Passes the places of an asset's transfers within a range of heights to `take`, in either
-    /// direction, until it returns false. Returns whether it took all of them.
-    fn transfers(
-        &self,
-        asset: &TransactionId,
-        (from, to): (Height, Height),
-        backwards: bool,
-        take: &mut impl FnMut(Place) -> bool,
-    ) -> Result<bool, StoreError> {
-        let mut range = assets::range(asset, from, to);
-        let mut most = FIRST_ROWS;
-        loop {
-            let page = self.scan_index(&range, most, backwards)?;
-            for (key, value) in &page {
-                let places = assets::decode(key, value);
-                let mut places = places.map_err(|error| self.index.malformed(error))?;
-                if backwards {
-                    places.reverse();
-                }
-                if !places.into_iter().all(&mut *take) {
-                    return Ok(false);
-                }
-            }
-            let Some((last, _)) = page.last().filter(|_| page.len() == most) else {
-                return Ok(true);
-            };
-            most = PAGE_ROWS;
-            if backwards {
-                range.end.clone_from(last);
-            } else {
-                range.start = after(last);
-            }
-        }
-    }
-
-    /// Which of these outputs were spent up to a height. `later` answers it for outputs whose rows
-    /// may not be written yet.
-    fn spent_among(
-        &self,
-        outputs: &[OutputReference],
-        later: &HashMap<OutputReference, bool>,
-        tip: Height,
-    ) -> Result<HashSet<OutputReference>, StoreError> {
-        let asked = outputs.iter().filter(|at| !later.contains_key(at));
-        let found = self.read_index(asked.map(spenders::key).collect())?;
-        let mut spent = HashSet::new();
-        for at in outputs {
-            let is_spent = match later.get(at) {
-                Some(is_spent) => *is_spent,
-                None => self.spender_in(at, &found, tip)?.is_some(),
-            };
-            if is_spent {
-                spent.insert(*at);
-            }
-        }
-        Ok(spent)
-    }
+/// Answers queries as of the last block. Rows of the index above the overlay's settled height are ignored,
+/// so the writer may add them at any time.
+pub(super) struct RowReader {
+    pub(super) state: Arc<RwLock<State>>,
+    pub(super) index: Arc<Index>,
 }
 
-/// The smallest key that is greater than another.
-fn after(key: &[u8]) -> Vec<u8> {
-    [key, &[0]].concat()
-}
-
-impl AuthenticatedKeys {
-    /// The encoded form of a block.
-    fn block_bytes(&self, height: Height) -> Result<Vec<u8>, StoreError> {
-        let pieces = self.scan(blocks::range(height), PIECES_MAX + 1, false)?;
-        blocks::join(&pieces, height).map_err(|missing| {
-            self.damaged(&blocks::key(height, missing.0), "a piece of a block is not there")
-        })
-    }
-
-    /// Reads a block, and verifies its height, and its certificate if the genesis names its validators.
-    /// The keyed hashes prove that this validator wrote it, which it does only with certified blocks.
-    pub(super) fn block(&self, height: Height, genesis: &Genesis) -> Result<Block, StoreError> {
-        let bytes = self.block_bytes(height)?;
-        let damaged = |what: String| self.damaged(&blocks::key(height, 0), what);
-        let block = Block::decode(&bytes, genesis.validators().len())
-            .map_err(|error| damaged(error.to_string()))?;
-        if block.header.height != height || block.header.chain != genesis.chain() {
-            return Err(damaged("it holds a block of another height or chain".to_owned()));
-        }
-        if block.header.federation.is_some() {
-            return Ok(block);
-        }
-        let verified = block.certificate.verify(genesis);
-        verified.map_err(|error| damaged(format!("its certificate proves nothing: {error}")))?;
-        Ok(block)
-    }
-}
-
-impl Shared {
+impl RowReader {
     pub(super) fn view(&self, reads: &Reads) -> Result<View, StoreError> {
         let partial = self.state.read().overlay.answer(reads);
         self.complete(partial)
@@ -182,7 +50,7 @@ impl Shared {
         if let Some(status @ TransactionStatus::Committed { .. }) = later {
             return Ok(Some(status.into()));
         }
-        if let Some(entry) = self.transaction_row(id, settled)? {
+        if let Some(entry) = self.index.transaction_row(id, settled)? {
             return Ok(Some(Located::Committed(entry.place)));
         }
         match later {
@@ -201,14 +69,14 @@ impl Shared {
         if let Some(TransactionStatus::Committed { place, created }) = later {
             return Ok(created.then_some(place));
         }
-        let entry = self.transaction_row(asset, settled)?;
+        let entry = self.index.transaction_row(asset, settled)?;
         Ok(entry.filter(|entry| entry.asset == *asset).map(|entry| entry.place))
     }
 
     pub(super) fn transactions_along(
         &self,
         asset: &TransactionId,
-        stretch: &Stretch,
+        range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
         let (later, settled, pending) = {
             let overlay = &self.state.read().overlay;
@@ -217,17 +85,17 @@ impl Shared {
         };
         let mut places = Vec::new();
         let mut take = |place: Place| {
-            if stretch.holds(place) && places.len() < stretch.most {
+            if range.holds(place) && places.len() < range.most {
                 places.push(place);
             }
-            places.len() < stretch.most
+            places.len() < range.most
         };
-        let to = stretch.to.min(settled);
-        if stretch.most == 0 {
+        let to = range.to.min(settled);
+        if range.most == 0 {
             return Ok(places);
         }
-        if stretch.newest_first {
-            let to = stretch.after.map_or(to, |after| after.height.min(to));
+        if range.newest_first {
+            let to = range.after.map_or(to, |after| after.height.min(to));
             if pending.into_iter().rev().all(&mut take)
                 && self.transfers(asset, (Height(0), to), true, &mut take)?
             {
@@ -237,7 +105,7 @@ impl Shared {
             }
         } else {
             let made = self.made(asset, later, settled)?;
-            let from = stretch.after.map_or(Height(0), |after| after.height);
+            let from = range.after.map_or(Height(0), |after| after.height);
             if made.into_iter().all(&mut take)
                 && self.transfers(asset, (from, to), false, &mut take)?
             {
@@ -261,7 +129,7 @@ impl Shared {
         asset: &TransactionId,
     ) -> Result<Option<Place>, StoreError> {
         let to = Height(u64::MAX);
-        let last = Stretch { to, newest_first: true, after: None, most: 1 };
+        let last = AssetRange { to, newest_first: true, after: None, most: 1 };
         Ok(self.transactions_along(asset, &last)?.pop())
     }
 
@@ -279,7 +147,7 @@ impl Shared {
         let mut outputs = Vec::new();
         let mut range = owners::range(owner, &(Height(0)..=settled));
         while outputs.len() < most {
-            let page = self.scan_index(&range, PAGE_ROWS, false)?;
+            let page = self.index.scan_complete(&range, PAGE_ROWS, false)?;
             let mut found = Vec::new();
             for (_, value) in &page {
                 let outputs = owners::decode(value);
@@ -330,7 +198,7 @@ impl Shared {
             if std::mem::replace(&mut ended, true) {
                 return None;
             }
-            let page = match self.scan_index(&range, PAGE_ROWS, backwards) {
+            let page = match self.index.scan_complete(&range, PAGE_ROWS, backwards) {
                 Ok(page) => page,
                 Err(error) => return Some(vec![Err(error)]),
             };
@@ -374,77 +242,107 @@ impl Shared {
         Ok(outputs)
     }
 
-    /// Reads a part of a block. A damaged block is fetched from a peer.
-    pub(super) fn of_block<T>(
-        &self,
-        height: Height,
-        read: impl FnOnce() -> Result<Option<T>, StoreError>,
-    ) -> Result<Option<T>, StoreError> {
-        if height == Height(0) || height > self.state.read().tip.height {
-            return Ok(None);
+    /// Reads the rows that the overlay lacks.
+    fn complete(&self, partial: PartialView) -> Result<View, StoreError> {
+        let PartialView { mut view, transactions, outputs, settled } = partial;
+        let makers = outputs.iter().map(|at| at.transaction);
+        let named: HashSet<_> = transactions.iter().copied().chain(makers).collect();
+        let keys = named.iter().map(transactions::key).chain(outputs.iter().map(spenders::key));
+        let found = self.index.get_many(keys.collect())?;
+        let mut entries = HashMap::with_capacity(named.len());
+        for id in named {
+            entries.insert(id, self.index.transaction_row_in(&id, &found, settled)?);
         }
-        read().map_err(|error| match error {
-            StoreError::Corrupt { .. } => {
-                self.was_found_damaged(height, &error);
-                StoreError::Damaged { height }
-            }
-            other => other,
-        })
-    }
-
-    pub(super) fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        if let Some(block) = self.recent.lock().get(height) {
-            return Ok(Some(block));
+        for id in transactions {
+            view.transactions.insert(id, entries[&id].is_some());
         }
-        let block = Arc::new(self.tikv.block(height, &self.genesis)?);
-        self.recent.lock().put(Arc::clone(&block));
-        Ok(Some(block))
-    }
-
-    pub(super) fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
-        if let Some(block) = self.recent.lock().get(height) {
-            return Ok(Some(block.header.clone()));
-        }
-        let key = blocks::key(height, 0);
-        let Some(value) = self.tikv.get(key.clone())? else {
-            return Err(self.tikv.damaged(&key, "a block is not there"));
-        };
-        let front = blocks::decode(&value).and_then(|(_, piece)| block::front(&piece));
-        Ok(Some(front.map_err(self.tikv.malformed(&key))?))
-    }
-
-    pub(super) fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
-        if let Some(block) = self.recent.lock().get(place.height) {
-            return Ok(block.body.get(place.index as usize).cloned());
-        }
-        let key = ends::key(place.height);
-        let Some(value) = self.tikv.get(key.clone())? else {
-            return Err(self.tikv.damaged(&key, "the ends of a block are not there"));
-        };
-        let ends = Ends::decode(&value).map_err(self.tikv.malformed(&key))?;
-        let Some(part) = ends.of(place.index) else { return Ok(None) };
-        let mut bytes = Vec::with_capacity(part.len());
-        let numbers = part.start / PIECE_BYTES..part.end.div_ceil(PIECE_BYTES);
-        let number = |number| u16::try_from(number).unwrap_or(u16::MAX);
-        let keys = numbers.clone().map(|at| blocks::key(place.height, number(at)));
-        let found = self.tikv.get_many(keys.collect())?;
-        for at in numbers {
-            let key = blocks::key(place.height, number(at));
-            let piece = found.get(&key).and_then(|value| blocks::decode(value).ok());
-            let start = part.start.saturating_sub(at * PIECE_BYTES);
-            let end = part.end - at * PIECE_BYTES;
-            let within = piece.and_then(|(_, mut piece)| {
-                piece.truncate(end);
-                (start <= piece.len()).then(|| piece.split_off(start))
-            });
-            let Some(within) = within else {
-                return Err(self.tikv.damaged(&key, "a piece of a block is not there"));
+        for at in outputs {
+            let spender = self.index.spender_in(&at, &found, settled)?;
+            let state = match (&entries[&at.transaction], spender) {
+                (None, None) => OutputState::Unknown,
+                (None, Some(user)) if IdempotencyKey::is_row(&at) => OutputState::Spent(user),
+                (None, Some(_)) => {
+                    let what = "a spent output does not exist";
+                    return Err(self.index.damaged(what));
+                }
+                (Some(_), Some(spender)) => OutputState::Spent(spender),
+                (Some(entry), None) => match entry.outputs.get(at.index as usize) {
+                    Some(row) => OutputState::Unspent(row.clone()),
+                    None => OutputState::Unknown,
+                },
             };
-            bytes.extend(within);
+            view.outputs.insert(at, state);
         }
-        if bytes.len() != part.len() {
-            return Err(self.tikv.damaged(&key, "the ends of a block are not those of its pieces"));
-        }
-        Ok(Some(bytes.into()))
+        Ok(view)
     }
+
+    /// The place of the last refusal of a transaction, up to a height.
+    fn refusal(&self, id: &TransactionId, settled: Height) -> Result<Option<Place>, StoreError> {
+        let last = self.index.scan_complete(&refusals::range(id, settled), 1, true)?.pop();
+        let place = last.map(|(key, value)| refusals::decode(&key, &value));
+        place.transpose().map_err(|error| self.index.malformed(error))
+    }
+
+    /// Passes the places of an asset's transfers within a range of heights to `take`, in either
+    /// direction, until it returns false. Returns whether it took all of them.
+    fn transfers(
+        &self,
+        asset: &TransactionId,
+        (from, to): (Height, Height),
+        backwards: bool,
+        take: &mut impl FnMut(Place) -> bool,
+    ) -> Result<bool, StoreError> {
+        let mut range = assets::range(asset, from, to);
+        let mut most = FIRST_ROWS;
+        loop {
+            let page = self.index.scan_complete(&range, most, backwards)?;
+            for (key, value) in &page {
+                let places = assets::decode(key, value);
+                let mut places = places.map_err(|error| self.index.malformed(error))?;
+                if backwards {
+                    places.reverse();
+                }
+                if !places.into_iter().all(&mut *take) {
+                    return Ok(false);
+                }
+            }
+            let Some((last, _)) = page.last().filter(|_| page.len() == most) else {
+                return Ok(true);
+            };
+            most = PAGE_ROWS;
+            if backwards {
+                range.end.clone_from(last);
+            } else {
+                range.start = after(last);
+            }
+        }
+    }
+
+    /// Which of these outputs were spent up to a height. `later` answers it for outputs whose rows
+    /// may not be written yet.
+    fn spent_among(
+        &self,
+        outputs: &[OutputReference],
+        later: &HashMap<OutputReference, bool>,
+        tip: Height,
+    ) -> Result<HashSet<OutputReference>, StoreError> {
+        let asked = outputs.iter().filter(|at| !later.contains_key(at));
+        let found = self.index.get_many(asked.map(spenders::key).collect())?;
+        let mut spent = HashSet::new();
+        for at in outputs {
+            let is_spent = match later.get(at) {
+                Some(is_spent) => *is_spent,
+                None => self.index.spender_in(at, &found, tip)?.is_some(),
+            };
+            if is_spent {
+                spent.insert(*at);
+            }
+        }
+        Ok(spent)
+    }
+}
+
+/// The smallest key that is greater than another.
+fn after(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
 }

@@ -2,37 +2,38 @@
 //! row of the index against the blocks.
 //!
 //! A missing or wrong row is written again, because it follows from a certified block; an unknown
-//! row is removed. A missing block is fetched from a peer ([`Shared::repair`]).
+//! row is removed. A missing block is fetched from a peer ([`Scrub::repair`]).
 
 use std::{
     collections::{HashMap, HashSet},
+    sync::Arc,
     time::Duration,
 };
 
-use cairn_base::clock::{self, Stopwatch};
+use cairn_base::clock;
 use cairn_ledger::{
     block::Block,
     ids::{BlockId, Height, OutputReference, TransactionId},
     rules::OutputRow,
     state::StateHash,
 };
+use parking_lot::RwLock;
 
 use super::{
-    Shared,
+    State,
+    authenticated::AuthenticatedKeys,
+    block_keys::BlockKeys,
     families::{self, blocks, transactions},
+    index::Index,
+    signals::Signals,
+    writer::RowWriter,
 };
-use crate::{DamageCounts, StoreError, certified, rows::Rows};
+use crate::{DamageCounts, Findings, Problem, StoreError, certified, rows::Rows};
 
 /// The pause after each block, and for each MiB of it, so that the scrub does not slow other work
 /// down.
 const PACE: Duration = Duration::from_millis(50);
 const PACE_MIB: Duration = Duration::from_secs(1);
-/// The maximum number of damaged blocks that are recorded. Others are found after these have been
-/// repaired.
-const DAMAGED_MAX: usize = 1024;
-/// The number of attempts and the interval while TiKV is unreachable.
-const TRIES: usize = 40;
-const PAUSE: Duration = Duration::from_millis(250);
 /// The number of keys per scan.
 const PAGE_ROWS: u32 = 256;
 /// The maximum number of findings that are listed. All are counted.
@@ -63,13 +64,6 @@ impl ScrubReport {
         let damaged = self.damaged.len() as u64 + self.rewritten + self.removed;
         DamageCounts { blocks: self.blocks, damaged, ..DamageCounts::default() }
     }
-
-    fn add(&mut self, finding: String) {
-        tracing::error!(target: "cairn_node::store::tikv::scrub", code = "STORE_DAMAGED", finding, "a row is not as its block says");
-        if self.named.len() < NAMED_MAX {
-            self.named.push(finding);
-        }
-    }
 }
 
 /// The state after the previous blocks; `None` after a missing block.
@@ -78,11 +72,22 @@ struct ChainState {
     state: StateHash,
 }
 
-impl Shared {
+/// Finds and repairs damage. It has no state of its own.
+pub(super) struct Scrub {
+    pub(super) tikv: Arc<AuthenticatedKeys>,
+    pub(super) blocks: Arc<BlockKeys>,
+    pub(super) index: Arc<Index>,
+    pub(super) state: Arc<RwLock<State>>,
+    pub(super) writer: Arc<RowWriter>,
+    pub(super) signals: Arc<Signals>,
+    pub(super) findings: Findings,
+}
+
+impl Scrub {
     /// The main function of the thread.
-    pub(super) fn scrub_periodically(&self) {
-        while self.wait_to_scrub() {
-            match self.scrub(false) {
+    pub(super) fn run_periodically(&self, usual_interval: Duration) {
+        while self.signals.wait_to_scrub(usual_interval) {
+            match self.run(false) {
                 Ok(report) if report.is_clean() => {
                     tracing::info!(target: "cairn_node::store::tikv::scrub", blocks = report.blocks, "all rows are as their blocks say");
                 }
@@ -105,70 +110,32 @@ impl Shared {
     /// pause, and continues while the store stops.
     fn rest(&self, at_once: bool, bytes: usize) -> bool {
         if at_once {
-            let work = self.work.lock();
+            let work = self.signals.work.lock();
             return !work.closing && !work.abandoned;
         }
         let kib = u32::try_from(bytes >> 10).unwrap_or(u32::MAX);
-        self.wait(PACE + PACE_MIB * kib / 1024)
-    }
-
-    /// Waits. Returns whether to continue.
-    fn wait(&self, time: Duration) -> bool {
-        let mut work = self.work.lock();
-        if !work.ends() {
-            self.ending.wait_for(&mut work, time);
-        }
-        !work.ends()
-    }
-
-    /// Waits for the next scrub, or a reason to begin early. Returns whether to continue.
-    fn wait_to_scrub(&self) -> bool {
-        let (watch, mut work) = (Stopwatch::start(), self.work.lock());
-        while !work.ends() && !work.suspicious {
-            let every = work.scrub_every.unwrap_or(self.options.scrub_every);
-            let left = every.saturating_sub(watch.elapsed());
-            if left.is_zero() {
-                break;
-            }
-            self.ending.wait_for(&mut work, left);
-        }
-        work.suspicious = false;
-        !work.ends()
-    }
-
-    /// Repeats a step for a while if TiKV is unreachable.
-    pub(super) fn retry<T>(
-        &self,
-        step: impl Fn() -> Result<T, StoreError>,
-    ) -> Result<T, StoreError> {
-        let mut tries = 1;
-        loop {
-            match step() {
-                Err(StoreError::Unreachable(_)) if tries < TRIES && self.wait(PAUSE) => tries += 1,
-                done => return done,
-            }
-        }
+        self.signals.wait(PACE + PACE_MIB * kib / 1024)
     }
 
     /// Verifies everything: at once, or slowly in the background.
-    pub(super) fn scrub(&self, at_once: bool) -> Result<ScrubReport, StoreError> {
+    pub(super) fn run(&self, at_once: bool) -> Result<ScrubReport, StoreError> {
         let (mut report, mut counted) = (ScrubReport::default(), DamageCounts::default());
-        let chain = self.genesis.chain();
+        let chain = self.blocks.genesis().chain();
         let start = ChainState { parent: BlockId(chain.0), state: StateHash::default() };
         let mut chained = Some(start);
-        self.settle();
+        self.writer.settle();
         let settled = self.state.read().overlay.settled();
         for height in (1..=settled.0).map(Height) {
             let mut bytes = 0;
-            chained = match self.retry(|| self.tikv.block(height, &self.genesis)) {
+            chained = match self.signals.retry(|| self.blocks.read(height)) {
                 Ok(block) => {
                     bytes = block.body.iter().map(|transaction| transaction.len()).sum();
                     self.compare(&block, chained, &mut report)?
                 }
                 Err(error @ StoreError::Corrupt { .. }) => {
-                    self.is_damaged(height);
+                    self.blocks.add_damaged(height);
                     report.damaged.push(height);
-                    report.add(error.to_string());
+                    self.note(&mut report, Problem::WrongBlock, error.to_string());
                     None
                 }
                 Err(error) => return Err(error),
@@ -181,14 +148,23 @@ impl Shared {
         }
         let swept = self.sweep(at_once, &mut report);
         self.count(&report, &mut counted);
-        self.counts.lock().read_ms = Some(clock::unix_ms());
+        self.blocks.counts().read_ms = Some(clock::unix_ms());
         swept.map(|()| report)
+    }
+
+    /// Logs a finding, and adds it to the report.
+    fn note(&self, report: &mut ScrubReport, problem: Problem, finding: String) {
+        tracing::error!(target: "cairn_node::store::tikv::scrub", code = "STORE_DAMAGED", finding, "a row is not as its block says");
+        self.findings.add(problem, self.tikv.name(), &finding);
+        if report.named.len() < NAMED_MAX {
+            report.named.push(finding);
+        }
     }
 
     /// Adds the new findings to the counters of the process.
     fn count(&self, report: &ScrubReport, counted: &mut DamageCounts) {
         let (before, now) = (*counted, report.counts());
-        let mut all = self.counts.lock();
+        let mut all = self.blocks.counts();
         all.blocks += now.blocks - before.blocks;
         all.damaged += now.damaged - before.damaged;
         *counted = now;
@@ -202,27 +178,40 @@ impl Shared {
         report: &mut ScrubReport,
     ) -> Result<Option<ChainState>, StoreError> {
         let height = block.header.height;
-        let rows = Rows::replayed(block).map_err(|what| self.invalid_block(height, what))?;
-        let mut expected = families::block_rows(block, self.genesis.validators().len(), &rows);
+        let rows = self.blocks.rows(block)?;
+        let mut expected = self.blocks.pairs(block, &rows);
         let keys: Vec<_> = expected.iter().map(|(key, _)| key.clone()).collect();
-        let found = self.retry(|| self.tikv.get_authentic(keys.clone()))?;
+        let found = self.signals.retry(|| self.tikv.get_authentic(keys.clone()))?;
         expected.retain(|(key, value)| found.get(key) != Some(value));
         for (key, _) in &expected {
-            report.add(format!("{} was gone or wrong", self.tikv.readable(key)));
+            self.note(
+                report,
+                Problem::WrongRow,
+                format!("{} was gone or wrong", self.tikv.readable(key)),
+            );
         }
         report.rewritten += expected.len() as u64;
-        self.retry(|| self.tikv.put_each(expected.clone()))?;
+        self.signals.retry(|| self.tikv.put_each(expected.clone()))?;
+        self.findings.mark_repaired(Problem::WrongRow);
         self.compare_index(&rows, report)?;
 
         let Some(ChainState { parent, mut state }) = chained else { return Ok(None) };
         if block.header.parent != parent {
-            report.add(format!("block {height} does not follow from the one before it"));
+            self.note(
+                report,
+                Problem::WrongBlock,
+                format!("block {height} does not follow from the one before it"),
+            );
             return Ok(None);
         }
         if block.header.state_root != state.root() {
-            report.add(format!(
-                "STATE_DIVERGED: block {height} names another state than the blocks lead to"
-            ));
+            self.note(
+                report,
+                Problem::WrongBlock,
+                format!(
+                    "STATE_DIVERGED: block {height} names another state than the blocks lead to"
+                ),
+            );
             return Ok(None);
         }
         self.advance(&mut state, &rows)?;
@@ -236,7 +225,7 @@ impl Shared {
             if self.index.get(&key)?.as_ref() != Some(&value) {
                 let (height, family) = (rows.height, char::from(key[0]));
                 let row = format!("a row ({family}) of block {height} in the index");
-                report.add(format!("{row} was gone or wrong"));
+                self.note(report, Problem::WrongRow, format!("{row} was gone or wrong"));
                 wrong.push((key, value));
             }
         }
@@ -244,7 +233,9 @@ impl Shared {
             return Ok(());
         }
         report.rewritten += wrong.len() as u64;
-        self.index.write(&wrong, rows.height)
+        self.index.write(&wrong, rows.height)?;
+        self.findings.mark_repaired(Problem::WrongRow);
+        Ok(())
     }
 
     /// Updates the hash of the state with the rows of a block.
@@ -268,7 +259,7 @@ impl Shared {
     ) -> Result<HashMap<OutputReference, OutputRow>, StoreError> {
         let keys = outputs.iter().map(|at| transactions::key(&at.transaction));
         let keys: HashSet<_> = keys.collect();
-        let found = self.read_index(keys.into_iter().collect())?;
+        let found = self.index.get_many(keys.into_iter().collect())?;
         let row = |at: &OutputReference| {
             let key = transactions::key(&at.transaction);
             let gone = || self.index.damaged("an output that was spent is not there");
@@ -288,7 +279,7 @@ impl Shared {
             loop {
                 // Blocks are large rows.
                 let most = if letter == blocks::LETTER { 16 } else { PAGE_ROWS };
-                let page = self.retry(|| self.tikv.scan_all(range.clone(), most))?;
+                let page = self.signals.retry(|| self.tikv.scan_all(range.clone(), most))?;
                 let bytes = page.iter().map(|scanned| scanned.bytes).sum();
                 if !self.rest(at_once, bytes) {
                     return Ok(());
@@ -297,11 +288,16 @@ impl Shared {
                 let foreign: Vec<_> = foreign.map(|scanned| scanned.key.clone()).collect();
                 for key in &foreign {
                     let key = self.tikv.readable(key);
-                    report.add(format!("{key} held what this validator did not write"));
+                    self.note(
+                        report,
+                        Problem::WrongRow,
+                        format!("{key} held what this validator did not write"),
+                    );
                 }
                 report.removed += foreign.len() as u64;
                 if !foreign.is_empty() {
                     self.tikv.remove_each(foreign)?;
+                    self.findings.mark_repaired(Problem::WrongRow);
                 }
                 let Some(last) = page.last().filter(|_| page.len() == most as usize) else {
                     break;
@@ -312,18 +308,12 @@ impl Shared {
         Ok(())
     }
 
-    /// Records that a block must come from a peer. Returns whether that is new.
-    pub(super) fn is_damaged(&self, height: Height) -> bool {
-        let mut damaged = self.damaged.lock();
-        damaged.len() < DAMAGED_MAX && damaged.insert(height)
-    }
-
     /// Records a damaged block that was found by a read, and begins a scrub.
     pub(super) fn was_found_damaged(&self, height: Height, error: &StoreError) {
-        if self.is_damaged(height) {
+        if self.blocks.add_damaged(height) {
             tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
-            self.work.lock().suspicious = true;
-            self.ending.notify_all();
+            self.findings.add(Problem::DamagedBlock(height), self.tikv.name(), error);
+            self.signals.request_scrub();
         }
     }
 
@@ -334,15 +324,12 @@ impl Shared {
         if header.height > self.state.read().tip.height {
             return Err(foreign("is not part of this store"));
         }
-        certified::check(block, &self.genesis)?;
+        certified::check(block, self.blocks.genesis())?;
         let rows = Rows::replayed(block).map_err(foreign)?;
-        let validators = self.genesis.validators().len();
-        self.tikv.put_each(families::block_rows(block, validators, &rows))?;
+        self.tikv.put_each(self.blocks.pairs(block, &rows))?;
         self.index.write(&families::rows_of(&rows), Height(0))?;
         self.index.found(header.height);
-        if self.damaged.lock().remove(&header.height) {
-            self.counts.lock().repaired += 1;
-        }
+        self.blocks.remove_damaged(header.height);
         Ok(())
     }
 }

@@ -10,11 +10,14 @@ mod random_chains;
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::atomic::Ordering};
 
+use parking_lot::Mutex;
+
 use self::memory_keys::MemoryKeys;
 use super::*;
 use crate::{
     contract::{self, Scenario},
     memory::MemoryStore,
+    rows::Rows,
     testing::{Federation, Signed, create, key, transfer},
 };
 
@@ -61,10 +64,15 @@ fn open(
     directory: &Path,
     genesis: &Arc<Genesis>,
 ) -> Result<TikvStore, StoreError> {
-    let held = Directory::claim(directory, genesis.chain(), |_| Ok(None))?;
+    let findings = Findings::ignored();
+    let held = Directory::claim(directory, genesis.chain(), &findings, |_| Ok(None))?;
     let secret = Secret::read_or_make(&held.join("tikv.secret"))?;
     let remote = Arc::<MemoryKeys>::clone(memory_keys);
-    TikvStore::start(Shared::open(remote, held, secret, Arc::clone(genesis), OPTIONS)?, directory)
+    TikvStore::start(
+        Opened::open(remote, held, secret, Arc::clone(genesis), &findings)?,
+        OPTIONS,
+        &findings,
+    )
 }
 
 /// A stopped store with all rows of the scenario.
@@ -261,7 +269,7 @@ fn removed_rows_are_reported_and_restored() {
         assert!(store.scrub().unwrap().is_clean());
         ledger.scenario.check(&store);
         let at_tip = key[0] == b'b' && key[8] == 4;
-        let name = store.shared.tikv.readable(key);
+        let name = store.tikv.readable(key);
         let named = report.named.iter().any(|named| named.contains(&name));
         assert!(named || at_tip, "{name} is not among {report:?}");
     }

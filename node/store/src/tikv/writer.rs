@@ -1,52 +1,41 @@
-//! The thread that writes the index behind the commits, in chain order. It also advances the mark
+//! The thread that writes the index behind the commits, in chain order. It also advances the checkpoint
 //! from time to time: the next start replays the blocks after it.
 
 use std::{io, sync::Arc, time::Duration};
 
-use cairn_ledger::ids::{BlockId, Height};
+use cairn_ledger::ids::BlockId;
+use parking_lot::RwLock;
 
 use super::{
-    Shared,
+    Options, State,
+    authenticated::AuthenticatedKeys,
     families::{CHECKPOINT, Checkpoint, rows_of},
+    index::Index,
+    signals::Signals,
 };
-use crate::{StoreError, rows::Rows};
+use crate::{Findings, Problem, StoreError, rows::Rows};
 
 /// The interval between attempts while TiKV is unreachable.
 const PAUSE: Duration = Duration::from_millis(250);
 /// How long a commit waits for the index before it fails as unreachable.
 const ROOM_WITHIN: Duration = Duration::from_secs(10);
 
-/// Requests to the background threads, and their state.
-#[derive(Debug, Default)]
-pub(super) struct Work {
-    /// Write the rows of all blocks, then end.
-    pub(super) stopping: bool,
-    /// Do not wait for TiKV.
-    pub(super) closing: bool,
-    /// End immediately.
-    pub(super) abandoned: bool,
-    /// Why no more rows are written.
-    pub(super) error: Option<String>,
-    /// A damaged block was found, so the scrub begins immediately.
-    pub(super) suspicious: bool,
-    /// The interval between scrubs, if it is not the usual one.
-    pub(super) scrub_every: Option<Duration>,
-    /// A thread waits for the rows of all blocks up to this height.
-    awaited: Height,
-}
-
-impl Work {
-    /// Whether threads that may stop early must end.
-    pub(super) fn ends(&self) -> bool {
-        self.stopping || self.closing || self.abandoned
-    }
-}
-
 type Batch = Vec<(BlockId, Arc<Rows>)>;
 
-impl Shared {
+/// Moves rows from the overlay to the index. A row leaves the overlay only when it is durable in the
+/// index, and the checkpoint moves after that.
+pub(super) struct RowWriter {
+    pub(super) options: Options,
+    pub(super) state: Arc<RwLock<State>>,
+    pub(super) index: Arc<Index>,
+    pub(super) tikv: Arc<AuthenticatedKeys>,
+    pub(super) signals: Arc<Signals>,
+    pub(super) findings: Findings,
+}
+
+impl RowWriter {
     /// The main function of the thread.
-    pub(super) fn write_rows(&self) {
+    pub(super) fn run(&self) {
         while let Some((checkpoint, batch)) = self.next_batch() {
             let rows: Vec<_> = batch.iter().flat_map(|(_, rows)| rows_of(rows)).collect();
             if !self.retry_until_done("writing rows", || self.index.write(&rows, checkpoint.height))
@@ -56,7 +45,7 @@ impl Shared {
             for _ in batch {
                 self.state.write().overlay.forget_first();
             }
-            self.notify();
+            self.signals.work.notify();
             if !self.retry_until_done("moving the mark", || self.move_checkpoint(checkpoint)) {
                 return;
             }
@@ -66,7 +55,7 @@ impl Shared {
     /// Waits for the next blocks: until there are enough of them, or a thread waits for their rows.
     /// Also returns their last block. `None` if the store stops.
     fn next_batch(&self) -> Option<(Checkpoint, Batch)> {
-        let mut work = self.work.lock();
+        let mut work = self.signals.work.lock();
         loop {
             if work.abandoned {
                 return None;
@@ -84,18 +73,18 @@ impl Shared {
             if work.stopping {
                 return None;
             }
-            self.changed.wait(&mut work);
+            self.signals.work.wait(&mut work);
         }
     }
 
     /// Waits until the rows of all current blocks are written, or the store stops.
     pub(super) fn settle(&self) {
         let tip = self.state.read().tip.height;
-        let mut work = self.work.lock();
+        let mut work = self.signals.work.lock();
         work.awaited = tip;
-        self.changed.notify_all();
+        self.signals.work.wake();
         while !work.ends() && work.error.is_none() && self.state.read().overlay.settled() < tip {
-            self.changed.wait(&mut work);
+            self.signals.work.wait(&mut work);
         }
     }
 
@@ -111,28 +100,30 @@ impl Shared {
                 Ok(()) => return true,
                 Err(error) => error,
             };
-            let mut work = self.work.lock();
+            let mut work = self.signals.work.lock();
             // The next process writes the remaining rows from the blocks.
-            if work.stopping || work.closing || work.abandoned {
+            if work.ends() {
                 return false;
             }
             if !matches!(error, StoreError::Unreachable(_)) {
                 tracing::error!(target: "cairn_node::store::tikv::writer", %error, doing, "no more rows are written");
+                self.findings.add(Problem::RowsStopped(doing), self.tikv.name(), &error);
                 work.error = Some(error.to_string());
                 drop(work);
-                self.changed.notify_all();
+                self.signals.work.wake();
                 return false;
             }
             if !std::mem::replace(&mut logged, true) {
                 tracing::warn!(target: "cairn_node::store::tikv::writer", %error, doing, "rows cannot be written: tries again");
+                self.findings.add(Problem::RowsWriteFailed(doing), self.tikv.name(), &error);
             }
-            self.ending.wait_for(&mut work, PAUSE);
+            self.signals.pause(&mut work, PAUSE);
         }
     }
 
     /// Records that all rows up to this block are written. The checkpoint never moves backwards
     /// here.
-    pub(super) fn move_checkpoint(&self, checkpoint: Checkpoint) -> Result<(), StoreError> {
+    fn move_checkpoint(&self, checkpoint: Checkpoint) -> Result<(), StoreError> {
         self.tikv.update(CHECKPOINT, move |value| {
             let there = value.and_then(|value| Checkpoint::decode(value).ok());
             let ahead = there.is_some_and(|there| there.height >= checkpoint.height);
@@ -142,7 +133,7 @@ impl Shared {
 
     /// Waits until the index is not too far behind.
     pub(super) fn wait_for_rows(&self) -> Result<(), StoreError> {
-        let mut work = self.work.lock();
+        let mut work = self.signals.work.lock();
         loop {
             if let Some(why) = &work.error {
                 let source = io::Error::other(why.clone());
@@ -157,7 +148,7 @@ impl Shared {
             if work.closing {
                 return away("this process is ending");
             }
-            if self.changed.wait_for(&mut work, ROOM_WITHIN).timed_out() {
+            if !self.signals.work.wait_for(&mut work, ROOM_WITHIN) {
                 return away("the rows of earlier blocks are not written yet");
             }
         }

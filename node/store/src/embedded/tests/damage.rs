@@ -11,7 +11,7 @@ pub(super) fn open_fetching(
     federation: &Federation,
 ) -> Result<Arc<Embedded>, StoreError> {
     let genesis = Arc::clone(&federation.genesis);
-    Embedded::open_with(path, genesis, DamagedBlocks::Fetch, OPTIONS).map(Arc::new)
+    open_with(path, genesis, DamagedBlocks::Fetch, OPTIONS).map(Arc::new)
 }
 
 /// Repairs a store with the blocks of peers, as a validator does, and checks its content.
@@ -53,7 +53,7 @@ fn survives(directory: &Path, scenario: &Scenario, what: &str, harm: impl FnOnce
     let store = match open_fetching(&copy.0, &scenario.federation) {
         Ok(store) => store,
         // A changed format number looks like a later version.
-        Err(StoreError::Foreign(why)) if why.contains("FORMAT_TOO_NEW") => return,
+        Err(StoreError::FormatTooNew { .. }) => return,
         Err(error) => panic!("{what}: {error}"),
     };
     println!("{what}: {} damaged, tip {}", store.damaged().len(), store.tip().0.height);
@@ -252,9 +252,9 @@ fn a_damaged_index_is_rebuilt_while_the_store_is_open() {
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     let retrying = RetryingStore::new(Arc::clone(&store) as Arc<dyn Store>);
     for _ in 0..3 {
-        store.shared.index.read().as_ref().unwrap().note_damage();
+        store.index.current().as_ref().unwrap().note_damage();
         scenario.check(&retrying);
-        assert!(!store.shared.index.read().as_ref().unwrap().is_damaged());
+        assert!(!store.index.current().as_ref().unwrap().is_damaged());
     }
 }
 
@@ -279,8 +279,8 @@ const OPEN_HARMS: [OpenHarm; 3] = [
 
 /// Reads everything, and repairs it with the blocks of peers.
 fn scrub(store: &Embedded, scenario: &Scenario) -> DamageCounts {
-    store.shared.scrub(&Pace::at_once());
-    while !store.damaged().is_empty() || store.shared.work.lock().renewal.is_some() {
+    store.scrub.run(&Pace::at_once());
+    while !store.damaged().is_empty() || store.work.lock().renewal.is_some() {
         for height in store.damaged() {
             store.repair(&scenario.blocks[usize::try_from(height.0 - 1).unwrap()]).unwrap();
         }

@@ -35,7 +35,7 @@ fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
     for block in &scenario.blocks[usize::try_from(store.tip().0.height.0).unwrap()..] {
         assert_eq!(scenario.federation.commit(&retrying, &block.body), *block);
     }
-    store.shared.wait_for_repairs();
+    store.scrub.wait_for_repairs();
     assert_eq!(store.incomplete_because(), None);
     scenario.check(&retrying);
 }
@@ -129,7 +129,7 @@ fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
         }
         complete(&store, &scenario);
         assert_eq!((store.damage_counts().damaged, store.damage_counts().repaired), (0, 0));
-        assert_eq!(store.shared.log.moved().len(), 0, "the snapshot has their places");
+        assert_eq!(store.blocks.log().moved().len(), 0, "the snapshot has their places");
         store.stop();
         drop(store);
         scenario.check(&open(&scratch.0, federation).unwrap());

@@ -130,7 +130,7 @@ fn calls_time_out_while_all_servers_are_down() {
     let store = TikvStore::open(space, &scratch[1].0, genesis, "one").unwrap();
     let there = create(&key(1), "there", &[(&[key(1).public()], 1)]);
     federation.commit(&store, &[Arc::clone(&there.bytes)]);
-    store.shared.settle();
+    store.writer.settle();
     let made = create(&key(1), "made", &[(&[key(1).public()], 1)]);
     let (block, changes) = federation.decide(&store, &[Arc::clone(&made.bytes)]);
     let stores = ["store-1", "store-2", "store-3"];

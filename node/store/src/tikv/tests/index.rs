@@ -12,7 +12,7 @@ fn check_with(ledger: &StoredLedger, index: impl Fn(&Path)) {
     let genesis = &ledger.scenario.federation.genesis;
     let store = open(&ledger.memory_keys, &scratch.0, genesis).unwrap();
     ledger.scenario.check(&store);
-    assert_eq!(store.shared.index.height(), Height(4));
+    assert_eq!(store.index.height(), Height(4));
     assert!(store.scrub().unwrap().is_clean());
 }
 
@@ -131,10 +131,9 @@ fn with_a_gap_a_missing_row_is_an_error() {
 #[test]
 fn the_scrub_restores_missing_rows_of_the_index() {
     let ledger = StoredLedger::new();
-    let (path, binding) =
-        (ledger.scratch.0.join(INDEX), ledger.open().unwrap().shared.tikv.binding());
+    let (path, binding) = (ledger.scratch.0.join(INDEX), ledger.open().unwrap().tikv.binding());
     fs::remove_dir_all(&path).unwrap();
-    let empty = Index::open(&path, &binding, Height(4)).unwrap();
+    let empty = Index::open(&path, &binding, Height(4), &Findings::ignored()).unwrap();
     empty.write(&[], Height(4)).unwrap();
     drop(empty);
     let of_block = |block: &Arc<Block>| rows_of(&Rows::replayed(block).unwrap());
@@ -144,7 +143,7 @@ fn the_scrub_restores_missing_rows_of_the_index() {
     ledger.scenario.check(&store);
     assert!(store.scrub().unwrap().is_clean());
     for (key, _) in rows {
-        store.shared.index.write(&[(key, b"wrong".to_vec())], Height(0)).unwrap();
+        store.index.write(&[(key, b"wrong".to_vec())], Height(0)).unwrap();
         assert_eq!(store.scrub().unwrap().rewritten, 1);
     }
     ledger.scenario.check(&store);
@@ -154,7 +153,9 @@ fn the_scrub_restores_missing_rows_of_the_index() {
 fn written_rows_are_read_in_order() {
     let scratch = Scratch::new();
     let binding = || super::super::authenticated::IndexBinding { key: [3; 32], label: [4; 32] };
-    let open = || Index::open(&scratch.0.join(INDEX), &binding(), Height(9)).unwrap();
+    let open = || {
+        Index::open(&scratch.0.join(INDEX), &binding(), Height(9), &Findings::ignored()).unwrap()
+    };
     let (asset, other) = (TransactionId([1; 32]), TransactionId([2; 32]));
     let all = |asset| assets::range(asset, Height(0), Height(u64::MAX));
     let of = |asset, height| {
@@ -180,7 +181,8 @@ fn written_rows_are_read_in_order() {
     assert_eq!(index.scan(&all(&asset), 3, true).unwrap(), rows[..3]);
     drop(index);
     // It is ahead of the tip, so it is replaced.
-    let index = Index::open(&scratch.0.join(INDEX), &binding(), Height(7)).unwrap();
+    let index =
+        Index::open(&scratch.0.join(INDEX), &binding(), Height(7), &Findings::ignored()).unwrap();
     assert_eq!(index.height(), Height(0));
     assert_eq!(index.scan(&all(&asset), 9, false).unwrap(), []);
 }

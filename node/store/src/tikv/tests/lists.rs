@@ -47,9 +47,9 @@ fn long_lists_equal_those_in_memory() {
         places.map(|(height, index)| Some(Place { height, index })).into_iter().chain([None])
     {
         for (newest_first, most) in [(false, 9999), (true, 9999), (false, 65), (true, 1)] {
-            let stretch = Stretch { to: Height(u64::MAX), newest_first, after, most };
-            let along = |store: &dyn Store| store.transactions_along(&asset, &stretch).unwrap();
-            assert_eq!(along(&store), along(&memory), "{stretch:?}");
+            let range = AssetRange { to: Height(u64::MAX), newest_first, after, most };
+            let along = |store: &dyn Store| store.transactions_along(&asset, &range).unwrap();
+            assert_eq!(along(&store), along(&memory), "{range:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Opens an index: checks its chain, its position and the checksums of its files. The mark is
+//! Opens an index: checks its chain, its position and the checksums of its files. The checkpoint is
 //! committed together with the documents, so both always have the same height.
 
 use std::{
@@ -14,7 +14,7 @@ use cairn_ledger::ids::{BlockId, ChainId, Height};
 use tantivy::{Index, IndexMeta, IndexReader, ReloadPolicy, directory::footer::Footer};
 
 use super::{columns::Columns, schema::Fields};
-use cairn_store::{Store, StoreError};
+use cairn_store::{StoreError, StoreReader};
 
 /// The version of the layout. An index with another version is rebuilt.
 const LAYOUT: u32 = 7;
@@ -28,7 +28,7 @@ const WHY_BYTES_MAX: usize = 200;
 
 /// The position of an index, and what identifies it.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(super) struct Mark {
+pub(super) struct Checkpoint {
     layout: u32,
     chain: ChainId,
     pub(super) height: Height,
@@ -38,20 +38,20 @@ pub(super) struct Mark {
     /// Number of documents. It detects damage of the list of files, which has no checksum.
     #[serde(default)]
     documents: Option<u64>,
-    /// CRC-32 of the mark without this field. Like `documents`, it is missing in marks of earlier
+    /// CRC-32 of the checkpoint without this field. Like `documents`, it is missing in checkpoints of earlier
     /// versions.
     #[serde(default)]
     checksum: Option<u32>,
 }
 
-impl Mark {
+impl Checkpoint {
     fn nothing(chain: ChainId) -> Self {
         let (height, block) = (Height(0), BlockId(chain.0));
         let (columns, documents, checksum) = (Vec::new(), Some(0), None);
         Self { layout: LAYOUT, chain, height, block, columns, documents, checksum }
     }
 
-    /// The mark after a block with this number of documents.
+    /// The checkpoint after a block with this number of documents.
     pub(super) fn after(
         &self,
         height: Height,
@@ -66,18 +66,21 @@ impl Mark {
 
     pub(super) fn encode(&self) -> String {
         let checksum = Some(self.compute_checksum());
-        serde_json::to_string(&Self { checksum, ..self.clone() }).expect("a mark is plain data")
+        serde_json::to_string(&Self { checksum, ..self.clone() })
+            .expect("a checkpoint is plain data")
     }
 
     fn decode(text: &str) -> Option<Self> {
-        let mut mark: Self = serde_json::from_str(text).ok()?;
-        let checksum = mark.checksum.take();
-        checksum.is_none_or(|checksum| checksum == mark.compute_checksum()).then_some(mark)
+        let mut checkpoint: Self = serde_json::from_str(text).ok()?;
+        let checksum = checkpoint.checksum.take();
+        checksum
+            .is_none_or(|checksum| checksum == checkpoint.compute_checksum())
+            .then_some(checkpoint)
     }
 
     fn compute_checksum(&self) -> u32 {
         let unsigned = Self { checksum: None, ..self.clone() };
-        crc32fast::hash(&serde_json::to_vec(&unsigned).expect("a mark is plain data"))
+        crc32fast::hash(&serde_json::to_vec(&unsigned).expect("a checkpoint is plain data"))
     }
 }
 
@@ -85,7 +88,7 @@ impl Mark {
 pub(super) struct Opened {
     pub(super) index: Index,
     pub(super) reader: IndexReader,
-    pub(super) mark: Mark,
+    pub(super) checkpoint: Checkpoint,
     pub(super) columns: Columns,
 }
 
@@ -103,7 +106,7 @@ pub(super) enum Unopened {
 pub(super) struct Listed {
     index: Index,
     metas: IndexMeta,
-    mark: Mark,
+    checkpoint: Checkpoint,
 }
 
 fn unusable(path: &Path, why: &dyn ToString) -> Unopened {
@@ -115,7 +118,11 @@ fn unusable(path: &Path, why: &dyn ToString) -> Unopened {
 
 impl Listed {
     /// Reads the list of files, and compares it with the store.
-    pub(super) fn read(path: &Path, fields: &Fields, store: &dyn Store) -> Result<Self, Unopened> {
+    pub(super) fn read(
+        path: &Path,
+        fields: &Fields,
+        store: &dyn StoreReader,
+    ) -> Result<Self, Unopened> {
         let unusable = |why: &dyn ToString| unusable(path, why);
         // Opening the file first gives a clearer error.
         let list = path.join("meta.json");
@@ -128,33 +135,33 @@ impl Listed {
         }
         let metas = index.load_metas().map_err(|error| unusable(&error))?;
         let chain = store.tip().0.chain;
-        let mark = match &metas.payload {
+        let checkpoint = match &metas.payload {
             Some(payload) => {
-                Mark::decode(payload).ok_or_else(|| unusable(&"its mark is damaged"))?
+                Checkpoint::decode(payload).ok_or_else(|| unusable(&"its mark is damaged"))?
             }
-            None => Mark::nothing(chain),
+            None => Checkpoint::nothing(chain),
         };
-        if mark.layout != LAYOUT || mark.chain != chain {
+        if checkpoint.layout != LAYOUT || checkpoint.chain != chain {
             return Err(unusable(&"it is of another chain or layout"));
         }
-        let stored = match mark.height {
+        let stored = match checkpoint.height {
             Height(0) => Some(BlockId(chain.0)),
             height => match store.header(height) {
                 Ok(header) => header.map(|header| header.id()),
                 // The damaged block is being fetched from a peer, and will be the one that was
                 // indexed.
-                Err(StoreError::Damaged { .. }) => Some(mark.block),
+                Err(StoreError::Damaged { .. }) => Some(checkpoint.block),
                 Err(error) => return Err(Unopened::Store(error)),
             },
         };
-        if stored != Some(mark.block) {
+        if stored != Some(checkpoint.block) {
             return Err(unusable(&"it is of another history"));
         }
         let documents = metas.segments.iter().map(|segment| u64::from(segment.num_docs()));
-        if mark.documents.is_some_and(|marked| marked != documents.sum::<u64>()) {
+        if checkpoint.documents.is_some_and(|marked| marked != documents.sum::<u64>()) {
             return Err(unusable(&"its list of files is damaged"));
         }
-        Ok(Self { index, metas, mark })
+        Ok(Self { index, metas, checkpoint })
     }
 
     /// The files, relative to the directory of the index.
@@ -195,26 +202,26 @@ impl Opened {
     pub(super) fn open(
         path: &Path,
         fields: &Fields,
-        store: &dyn Store,
+        store: &dyn StoreReader,
         goes_on: &dyn Fn() -> bool,
     ) -> Result<Self, Unopened> {
         let listed = Listed::read(path, fields, store)?;
         for file in listed.files() {
             check(path.join(file), open_uncached, goes_on)?;
         }
-        let Listed { index, mark, .. } = listed;
-        let columns =
-            Columns::read(&mark.columns).ok_or_else(|| unusable(path, &"it has other columns"))?;
+        let Listed { index, checkpoint, .. } = listed;
+        let columns = Columns::read(&checkpoint.columns)
+            .ok_or_else(|| unusable(path, &"it has other columns"))?;
         let reader = reader(&index).map_err(|error| unusable(path, &error))?;
-        Ok(Self { index, reader, mark, columns })
+        Ok(Self { index, reader, checkpoint, columns })
     }
 
     /// Replaces the index with an empty one.
     pub(super) fn make(path: &Path, fields: &Fields, chain: ChainId) -> tantivy::Result<Self> {
         clear(path)?;
         let index = Index::create_in_dir(path, fields.schema.clone())?;
-        let (mark, columns) = (Mark::nothing(chain), Columns::default());
-        Ok(Self { reader: reader(&index)?, index, mark, columns })
+        let (checkpoint, columns) = (Checkpoint::nothing(chain), Columns::default());
+        Ok(Self { reader: reader(&index)?, index, checkpoint, columns })
     }
 }
 

@@ -2,19 +2,12 @@
 //! time of a page. Ignored by default, because it takes minutes:
 //!
 //! ```text
-//! CAIRN_SEARCH_ASSETS=1000000 cargo test --release -p cairn-node --lib -- \
-//!     --ignored --nocapture search::index::figures
+//! CAIRN_SEARCH_ASSETS=1000000 cargo test --release --workspace --lib -- \
+//!     --ignored --nocapture index::tests::figures
 //! ```
 
-use std::time::Duration;
-
-use cairn_ledger::transaction::build::{self, Share};
-
-use super::{super::Search, tests::Scratch, *};
-use crate::{Filter, Path, Selection};
+use super::*;
 use cairn_base::clock::Stopwatch;
-use cairn_store::testing::{Federation, key};
-use cairn_store::{DamagedBlocks, embedded::Embedded};
 
 const BLOCK: u64 = 1000;
 const ROUNDS: u64 = 300;
@@ -150,8 +143,8 @@ fn figures() {
     println!("{assets} assets were made in {:.0} s; {}", clock.seconds(), resident());
     let clock = Stopwatch::start();
     let directory = scratch.0.join("search");
-    let search = Search::open(&directory, Arc::clone(&store), Arc::default()).unwrap();
-    super::tests::wait_for(&search, store.tip().0.height, Duration::from_secs(3600));
+    let search = Search::open(&directory, store.clone(), Arc::default()).unwrap();
+    wait_for(&search, store.tip().0.height, Duration::from_secs(3600));
     let seconds = clock.seconds();
     #[expect(clippy::cast_precision_loss, reason = "figures are for people")]
     let (rate, each) = (assets as f64 / seconds, folder_bytes(&directory) as f64 / assets as f64);

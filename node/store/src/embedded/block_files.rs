@@ -1,0 +1,208 @@
+//! The stored blocks: the log, a cache in front of it, and the blocks that it lacks. Damage is
+//! detected when a block is read, and the block is replaced by the copy of a peer.
+
+use std::{
+    ops::Range,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use cairn_ledger::{
+    block::{self, Block, Header, Tip},
+    genesis::Genesis,
+    ids::{BlockId, ChainId, Height},
+};
+use parking_lot::{Mutex, MutexGuard};
+
+use super::{
+    backfill::Backfill,
+    damage::Damage,
+    replay::{Blocks, Decode},
+    segments::Log,
+};
+use crate::{
+    Findings, Problem, StoreError, certified,
+    files::{corrupt, damaged_path},
+    recent::Recent,
+};
+
+/// The blocks of one chain. A block is here shortly before it is part of the state, so readers
+/// compare its height with the tip first. It takes no lock of another part.
+#[derive(Debug)]
+pub(super) struct BlockFiles {
+    genesis: Arc<Genesis>,
+    directory: PathBuf,
+    log: Log,
+    recent: Mutex<Recent>,
+    damage: Mutex<Damage>,
+    findings: Findings,
+}
+
+impl BlockFiles {
+    pub(super) fn new(genesis: Arc<Genesis>, log: Log, damage: Damage, findings: Findings) -> Self {
+        let (directory, damage) = (log.directory().to_owned(), Mutex::new(damage));
+        Self { genesis, directory, log, recent: Mutex::default(), damage, findings }
+    }
+
+    pub(super) fn genesis(&self) -> &Genesis {
+        &self.genesis
+    }
+
+    pub(super) fn chain(&self) -> ChainId {
+        self.genesis.chain()
+    }
+
+    pub(super) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    pub(super) fn log(&self) -> &Log {
+        &self.log
+    }
+
+    /// Reads blocks without the cache, and records no damage.
+    pub(super) fn reader(&self) -> Blocks<'_> {
+        Blocks { genesis: &self.genesis, directory: &self.directory, log: &self.log }
+    }
+
+    pub(super) fn damage(&self) -> MutexGuard<'_, Damage> {
+        self.damage.lock()
+    }
+
+    /// Whether a block has to come from a peer.
+    pub(super) fn lacks(&self, height: Height) -> bool {
+        self.damage.lock().lacks(height)
+    }
+
+    /// Writes and syncs a block above the last one.
+    pub(super) fn append(&self, block: &Block) -> Result<(), StoreError> {
+        self.log.append(block.header.height, &block.encode(self.genesis.validators().len()))
+    }
+
+    pub(super) fn cache(&self, block: &Arc<Block>) {
+        self.recent.lock().put(Arc::clone(block));
+    }
+
+    pub(super) fn cached(&self, height: Height) -> Option<Arc<Block>> {
+        self.recent.lock().get(height)
+    }
+
+    /// A cached block, or the stored one, decoded by `decode`.
+    pub(super) fn block(
+        &self,
+        height: Height,
+        decode: Decode,
+    ) -> Result<Option<Arc<Block>>, StoreError> {
+        if let Some(block) = self.cached(height) {
+            return Ok(Some(block));
+        }
+        let block = self.of_block(height, || self.reader().read(height, decode))?;
+        Ok(block.map(Arc::new))
+    }
+
+    pub(super) fn read_header(&self, height: Height) -> Result<Option<Header>, StoreError> {
+        self.of_block(height, || {
+            let front = self.log.read_part(height, 0..Block::HEAD_BYTES)?;
+            let header = front.map(|front| block::front(&front)).transpose();
+            header.map_err(|error| corrupt(&self.directory, height.0, error.to_string()))
+        })
+    }
+
+    /// Reads a range of a block's body, and only the sectors that contain it.
+    pub(super) fn read_body(
+        &self,
+        height: Height,
+        within: Range<usize>,
+    ) -> Result<Option<Arc<[u8]>>, StoreError> {
+        self.of_block(height, || {
+            let Some(head) = self.log.read_part(height, 0..Block::HEAD_BYTES)? else {
+                return Ok(None);
+            };
+            let start = Block::body_at(&head).ok_or_else(|| {
+                corrupt(&self.directory, 0, format!("block {height} does not begin as one"))
+            })?;
+            let part = start + within.start..start + within.end;
+            Ok(self.log.read_part(height, part)?.map(Arc::from))
+        })
+    }
+
+    /// Reads a part of a block. A damaged block is fetched from a peer.
+    ///
+    /// # Errors
+    /// [`StoreError::Damaged`] until it is repaired; [`StoreError::Unreachable`] while it is absent.
+    pub(super) fn of_block<T>(
+        &self,
+        height: Height,
+        read: impl FnOnce() -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        {
+            let absent = &self.damage.lock().absent;
+            if absent.contains(&height) {
+                return Err(StoreError::Unreachable(Backfill::Fetching(absent.len()).to_string()));
+            }
+        }
+        read().map_err(|error| match error {
+            StoreError::Corrupt { .. } => {
+                self.found_damaged(height, &error);
+                StoreError::Damaged { height }
+            }
+            other => other,
+        })
+    }
+
+    pub(super) fn found_damaged(&self, height: Height, error: &StoreError) {
+        let mut damage = self.damage.lock();
+        if !damage.add(height) {
+            return;
+        }
+        let path = damaged_path(error, &self.directory);
+        if self.genesis.validators().len() > 1 {
+            tracing::warn!(target: "cairn_node::store::embedded", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
+            self.findings.add(Problem::DamagedBlock(height), path, error);
+        } else {
+            tracing::error!(target: "cairn_node::store::embedded", %error, height = height.0, "a stored block is damaged, and there is no peer that has it");
+            self.findings.add(Problem::DamagedOnlyCopy(height), path, error);
+        }
+    }
+
+    /// Stores the copy of a peer in place of a damaged or absent block. Returns whether it was
+    /// needed. `tip` reads the tip of the store.
+    pub(super) fn repair(
+        &self,
+        block: &Block,
+        tip: impl FnOnce() -> Tip,
+    ) -> Result<bool, StoreError> {
+        let height = block.header.height;
+        if !self.lacks(height) {
+            return Ok(false);
+        }
+        certified::check(block, &self.genesis)?;
+        let before = Height(height.0 - 1);
+        let parent = self.read_header(before).ok().flatten().map(|header| header.id());
+        let links = [
+            (height, self.id_of(height, &tip()), block.header.id()),
+            (before, parent, block.header.parent),
+        ];
+        let differs = |(height, stored, named): (_, Option<_>, _)| {
+            Some((height, stored.filter(|stored| *stored != named)?))
+        };
+        if let Some((height, stored)) = links.into_iter().find_map(differs) {
+            let alarm = "two blocks of one height are certified";
+            tracing::error!(target: "cairn_node::store::embedded", alarm, height = height.0, block = %stored, "a peer has another block than was stored here");
+            return Err(StoreError::Foreign(format!("block {height}: {alarm}")));
+        }
+        let bytes = block.encode(self.genesis.validators().len());
+        self.log.write_again(height, &bytes)?;
+        self.damage.lock().remove(height);
+        Ok(true)
+    }
+
+    /// The id of a block according to the next block, if that can be read.
+    fn id_of(&self, height: Height, tip: &Tip) -> Option<BlockId> {
+        if height == tip.height {
+            return Some(tip.block);
+        }
+        let next = self.read_header(height.next()).ok()??;
+        Some(next.parent)
+    }
+}

@@ -1,0 +1,195 @@
+//! Reads: the state in memory answers first, and the query index and the block log answer the rest.
+
+use std::{collections::HashSet, ops::RangeInclusive, sync::Arc};
+
+use cairn_ledger::{
+    block::{Block, Header, Place, Tip},
+    ids::{Height, OutputReference, PublicKey, TransactionId},
+    rules::{OutputState, Reads, View},
+    state::StateHash,
+};
+use tokio::sync::watch;
+
+use super::{Embedded, replay::Decode};
+use crate::{
+    AssetRange, Located, Spent, StoreError, StoreReader, pending::TransactionStatus, whole_blocks,
+};
+
+impl StoreReader for Embedded {
+    fn tip(&self) -> (Tip, StateHash) {
+        let state = self.state.read();
+        (state.tip.clone(), state.hash.clone())
+    }
+
+    fn tips(&self) -> watch::Receiver<Height> {
+        self.tips.subscribe()
+    }
+
+    fn view(&self, reads: &Reads) -> Result<View, StoreError> {
+        self.index.read(|state, index| {
+            let mut view = View::default();
+            view.outputs.reserve(reads.outputs.len());
+            view.transactions.reserve(reads.transactions.len());
+            // A transaction with an unspent output is committed, so the index is not needed.
+            let mut committed = HashSet::new();
+            for at in &reads.outputs {
+                let output = state.output(index, at)?;
+                if matches!(output, OutputState::Unspent(_)) {
+                    committed.insert(at.transaction);
+                }
+                view.outputs.insert(*at, output);
+            }
+            for id in &reads.transactions {
+                let is_committed = committed.contains(id)
+                    || matches!(
+                        state.status(index, id)?,
+                        Some(TransactionStatus::Committed { .. })
+                    );
+                view.transactions.insert(*id, is_committed);
+            }
+            Ok(view)
+        })
+    }
+
+    fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        let block = self.committed_block(height, Block::decode)?;
+        Ok(block.inspect(|block| self.blocks.cache(block)))
+    }
+
+    fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        self.committed_block(height, Block::decode_own)
+    }
+
+    fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
+        {
+            let state = self.state.read();
+            if height >= state.tip.height {
+                return Ok(state.header.clone().filter(|header| header.height == height));
+            }
+        }
+        if let Some(block) = self.blocks.cached(height) {
+            return Ok(Some(block.header.clone()));
+        }
+        self.blocks.read_header(height)
+    }
+
+    fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
+        if place.height > self.state.read().tip.height {
+            return Ok(None);
+        }
+        if let Some(block) = self.blocks.cached(place.height) {
+            return Ok(block.body.get(place.index as usize).cloned());
+        }
+        let (within, partial_to) = self.index.read(|state, index| {
+            let within = match state.pending.rows(place.height) {
+                Some(rows) => rows.body(place.index),
+                None => index.body(place)?,
+            };
+            Ok((within, index.partial_to()))
+        })?;
+        if partial_to >= Some(place.height) {
+            let block = self.block_to_index(place.height)?;
+            return Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()));
+        }
+        let Some(within) = within else { return Ok(None) };
+        self.blocks.read_body(place.height, within)
+    }
+
+    fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
+        let status = self.index.read(|state, index| state.status(index, id))?;
+        Ok(status.map(Located::from))
+    }
+
+    fn transactions_along(
+        &self,
+        asset: &TransactionId,
+        range: &AssetRange,
+    ) -> Result<Vec<Place>, StoreError> {
+        self.index.read_whole(|state, index| {
+            let made = state.creation(index, asset)?.map(Ok);
+            let indexed = state.pending.indexed().min(range.to);
+            let transfers = index.transfers_along(asset, indexed, range);
+            let pending = state.pending.transfers(asset).map(Ok);
+            range.select(made.into_iter().chain(transfers).chain(pending))
+        })
+    }
+
+    fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
+        self.index.read_whole(|state, index| {
+            if let Some(place) = state.pending.transfers(asset).next_back() {
+                return Ok(Some(place));
+            }
+            match index.transfers(asset, state.pending.indexed()).next_back() {
+                Some(place) => place.map(Some),
+                None => state.creation(index, asset),
+            }
+        })
+    }
+
+    fn outputs_of(
+        &self,
+        owner: &PublicKey,
+        spent: Spent,
+        most: usize,
+    ) -> Result<Vec<OutputReference>, StoreError> {
+        self.index.read_whole(|state, index| {
+            let heights = Height(0)..=state.pending.indexed();
+            let indexed = index.outputs(owner, &heights);
+            let all = indexed.chain(state.pending.outputs(owner).map(Ok));
+            let all = all.map(|output| output.map(|(_, at)| at));
+            let wanted = |at: &Result<OutputReference, StoreError>| match (spent, at) {
+                // Errors are returned, not filtered out.
+                (Spent::Either, _) | (_, Err(_)) => true,
+                (Spent::Yes, Ok(at)) => !state.outputs.contains(at),
+                (Spent::No, Ok(at)) => state.outputs.contains(at),
+            };
+            all.filter(wanted).take(most).collect()
+        })
+    }
+
+    fn outputs_between(
+        &self,
+        owner: &PublicKey,
+        heights: RangeInclusive<Height>,
+        newest_first: bool,
+        least: usize,
+    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
+        self.index.read_whole(|state, index| {
+            let indexed = *heights.start()..=state.pending.indexed().min(*heights.end());
+            let indexed = index.outputs(owner, &indexed);
+            let pending = state.pending.outputs(owner);
+            let pending = pending.filter(|(height, _)| heights.contains(height)).map(Ok);
+            if newest_first {
+                whole_blocks(pending.rev().chain(indexed.rev()), least)
+            } else {
+                whole_blocks(indexed.chain(pending), least)
+            }
+        })
+    }
+
+    fn unavailable_because(&self) -> Option<String> {
+        self.state.read().unindexed().map(|error| error.to_string())
+    }
+
+    fn incomplete_because(&self) -> Option<String> {
+        self.index.backfill().map(|backfill| backfill.to_string())
+    }
+
+    fn snapshot_height(&self) -> Option<Height> {
+        Self::snapshot_height(self)
+    }
+}
+
+impl Embedded {
+    fn committed_block(
+        &self,
+        height: Height,
+        decode: Decode,
+    ) -> Result<Option<Arc<Block>>, StoreError> {
+        // A block is in the log shortly before it is part of the state.
+        if height > self.state.read().tip.height {
+            return Ok(None);
+        }
+        self.blocks.block(height, decode)
+    }
+}

@@ -1,0 +1,176 @@
+//! The blocks in TiKV: reads, a cache in front of them, and the blocks that have to come from a peer.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use cairn_ledger::{
+    block::{self, Block, Header, Place},
+    genesis::Genesis,
+    ids::Height,
+};
+use cairn_tikv::Pair;
+use parking_lot::{Mutex, MutexGuard};
+
+use super::{
+    authenticated::AuthenticatedKeys,
+    families::{
+        block_rows,
+        blocks::{self, PIECE_BYTES, PIECES_MAX},
+        ends::{self, Ends},
+    },
+};
+use crate::{DamageCounts, StoreError, recent::Recent, rows::Rows};
+
+/// The maximum number of damaged blocks that are recorded. Others are found after these have been
+/// repaired.
+const DAMAGED_MAX: usize = 1024;
+
+/// The blocks of one validator. Keys above the pinned tip are no blocks, so readers compare a height
+/// with the tip first.
+pub(super) struct BlockKeys {
+    genesis: Arc<Genesis>,
+    tikv: Arc<AuthenticatedKeys>,
+    recent: Mutex<Recent>,
+    /// Blocks that could not be read.
+    damaged: Mutex<BTreeSet<Height>>,
+    counts: Mutex<DamageCounts>,
+}
+
+impl BlockKeys {
+    pub(super) fn new(genesis: Arc<Genesis>, tikv: Arc<AuthenticatedKeys>) -> Self {
+        let (recent, damaged, counts) = Default::default();
+        Self { genesis, tikv, recent, damaged, counts }
+    }
+
+    pub(super) fn genesis(&self) -> &Genesis {
+        &self.genesis
+    }
+
+    /// The keys and values that store a block.
+    pub(super) fn pairs(&self, block: &Block, rows: &Rows) -> Vec<Pair> {
+        block_rows(block, self.genesis.validators().len(), rows)
+    }
+
+    pub(super) fn cache(&self, block: &Arc<Block>) {
+        self.recent.lock().put(Arc::clone(block));
+    }
+
+    /// Reads a block from TiKV, without the cache.
+    pub(super) fn read(&self, height: Height) -> Result<Block, StoreError> {
+        self.tikv.block(height, &self.genesis)
+    }
+
+    /// The rows of a certified block. Invalid content is damage.
+    pub(super) fn rows(&self, block: &Block) -> Result<Rows, StoreError> {
+        let height = block.header.height;
+        Rows::replayed(block).map_err(|what| StoreError::Corrupt {
+            path: self.tikv.name().to_owned(),
+            at: height.0,
+            what: format!("block {height} {what}"),
+        })
+    }
+
+    pub(super) fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        if let Some(block) = self.recent.lock().get(height) {
+            return Ok(Some(block));
+        }
+        let block = Arc::new(self.read(height)?);
+        self.cache(&block);
+        Ok(Some(block))
+    }
+
+    pub(super) fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
+        if let Some(block) = self.recent.lock().get(height) {
+            return Ok(Some(block.header.clone()));
+        }
+        let key = blocks::key(height, 0);
+        let Some(value) = self.tikv.get(key.clone())? else {
+            return Err(self.tikv.damaged(&key, "a block is not there"));
+        };
+        let front = blocks::decode(&value).and_then(|(_, piece)| block::front(&piece));
+        Ok(Some(front.map_err(self.tikv.malformed(&key))?))
+    }
+
+    pub(super) fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
+        if let Some(block) = self.recent.lock().get(place.height) {
+            return Ok(block.body.get(place.index as usize).cloned());
+        }
+        let key = ends::key(place.height);
+        let Some(value) = self.tikv.get(key.clone())? else {
+            return Err(self.tikv.damaged(&key, "the ends of a block are not there"));
+        };
+        let ends = Ends::decode(&value).map_err(self.tikv.malformed(&key))?;
+        let Some(part) = ends.of(place.index) else { return Ok(None) };
+        let mut bytes = Vec::with_capacity(part.len());
+        let numbers = part.start / PIECE_BYTES..part.end.div_ceil(PIECE_BYTES);
+        let number = |number| u16::try_from(number).unwrap_or(u16::MAX);
+        let keys = numbers.clone().map(|at| blocks::key(place.height, number(at)));
+        let found = self.tikv.get_many(keys.collect())?;
+        for at in numbers {
+            let key = blocks::key(place.height, number(at));
+            let piece = found.get(&key).and_then(|value| blocks::decode(value).ok());
+            let start = part.start.saturating_sub(at * PIECE_BYTES);
+            let end = part.end - at * PIECE_BYTES;
+            let within = piece.and_then(|(_, mut piece)| {
+                piece.truncate(end);
+                (start <= piece.len()).then(|| piece.split_off(start))
+            });
+            let Some(within) = within else {
+                return Err(self.tikv.damaged(&key, "a piece of a block is not there"));
+            };
+            bytes.extend(within);
+        }
+        if bytes.len() != part.len() {
+            return Err(self.tikv.damaged(&key, "the ends of a block are not those of its pieces"));
+        }
+        Ok(Some(bytes.into()))
+    }
+
+    /// Records that a block must come from a peer. Returns whether that is new.
+    pub(super) fn add_damaged(&self, height: Height) -> bool {
+        let mut damaged = self.damaged.lock();
+        damaged.len() < DAMAGED_MAX && damaged.insert(height)
+    }
+
+    /// Records that a block is stored again.
+    pub(super) fn remove_damaged(&self, height: Height) {
+        if self.damaged.lock().remove(&height) {
+            self.counts.lock().repaired += 1;
+        }
+    }
+
+    pub(super) fn damaged(&self) -> Vec<Height> {
+        self.damaged.lock().iter().copied().collect()
+    }
+
+    pub(super) fn counts(&self) -> MutexGuard<'_, DamageCounts> {
+        self.counts.lock()
+    }
+}
+
+impl AuthenticatedKeys {
+    /// The encoded form of a block.
+    fn block_bytes(&self, height: Height) -> Result<Vec<u8>, StoreError> {
+        let pieces = self.scan(blocks::range(height), PIECES_MAX + 1, false)?;
+        blocks::join(&pieces, height).map_err(|missing| {
+            self.damaged(&blocks::key(height, missing.0), "a piece of a block is not there")
+        })
+    }
+
+    /// Reads a block, and verifies its height, and its certificate if the genesis names its validators.
+    /// The keyed hashes prove that this validator wrote it, which it does only with certified blocks.
+    pub(super) fn block(&self, height: Height, genesis: &Genesis) -> Result<Block, StoreError> {
+        let bytes = self.block_bytes(height)?;
+        let damaged = |what: String| self.damaged(&blocks::key(height, 0), what);
+        let block = Block::decode(&bytes, genesis.validators().len())
+            .map_err(|error| damaged(error.to_string()))?;
+        if block.header.height != height || block.header.chain != genesis.chain() {
+            return Err(damaged("it holds a block of another height or chain".to_owned()));
+        }
+        if block.header.federation.is_some() {
+            return Ok(block);
+        }
+        let verified = block.certificate.verify(genesis);
+        verified.map_err(|error| damaged(format!("its certificate proves nothing: {error}")))?;
+        Ok(block)
+    }
+}

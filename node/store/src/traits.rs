@@ -1,0 +1,219 @@
+//! What a store can do, by who needs it: [`StoreReader`] for queries, [`StoreWriter`] for the chain,
+//! [`Maintenance`] for scrub and repair, [`Snapshots`] for validators that join. [`Store`] is the whole.
+
+use std::{ops::RangeInclusive, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use cairn_ledger::{
+    block::{Block, Header, Place, Tip},
+    ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
+    protocol::Protocol,
+    rules::{Reads, View},
+    state::{Changes, StateHash},
+};
+use tokio::sync::watch;
+
+use crate::{AssetRange, DamageCounts, Located, Spent, StoreError, embedded::IdRange};
+
+/// A store for blocks and state. All calls may block for disk I/O. The tests in `contract.rs` check
+/// every implementation.
+pub trait Store: StoreReader + StoreWriter + Maintenance {
+    /// Its snapshots for joining, if it gives and takes them.
+    fn snapshots(&self) -> Option<&dyn Snapshots> {
+        None
+    }
+
+    /// Ends calls to a remote backend early, because the process is about to exit. Local stores
+    /// ignore it.
+    fn interrupt(&self) {}
+
+    /// Ends background work and writes pending data.
+    fn stop(&self);
+}
+
+/// Reads blocks and state. Any thread may read at any time, and sees only complete blocks.
+pub trait StoreReader: Send + Sync + 'static {
+    /// The last block, and the hash of the state after it.
+    fn tip(&self) -> (Tip, StateHash);
+
+    /// The height of the last block. Receivers are notified after each commit, when reads return
+    /// the block.
+    fn tips(&self) -> watch::Receiver<Height>;
+
+    /// The selected rows, as of the last block.
+    fn view(&self, reads: &Reads) -> Result<View, StoreError>;
+
+    /// The block at a height.
+    fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError>;
+
+    /// The block at a height, for indexes that follow the store and may be far behind. It skips
+    /// checks of data that a checksum covers, and does not displace newer blocks in the cache.
+    fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        self.block(height)
+    }
+
+    /// The header of a block. This is cheaper than reading the block.
+    fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
+        Ok(self.block(height)?.map(|block| block.header.clone()))
+    }
+
+    /// One transaction of a block, as it was ordered. This is cheaper than reading the block.
+    fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
+        let block = self.block(place.height)?;
+        Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()))
+    }
+
+    /// The outcome of a transaction. Committed has precedence over refused.
+    fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError>;
+
+    /// Up to `most` committed transactions of an asset in the order of the chain, its CREATE first.
+    fn transactions_of(
+        &self,
+        asset: &TransactionId,
+        most: usize,
+    ) -> Result<Vec<Place>, StoreError> {
+        let all = AssetRange { to: Height(u64::MAX), newest_first: false, after: None, most };
+        self.transactions_along(asset, &all)
+    }
+
+    /// The selected committed transactions of an asset, including its CREATE.
+    fn transactions_along(
+        &self,
+        asset: &TransactionId,
+        range: &AssetRange,
+    ) -> Result<Vec<Place>, StoreError>;
+
+    /// The last committed transaction of an asset.
+    fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError>;
+
+    /// Up to `most` outputs that have `owner` among their public keys, in the order of the chain.
+    fn outputs_of(
+        &self,
+        owner: &PublicKey,
+        spent: Spent,
+        most: usize,
+    ) -> Result<Vec<OutputReference>, StoreError>;
+
+    /// The outputs that have `owner` among their public keys in a range of heights. It ends with the
+    /// block that makes them `least` or more, and has that block's outputs in any order.
+    fn outputs_between(
+        &self,
+        owner: &PublicKey,
+        heights: RangeInclusive<Height>,
+        newest_first: bool,
+        least: usize,
+    ) -> Result<Vec<(Height, OutputReference)>, StoreError>;
+
+    /// Why the store is unavailable, if it is.
+    fn unavailable_because(&self) -> Option<String> {
+        None
+    }
+
+    /// What the store still lacks of the history before the snapshot that it began with, in one
+    /// sentence; `None` if it has everything.
+    fn incomplete_because(&self) -> Option<String> {
+        None
+    }
+
+    /// The height of the snapshot that the store began with, until the history before it is complete.
+    fn snapshot_height(&self) -> Option<Height> {
+        None
+    }
+}
+
+/// Stores blocks. One thread calls `commit`, in the order of heights.
+///
+/// When `commit` returns, the block, its certificate, the state and the position in the log are
+/// durable; before that, none of them is. A reopened store returns the same data.
+pub trait StoreWriter {
+    /// Stores the next block durably and atomically. After an error, the store is unchanged, or all
+    /// later commits fail; it never contains a part of the block. After [`StoreError::Unreachable`]
+    /// the block may be stored; repeating the call ensures that it is.
+    ///
+    /// # Panics
+    /// When the block is not the next one.
+    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError>;
+
+    /// Marks the data directory of an upgraded chain, so that programs without this protocol refuse it.
+    fn require(&self, _protocol: Protocol) -> Result<(), StoreError> {
+        Ok(())
+    }
+}
+
+/// Finds and repairs damage. The defaults are those of a store that cannot be damaged.
+pub trait Maintenance {
+    /// Counters of damage and repairs since the start.
+    fn damage_counts(&self) -> DamageCounts {
+        DamageCounts::default()
+    }
+
+    /// Reads everything at once, and repairs what can be repaired without peers. What cannot is
+    /// reported by [`Maintenance::damaged`], also after the next opening.
+    ///
+    /// # Errors
+    /// When that cannot be recorded, or the backend cannot be reached.
+    fn scrub(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// From now on, reads everything that is stored once in each period, or as fast as it may, and
+    /// repairs what is damaged. Is called once.
+    ///
+    /// # Errors
+    /// When no thread can be started.
+    fn scrub_every(&self, _period: Duration) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Reports that data from the store led to a state that differs from that of the federation.
+    /// The next opening then compares all rows with the blocks. Does nothing for stores that no
+    /// other program can change.
+    fn suspect(&self) {}
+
+    /// Committed blocks that are known to be unreadable. Peers have them.
+    fn damaged(&self) -> Vec<Height> {
+        Vec::new()
+    }
+
+    /// Replaces a block of [`Maintenance::damaged`] by the copy of a peer, or adds a block from before the
+    /// snapshot that the store began with. Other blocks are ignored.
+    ///
+    /// # Errors
+    /// [`StoreError::Foreign`] when the certificate is not valid for the block, or another block
+    /// was stored at its height.
+    fn repair(&self, _block: &Block) -> Result<(), StoreError> {
+        Ok(())
+    }
+}
+
+/// Gives the state at a height to a validator that joins, and begins with such a state.
+pub trait Snapshots {
+    /// The approximate number of outputs, spent or not: a measure of the work to execute all blocks.
+    fn output_count(&self) -> u64;
+
+    /// A chunk of the snapshot after the block at a height; `None` if it would be larger than a block.
+    ///
+    /// # Errors
+    /// [`StoreError::Unreachable`] when the height is not reached, or too far back.
+    fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError>;
+
+    /// Continues after the block `last`, whose certificate the caller has verified. `shards` has the
+    /// chunks of each first byte of an id, all in order; `state_root` is from the header after `last`.
+    /// Nothing may be committed meanwhile.
+    ///
+    /// # Errors
+    /// [`StoreError::Foreign`] when the snapshot was not taken, and the store is as before. After any
+    /// other error it must be opened again.
+    fn install(
+        &self,
+        last: &Block,
+        state_root: Hash,
+        shards: &mut dyn Iterator<Item = Vec<Bytes>>,
+    ) -> Result<(), StoreError>;
+
+    /// The first block before the installed snapshot that was not fetched yet.
+    fn first_absent(&self) -> Option<Height>;
+
+    /// The number of such blocks.
+    fn absent_count(&self) -> usize;
+}
