@@ -11,6 +11,7 @@ use std::{
 };
 
 use anyhow::bail;
+use cairn_client::{Builder, Error, ErrorCode, Wait};
 use cairn_ledger::{
     ids::{OutputReference, TransactionId},
     json::Strictness,
@@ -55,44 +56,33 @@ pub(crate) struct Client {
 impl Client {
     /// Starts clients of the API at `http://host:port`.
     pub(crate) fn start(url: &str, clients: usize) -> Self {
-        Self::with(url, clients, |_| ureq::Agent::config_builder())
+        Self::with(url, clients, |_, settings| settings).expect("the URL of a Service is valid")
     }
 
     /// Starts clients of the API at `https://host:port` that trust only these root certificates
     /// (PEM). Every second client opens a new connection for each request.
     pub(crate) fn trusting(url: &str, clients: usize, authority: &str) -> anyhow::Result<Self> {
-        let mut roots = vec![];
-        for item in ureq::tls::parse_pem(authority.as_bytes()) {
-            if let ureq::tls::PemItem::Certificate(certificate) = item? {
-                roots.push(certificate);
-            }
-        }
-        let tls = ureq::tls::TlsConfig::builder();
-        let tls = tls.root_certs(ureq::tls::RootCerts::from(roots.into_iter())).build();
-        Ok(Self::with(url, clients, |at| {
-            let idle = if at % 2 == 0 { 1 } else { 0 };
-            let config = ureq::Agent::config_builder().tls_config(tls.clone());
-            config.max_idle_connections(idle).max_idle_connections_per_host(idle)
-        }))
+        Self::with(url, clients, |at, settings| {
+            settings.ca_pem(authority).idle_connections(usize::from(at % 2 == 0))
+        })
     }
 
     fn with(
         url: &str,
         clients: usize,
-        config: impl Fn(usize) -> ureq::config::ConfigBuilder<ureq::typestate::AgentScope>,
-    ) -> Self {
+        settings: impl Fn(usize, Builder) -> Builder,
+    ) -> anyhow::Result<Self> {
         let (seen, stop) = (Arc::<Mutex<ClientRecord>>::default(), Arc::<AtomicBool>::default());
-        let threads = (0..clients)
-            .map(|at| {
-                let (url, seen, stop) = (url.to_owned(), Arc::clone(&seen), Arc::clone(&stop));
-                let config = config(at).http_status_as_error(false);
-                let config =
-                    config.timeout_global(Some(TIMEOUT)).timeout_connect(Some(CONNECT_TIMEOUT));
-                let agent = config.build().new_agent();
-                std::thread::spawn(move || work(&agent, &url, at, &seen, &stop))
-            })
-            .collect();
-        Self { seen, stop, threads, begun: Instant::now(), excused: Mutex::default() }
+        // `commits` repeats requests itself, because it counts them.
+        let usual = cairn_client::Client::builder([url]).retries(0).connect_timeout(CONNECT_TIMEOUT);
+        let usual = usual.request_timeout(TIMEOUT).decision_timeout(TIMEOUT);
+        let start = |at| {
+            let api = settings(at, usual.clone()).build()?;
+            let (seen, stop) = (Arc::clone(&seen), Arc::clone(&stop));
+            Ok(std::thread::spawn(move || work(&api, at, &seen, &stop)))
+        };
+        let threads = (0..clients).map(start).collect::<anyhow::Result<_>>()?;
+        Ok(Self { seen, stop, threads, begun: Instant::now(), excused: Mutex::default() })
     }
 
     /// Transactions that were acknowledged so far.
@@ -180,13 +170,13 @@ impl Client {
 
 /// Creates an asset, transfers it, and repeats that until `stop` is set. A transaction that was
 /// begun is finished.
-fn work(agent: &ureq::Agent, url: &str, at: usize, seen: &Mutex<ClientRecord>, stop: &AtomicBool) {
+fn work(api: &cairn_client::Client, at: usize, seen: &Mutex<ClientRecord>, stop: &AtomicBool) {
     let mut number = 0_u64;
     while !stop.load(Ordering::Relaxed) {
         let [create, transfer] = asset_and_transfer(at, number);
         number += 1;
         for bytes in [create, transfer] {
-            if !commits(agent, url, &bytes, seen, stop) {
+            if !commits(api, &bytes, seen, stop) {
                 break;
             }
             std::thread::sleep(PAUSE);
@@ -197,38 +187,28 @@ fn work(agent: &ureq::Agent, url: &str, at: usize, seen: &Mutex<ClientRecord>, s
 /// Sends a transaction until its outcome is known, and returns whether it is committed. Once `stop`
 /// is set, it gives up after a minute.
 fn commits(
-    agent: &ureq::Agent,
-    url: &str,
+    api: &cairn_client::Client,
     bytes: &[u8],
     seen: &Mutex<ClientRecord>,
     stop: &AtomicBool,
 ) -> bool {
-    let id = transaction::parse(Arc::from(bytes), Strictness::Strict).expect("made here").id();
     let mut stopping: Option<Instant> = None;
     loop {
-        let post = agent
-            .post(format!("{url}/api/v1/transactions?mode=commit"))
-            .header("content-type", "application/json")
-            .send(bytes);
-        let status = post.as_ref().ok().map(|answer| answer.status().as_u16());
-        let there = || {
-            let got = agent.get(format!("{url}/api/v1/transactions/{id}")).call();
-            got.is_ok_and(|answer| answer.status() == 200)
-        };
-        // Sending a committed transaction again is refused, as it should be.
-        if status == Some(202) || (status == Some(400) && there()) {
-            seen.lock().expect("clients do not panic").acknowledged.push((id, Instant::now()));
-            return true;
-        }
-        if let (Some(400..=428 | 430..=499), Ok(mut answer)) = (status, post) {
-            let text = answer.body_mut().read_to_string().unwrap_or_default();
+        match api.send(bytes, Wait::Committed) {
+            Ok(sent) => {
+                let mut seen = seen.lock().expect("clients do not panic");
+                seen.acknowledged.push((sent.id, Instant::now()));
+                return true;
+            }
             // It was committed before, and has spent its inputs; this validator does not have the
             // block yet.
-            if !["DuplicateTransaction", "DoubleSpend"].iter().any(|class| text.contains(class)) {
-                let refusal = format!("{} {text}", answer.status());
-                seen.lock().expect("clients do not panic").refused.push(refusal);
+            Err(error)
+                if matches!(error.code(), Some(ErrorCode::TxDuplicate | ErrorCode::DoubleSpend)) => {}
+            Err(error @ Error::Rejected(_)) => {
+                seen.lock().expect("clients do not panic").refused.push(error.to_string());
                 return false;
             }
+            Err(_) => {}
         }
         seen.lock().expect("clients do not panic").again += 1;
         if stop.load(Ordering::Relaxed)

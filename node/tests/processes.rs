@@ -51,6 +51,8 @@ mod heal;
 mod idle;
 #[path = "processes/joining.rs"]
 mod joining;
+#[path = "processes/library.rs"]
+mod library;
 #[path = "processes/long_outage.rs"]
 mod long_outage;
 #[path = "processes/lost_log.rs"]

@@ -9,7 +9,6 @@ mod recipient;
 mod sending;
 mod show;
 pub(super) mod transfer;
-mod unspent;
 
 use std::{io::Read, path::Path};
 

@@ -202,7 +202,7 @@ impl Source {
         let Some(chain) = chain.filter(|status| !status["chain_id"].is_null()) else {
             return Ok(false);
         };
-        Ok(client.get("/api/v2/status")?.success()?.json()?["chain_id"] == chain["chain_id"])
+        Ok(client.get("/api/v2/status")?.json()?["chain_id"] == chain["chain_id"])
     }
 
     /// Consecutive blocks from a height on; none at the end of the chain. A block that is missing below

@@ -7,22 +7,25 @@ use std::{
     path::Path,
 };
 
+use cairn_client::{Wait, batches};
 use serde_json::json;
 
 use super::{
-    client::{BodyKind, Client, text},
+    client::{Client, text},
     json::Json,
 };
 use cairn_base::exit::Failure;
-
-/// The limits of a request.
-const BATCH_MAX: usize = 1000;
-const BATCH_BYTES_MAX: usize = 3 << 20;
 
 /// A signed transaction on one line, and the number of the block or row that it is from.
 pub(super) struct Item {
     pub(super) from: u64,
     pub(super) line: Vec<u8>,
+}
+
+impl AsRef<[u8]> for Item {
+    fn as_ref(&self) -> &[u8] {
+        &self.line
+    }
 }
 
 /// What became of the transactions.
@@ -80,18 +83,7 @@ impl<'a> Bulk<'a> {
         mut each: impl FnMut(&Item, &Json),
     ) -> Result<(), Failure> {
         for batch in batches(items) {
-            let lines = batch.iter().flat_map(|item| [&*item.line, b"\n"]);
-            let body = lines.collect::<Vec<_>>().concat();
-            let path = "/api/v2/transactions?wait=committed";
-            let answer = self.client.post(path, BodyKind::Lines, &body)?.success()?;
-            let Json::Array(reports) = answer.json()? else {
-                return Err(Failure::general(format!("{} returned no list", answer.url)));
-            };
-            if reports.len() != batch.len() {
-                let (sent, got) = (batch.len(), reports.len());
-                let why = format!("{} returned {got} results for {sent} transactions", answer.url);
-                return Err(Failure::general(why));
-            }
+            let reports = self.client.send_batch(batch, Wait::Committed)?;
             for (item, report) in batch.iter().zip(&reports) {
                 self.count(item, report)?;
                 each(item, report);
@@ -129,39 +121,5 @@ impl<'a> Bulk<'a> {
             }
         }
         Ok(())
-    }
-}
-
-/// Divides transactions into requests.
-fn batches(items: &[Item]) -> Vec<&[Item]> {
-    let (mut batches, mut from, mut bytes) = (Vec::new(), 0, 0);
-    for (at, Item { line, .. }) in items.iter().enumerate() {
-        if at - from == BATCH_MAX || (bytes + line.len() > BATCH_BYTES_MAX && at > from) {
-            batches.push(&items[from..at]);
-            (from, bytes) = (at, 0);
-        }
-        bytes += line.len() + 1;
-    }
-    if from < items.len() {
-        batches.push(&items[from..]);
-    }
-    batches
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn transactions_are_divided_by_number_and_size() {
-        let of = |sizes: &[usize]| -> Vec<usize> {
-            let item = |size: &usize| Item { from: 1, line: vec![b'x'; *size] };
-            let items: Vec<_> = sizes.iter().map(item).collect();
-            batches(&items).iter().map(|batch| batch.len()).collect()
-        };
-        let half = BATCH_BYTES_MAX / 2;
-        assert_eq!(of(&[]), [0_usize; 0]);
-        assert_eq!(of(&[1; 2001]), [1000, 1000, 1]);
-        assert_eq!(of(&[half, half, 1, 4 * half, 1]), [1, 2, 1, 1]);
     }
 }

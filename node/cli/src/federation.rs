@@ -212,7 +212,7 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
 
 fn validators(client: &Client, height: Option<u64>) -> Result<(Validators, Json), Failure> {
     let query = height.map_or(String::new(), |height| format!("?height={height}"));
-    let answer = client.get(&format!("/api/v2/validators{query}"))?.success()?.json()?;
+    let answer = client.get(&format!("/api/v2/validators{query}"))?.json()?;
     let read = serde_json::from_str(&answer.to_string()).map_err(Failure::general)?;
     Ok((read, answer))
 }
@@ -234,7 +234,7 @@ fn members(client: &Client, height: Option<u64>) -> Result<Printed, Failure> {
 }
 
 fn chain(client: &Client) -> Result<ChainFields, Failure> {
-    let answer = client.get("/api/v2/status")?.success()?.json()?;
+    let answer = client.get("/api/v2/status")?.json()?;
     serde_json::from_str(&answer.to_string()).map_err(Failure::general)
 }
 

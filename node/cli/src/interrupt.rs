@@ -61,13 +61,18 @@ static NOTE: Mutex<Option<String>> = Mutex::new(None);
 
 /// Runs `wait`. If a signal ends the process meanwhile, `note` is printed first.
 pub(super) fn explained<T>(note: String, wait: impl FnOnce() -> T) -> T {
+    explain(Some(note));
+    let result = wait();
+    explain(None);
+    result
+}
+
+/// Sets the note that is printed when a signal ends the process.
+pub(super) fn explain(note: Option<String>) {
     static LISTEN: Once = Once::new();
     // Without the handler a signal ends the process too, but without the note.
     LISTEN.call_once(|| drop(on_signal(end_with_note)));
-    *NOTE.lock() = Some(note);
-    let result = wait();
-    *NOTE.lock() = None;
-    result
+    *NOTE.lock() = note;
 }
 
 fn end_with_note() {

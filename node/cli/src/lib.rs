@@ -38,8 +38,6 @@ mod profile;
 mod progress;
 mod query;
 mod status;
-#[cfg(test)]
-mod stub;
 mod support;
 mod top;
 mod transactions;

@@ -1,16 +1,16 @@
 //! `cairn query`: finds assets and outputs by fields or words, and prints them page by page.
 
-use cairn_ledger::ids::{PublicKey, TransactionId};
+use cairn_client::{PublicKey, Query, TransactionId, api::Explain};
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::{
     Context,
     asset::required_signers,
-    client::{Client, query, text},
+    client::{Client, failure, json_of, query, text},
     dates::{self, Moment},
     json::Json,
     names, number,
-    pages::Pages,
+    pages::{Item, rows_of},
     pasted::pasted,
     print::{Printed, Row, Rows, cell, harmless},
     profile::Connection,
@@ -176,26 +176,27 @@ fn select(
     pairs.extend(as_of.map(|height| ("as_of", height.to_string())));
     pairs.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
     pairs.extend(explain.then(|| ("explain", "true".to_owned())));
-    let mut pages = Pages::new(&client, path, pairs);
+    let query = pairs.into_iter().fold(Query::new(), |all, (name, it)| all.parameter(name, it));
+    let mut pages = client.library().pages::<Item>(path, query);
     loop {
-        pages.set("limit", left.min(PAGE_MAX).to_string());
-        let Some(mut page) = pages.next()? else { break };
+        pages.set_page_size(left.min(PAGE_MAX));
+        let Some(mut page) = pages.next().transpose().map_err(failure)? else { break };
         is_empty &= page.items.is_empty();
-        let is_old = |item: &Json| item["created"]["height"].as_u64() <= since;
-        if let Some(end) = since.and_then(|_| page.position(is_old)) {
+        let is_old = |item: &Item| json_of(item)["created"]["height"].as_u64() <= since;
+        if let Some(end) = since.and_then(|_| page.items.iter().position(is_old)) {
             page.items.truncate(end);
-            rows.print(page.rows(show))?;
+            rows.print(rows_of(&page, show))?;
             break;
         }
         if let Some(explain) = &page.explain {
-            note!("{}", explained(&Json::parse(explain.get().as_bytes()).unwrap_or_default()));
+            note!("{}", explained(explain));
         }
         left = left.saturating_sub(page.items.len() as u64);
-        if !rows.print(page.rows(show))? {
+        if !rows.print(rows_of(&page, show))? {
             break;
         }
         if left == 0 {
-            if let Some(cursor) = page.next {
+            if let Some(cursor) = page.next_cursor {
                 note!("there are more: --all shows all, --cursor {} goes on", harmless(&cursor));
             }
             break;
@@ -232,16 +233,8 @@ fn free(value: &Json) -> String {
 }
 
 /// The index that served a page, in one line.
-fn explained(explain: &Json) -> String {
-    let steps = explain["steps"].elements().iter().filter_map(Json::as_str);
-    let steps: Vec<&str> = steps.collect();
-    let said = format!(
-        "explain: index {}, {} rows examined: {}",
-        cell(&explain["index"]),
-        cell(&explain["examined"]),
-        steps.join("; ")
-    );
-    harmless(&said)
+fn explained(Explain { index, steps, examined }: &Explain) -> String {
+    harmless(&format!("explain: index {index}, {examined} rows examined: {}", steps.join("; ")))
 }
 
 fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
@@ -305,17 +298,19 @@ mod tests {
 
     #[test]
     fn rows_show_the_main_fields_of_an_item() {
+        let [x, y] = [1, 2].map(|byte| PublicKey([byte; 32]));
         let shown = output(&Json::from(json!({
             "transaction_id": "t", "output_index": 1, "asset_id": "a", "amount": "5",
-            "condition": { "details": { "threshold": 1, "subconditions": [{ "public_key": "X" }, { "public_key": "Y" }] } },
+            "condition": { "details": { "threshold": 1, "subconditions": [{ "public_key": x }, { "public_key": y }] } },
             "spent_by": null, "created": { "height": 7 },
         })));
-        assert_eq!(shown, [["7", "t:1", "a", "5", "1 of 2: X, Y", "-"]]);
+        assert_eq!(shown, [["7", "t:1", "a", "5", &format!("1 of 2: {x}, {y}"), "-"]]);
         let shown = asset(&Json::from(json!({
             "id": "a", "data": { "k": "v" }, "amount": "5", "created": { "height": 7 },
         })));
         assert_eq!(shown, [["7", "a", "5", "{\"k\":\"v\"}"]]);
         let explain = json!({ "index": "fields", "steps": ["one", "two"], "examined": 3 });
-        assert_eq!(explained(&explain.into()), "explain: index fields, 3 rows examined: one; two");
+        let explain = serde_json::from_value(explain).unwrap();
+        assert_eq!(explained(&explain), "explain: index fields, 3 rows examined: one; two");
     }
 }

@@ -5,8 +5,11 @@ mod send;
 
 use std::path::PathBuf;
 
-use cairn_ledger::ids::TransactionId;
-use clap::{Args, Subcommand, ValueEnum};
+use cairn_client::{Operation, TransactionId, api::operation_named};
+use clap::{
+    Args, Subcommand,
+    builder::{PossibleValuesParser, TypedValueParser},
+};
 
 use super::{
     Context, Output,
@@ -83,7 +86,7 @@ pub(super) struct List {
     #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>)]
     asset: TransactionId,
     /// Only transactions with this operation
-    #[arg(long, value_enum, ignore_case = true)]
+    #[arg(long, value_parser = listed_operation(), ignore_case = true)]
     operation: Option<Operation>,
     /// Only the newest transaction
     #[arg(long)]
@@ -92,21 +95,10 @@ pub(super) struct List {
     connection: Connection,
 }
 
-/// The operation of a transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Operation {
-    Create,
-    Transfer,
-}
-
-impl Operation {
-    /// The value of the API's `operation` parameter.
-    pub(super) fn word(self) -> &'static str {
-        match self {
-            Self::Create => "CREATE",
-            Self::Transfer => "TRANSFER",
-        }
-    }
+/// Parses an operation by which API v1 selects transactions.
+fn listed_operation() -> impl TypedValueParser<Value = Operation> {
+    PossibleValuesParser::new(["create", "transfer"])
+        .try_map(|word| operation_named(&word.to_ascii_uppercase()).ok_or("no such operation"))
 }
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
@@ -196,7 +188,7 @@ fn list(arguments: &List, context: &Context) -> Result<Printed, Failure> {
     let List { asset, operation, last, connection } = arguments;
     let client = Client::new(connection, context)?;
     let mut pairs = vec![("asset_id", asset.to_string())];
-    pairs.extend(operation.map(|operation| ("operation", operation.word().to_owned())));
+    pairs.extend(operation.map(|operation| ("operation", operation.name().to_owned())));
     pairs.extend(last.then(|| ("last_tx", "true".to_owned())));
     let all = client.get(&format!("/api/v1/transactions{}", query(pairs)))?.json()?;
     let head = ["operation", "transaction", "outputs", "metadata"];
@@ -237,6 +229,7 @@ mod tests {
             text.contains("block 3, index 0") && text.contains("DOUBLE_SPEND: spent"),
             "{text}"
         );
+        let [y, z] = [1, 2].map(|byte| cairn_client::PublicKey([byte; 32]));
         let committed = json!({
             "id": "b", "status": "committed", "height": 4, "index": 1,
             "transaction": {
@@ -245,11 +238,12 @@ mod tests {
                     "fulfills": { "transaction_id": "a", "output_index": 2 } }],
                 "outputs": [{ "amount": "5", "condition": { "details": {
                     "type": "threshold-sha-256", "threshold": 1,
-                    "subconditions": [{ "public_key": "Y" }, { "public_key": "Z" }] } } }],
+                    "subconditions": [{ "public_key": y }, { "public_key": z }] } } }],
             },
         });
         let text = described(&committed.into());
-        for said in ["X, spends a:2", "1 of 2: Y, Z, amount 5", "{\"km\":1}", "asset        a"] {
+        let to = format!("1 of 2: {y}, {z}, amount 5");
+        for said in ["X, spends a:2", &to, "{\"km\":1}", "asset        a"] {
             assert!(text.contains(said), "{said}: {text}");
         }
     }

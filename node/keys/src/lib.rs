@@ -20,6 +20,48 @@ use cairn_base::{
 /// Maximum size of a key file in bytes; larger files are rejected.
 const KEY_FILE_BYTES_MAX: u64 = 4096;
 
+/// Why a key file cannot be read or written. The message never contains the content of the file.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum KeyFileError {
+    /// The file at this path cannot be read.
+    #[error("cannot read the key file {path}: {error}", path = .0.display(), error = .1)]
+    Unreadable(PathBuf, io::Error),
+    /// The file at this path does not hold exactly one key.
+    #[error("cannot read the key file {path}: {why}", path = .0.display(), why = .1)]
+    Invalid(PathBuf, InvalidKey),
+    /// There is a file at this path already.
+    #[error("{} exists; a key is never overwritten: choose another name", .0.display())]
+    Exists(PathBuf),
+    /// The file at this path cannot be written.
+    #[error("cannot write {path}: {error}", path = .0.display(), error = .1)]
+    Unwritable(PathBuf, io::Error),
+}
+
+/// Why a text is no private key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidKey {
+    /// The file has so many bytes.
+    #[error("it has {0} bytes; a key file has less than 200")]
+    TooLarge(u64),
+    /// Besides comments it has no line, or several.
+    #[error("it must have one line with a private key, besides lines that start with #")]
+    Lines,
+    /// Its line is no seed in base58.
+    #[error("not a private key, which has 32 bytes in base58 (43 or 44 characters)")]
+    Encoding,
+}
+
+impl From<KeyFileError> for Failure {
+    fn from(error: KeyFileError) -> Self {
+        match &error {
+            KeyFileError::Unwritable(_, cause) => Self::new(ExitCode::Key.or_full(cause), error),
+            _ => Self::new(ExitCode::Key, error),
+        }
+    }
+}
+
 /// Generates a private key from the operating system's random numbers.
 pub fn generate() -> SigningKey {
     first_valid_key(clock::random)
@@ -90,8 +132,7 @@ fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
 }
 
 fn unwritten(path: &Path, error: io::Error) -> Failure {
-    let code = ExitCode::Key.or_full(&error);
-    Failure::new(code, format!("cannot write {}", in_file(path)(error)))
+    KeyFileError::Unwritable(path.to_owned(), advise(error)).into()
 }
 
 /// Reads the key in this file, or creates the file with a new key, and its directories, durably.
@@ -128,36 +169,47 @@ pub fn make_directory(path: &Path) -> io::Result<()> {
     sync_directory_of(path)
 }
 
+/// [`load`] for a command: its error has an exit code.
+///
+/// # Errors
+/// As [`load`].
+pub fn read(path: &Path) -> Result<SigningKey, Failure> {
+    Ok(load(path)?)
+}
+
+/// [`save`] for a command: its error has an exit code.
+///
+/// # Errors
+/// As [`save`].
+pub fn write_new(path: &Path, key: &SigningKey) -> Result<(), Failure> {
+    Ok(save(path, key)?)
+}
+
 /// Reads a key file.
 ///
 /// # Errors
-/// When the file cannot be read, or does not hold exactly one key. The message never contains the
-/// content of the file.
-pub fn read(path: &Path) -> Result<SigningKey, Failure> {
-    let failed = |why: String| {
-        Failure::new(ExitCode::Key, format!("cannot read the key file {}: {why}", path.display()))
-    };
-    let unreadable = |error| failed(advise(error).to_string());
+/// When the file cannot be read, or does not hold exactly one key.
+pub fn load(path: impl AsRef<Path>) -> Result<SigningKey, KeyFileError> {
+    let path = path.as_ref();
+    let invalid = |why| KeyFileError::Invalid(path.to_owned(), why);
+    let unreadable = |error| KeyFileError::Unreadable(path.to_owned(), advise(error));
     let size = fs::metadata(path).map_err(unreadable)?.len();
     if size > KEY_FILE_BYTES_MAX {
-        return Err(failed(format!("it has {size} bytes; a key file has less than 200")));
+        return Err(invalid(InvalidKey::TooLarge(size)));
     }
-    let text = text::read(path).map_err(unreadable)?;
-    parse(&text).map_err(failed)
+    parse(&text::read(path).map_err(unreadable)?).map_err(invalid)
 }
 
-/// Parses the text of a key file.
-fn parse(file: &str) -> Result<SigningKey, String> {
+/// Parses the text of a key file, or the result of [`private_text`].
+///
+/// # Errors
+/// When the text does not hold exactly one key.
+pub fn parse(file: &str) -> Result<SigningKey, InvalidKey> {
     let mut lines =
         file.lines().map(text::bare).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let (Some(line), None) = (lines.next(), lines.next()) else {
-        return Err(
-            "it must have one line with a private key, besides lines that start with #".into()
-        );
-    };
+    let (Some(line), None) = (lines.next(), lines.next()) else { return Err(InvalidKey::Lines) };
     let mut seed = [0; 32];
-    five8::decode_32(line, &mut seed)
-        .map_err(|_| "not a private key, which has 32 bytes in base58 (43 or 44 characters)")?;
+    five8::decode_32(line, &mut seed).map_err(|_| InvalidKey::Encoding)?;
     Ok(SigningKey::from_seed(seed))
 }
 
@@ -165,7 +217,8 @@ fn parse(file: &str) -> Result<SigningKey, String> {
 ///
 /// # Errors
 /// When the file exists already or cannot be written.
-pub fn write_new(path: &Path, key: &SigningKey) -> Result<(), Failure> {
+pub fn save(path: impl AsRef<Path>, key: &SigningKey) -> Result<(), KeyFileError> {
+    let path = path.as_ref();
     let write = || -> io::Result<()> {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
         file.write_all(file_text(key, true).as_bytes())?;
@@ -173,11 +226,8 @@ pub fn write_new(path: &Path, key: &SigningKey) -> Result<(), Failure> {
         sync_directory_of(path)
     };
     write().map_err(|error| match error.kind() {
-        io::ErrorKind::AlreadyExists => Failure::new(
-            ExitCode::Key,
-            format!("{} exists; a key is never overwritten: choose another name", path.display()),
-        ),
-        _ => unwritten(path, error),
+        io::ErrorKind::AlreadyExists => KeyFileError::Exists(path.to_owned()),
+        _ => KeyFileError::Unwritable(path.to_owned(), advise(error)),
     })
 }
 
@@ -251,7 +301,7 @@ mod tests {
         let pasted = "\r\n \"CfdqtD7sS7FgkMoGPXw55MVGGFwQLAoHYTcBhZDtF99Z\"\u{a0}\r\n";
         assert_eq!(parse(pasted).unwrap().seed(), known.seed());
         for text in ["", "# only comments\n", "secret0OIl", "one\ntwo\n", "1111"] {
-            let error = parse(text).unwrap_err();
+            let error = parse(text).unwrap_err().to_string();
             assert!(!error.contains("secret"), "{error}");
         }
     }

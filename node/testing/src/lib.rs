@@ -1,6 +1,7 @@
-//! What the tests of several crates need: a trace [`collector`], and [`openssl`].
+//! What the tests of several crates need: a trace [`collector`], an HTTP [`stub`], and [`openssl`].
 
 pub mod collector;
+pub mod stub;
 
 /// What `openssl` makes: certificates and the keys that others sign tokens with.
 pub fn openssl(arguments: &[&str]) -> Vec<u8> {

@@ -1,24 +1,24 @@
 //! `cairn asset create`.
 
-use cairn_base::clock;
-use cairn_ledger::transaction::build::{self, Share};
+use cairn_base::exit::Failure;
+use cairn_client::Create;
 use clap::Args;
 
 use super::{
     Sending,
-    idempotency::{Earlier, Idempotency},
+    idempotency::Idempotency,
     json_text,
     recipient::Recipient,
-    send, signers,
+    sending::{sent, signed},
+    signers,
 };
 use crate::{
     Context,
-    client::Client,
+    client::{Client, failure},
     number,
     print::Printed,
     profile::{Connection, Signer},
 };
-use cairn_base::exit::Failure;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -55,34 +55,18 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let [issuer] = &keys[..] else {
         return Err(Failure::general("an asset has one issuer: give one --key"));
     };
-    let amount = arguments.amount;
-    let shares: Vec<Share> = match &arguments.to[..] {
-        [] => vec![Share::to(issuer.public(), amount)],
-        to => to.iter().map(|to| to.share(to.amount.unwrap_or(amount))).collect(),
+    let Arguments { data, metadata, amount, to, idempotency, sending, .. } = arguments;
+    let asset = Create::new(json_text("--data", data)?).wait(sending.wait.into());
+    let asset = asset.metadata(json_text("--metadata", metadata)?);
+    let asset = match &to[..] {
+        [] => asset.to(issuer.public(), *amount),
+        to => to.iter().map(|to| to.share(to.amount.unwrap_or(*amount))).fold(asset, Create::share),
     };
-    let data = json_text("--data", &arguments.data)?;
-    let metadata = json_text("--metadata", &arguments.metadata)?;
-    let key = arguments.idempotency.key(&client, issuer.public())?;
-    let metadata = key.map(|key| key.add_to(&metadata)).unwrap_or(metadata);
-    let distinct = (!arguments.idempotent).then(|| issuer.with_entropy(clock::random()));
-    let issuer = distinct.as_ref().unwrap_or(issuer);
-    let transaction = build::create(&data, &metadata, &shares, issuer).map_err(Failure::general)?;
-    let repeated = || {
-        let found = key.map(|key| Earlier::find(&client, &key, 0)).transpose()?.flatten();
-        let Some(earlier) = found else { return Ok(None) };
-        let outputs = earlier.transaction.outputs().iter().map(|it| (it.amount, &it.condition));
-        let is_same = earlier.has(&["asset", "data"], &data)
-            && earlier.has(&["metadata"], &metadata)
-            && outputs.eq(shares.iter().map(|it| (it.amount, &it.condition)));
-        match is_same {
-            true => earlier.printed(&arguments.sending).map(Some),
-            false => Err(earlier.differs("other data, metadata or owners")),
-        }
+    let asset = idempotency.idempotency_key.iter().fold(asset, Create::idempotency_key);
+    let asset = if arguments.idempotent { asset.deterministic() } else { asset };
+    let printed = match sending.is_dry_run() {
+        true => client.library().sign_create(&asset, issuer).map(|it| signed(&it)),
+        false => client.library().create(&asset, issuer).map(|it| sent(&it)),
     };
-    if let Some(printed) = repeated()? {
-        return Ok(printed);
-    }
-    // Another run with the same key may be faster.
-    send(&client, &transaction, &arguments.sending)
-        .or_else(|failure| repeated().ok().flatten().ok_or(failure))
+    printed.map_err(failure)
 }

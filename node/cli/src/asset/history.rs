@@ -1,13 +1,13 @@
 //! `cairn asset history`: all transactions of an asset.
 
-use cairn_ledger::ids::TransactionId;
+use cairn_client::{Query, TransactionId};
 use clap::Args;
 
 use crate::{
     Context,
-    client::Client,
+    client::{Client, failure},
     json::Json,
-    pages::Pages,
+    pages::rows_of,
     pasted::pasted,
     print::{Printed, Rows, cell},
     profile::Connection,
@@ -29,9 +29,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let path = format!("/api/v2/assets/{}/history", arguments.id);
     let head = ["height", "operation", "transaction", "amount", "to", "metadata"];
     let mut rows = Rows::new(context.output, &head);
-    let mut pages = Pages::new(&client, &path, Vec::new());
-    while let Some(page) = pages.next()? {
-        if !rows.print(page.rows(history_lines))? {
+    for page in client.library().pages(&path, Query::new()) {
+        if !rows.print(rows_of(&page.map_err(failure)?, history_lines))? {
             break;
         }
     }

@@ -2,20 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use cairn_ledger::{
-    condition::Condition,
-    ids::{PublicKey, TransactionId},
-};
+use cairn_client::{Condition, PublicKey, TransactionId, Unspent};
 use clap::Args;
 use serde_json::json;
 
-use super::{
-    signers,
-    unspent::{Unspent, UnspentPages},
-};
+use super::{show::signers_of, signers};
 use crate::{
     Context,
-    client::Client,
+    client::{Client, failure},
     names,
     print::{Printed, Row, Rows},
     profile::{Connection, Signer},
@@ -56,10 +50,10 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     };
     let mut rows = Rows::new(context.output, &["asset", "owner", "amount", "outputs"]);
     for owner in owners {
-        let mut pages = UnspentPages::new(&client, &owner, None, 0);
         let mut held = BTreeMap::<TransactionId, Holding>::new();
-        while let Some(page) = pages.next()? {
-            page.into_iter().for_each(|output| held.entry(output.asset).or_default().add(output));
+        for output in client.library().unspent(&owner, None) {
+            let output = output.map_err(failure)?;
+            held.entry(output.asset).or_default().add(output);
         }
         if !rows.print(held.iter().map(|(asset, holding)| holding.row(asset, &owner)).collect())? {
             break;
@@ -73,7 +67,7 @@ impl Holding {
         let total = if spend.owners.len() == 1 {
             &mut self.own
         } else {
-            let entry = self.joint.entry(described(&spend.condition));
+            let entry = self.joint.entry(signers_of(&spend.condition));
             &mut entry.or_insert((spend.condition, Total::default())).1
         };
         total.amount = total.amount.saturating_add(amount);
@@ -98,22 +92,5 @@ impl Holding {
             "outputs": self.own.outputs, "joint": joint.collect::<Vec<_>>(),
         });
         Row::lines(lines, &json)
-    }
-}
-
-/// Whose signatures a condition needs, as `cairn asset show` says it.
-fn described(condition: &Condition) -> String {
-    let (threshold, subconditions) = match condition {
-        Condition::Ed25519(key) => return key.to_string(),
-        Condition::Threshold { threshold, subconditions } => (*threshold, subconditions),
-    };
-    let inner = |condition: &Condition| match condition {
-        Condition::Ed25519(key) => key.to_string(),
-        Condition::Threshold { .. } => format!("({})", described(condition)),
-    };
-    let names: Vec<_> = subconditions.iter().map(inner).collect();
-    match names.len() == threshold as usize {
-        true => names.join(" and "),
-        false => format!("{threshold} of {}: {}", names.len(), names.join(", ")),
     }
 }

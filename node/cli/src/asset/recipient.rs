@@ -11,7 +11,7 @@ use crate::{names, number};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Recipient {
     /// The keys that must sign to spend it.
-    condition: Condition,
+    pub(super) condition: Condition,
     /// The amount, if the flag names one.
     pub(super) amount: Option<u64>,
 }

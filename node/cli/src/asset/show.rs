@@ -1,13 +1,13 @@
 //! `cairn asset show`: the data of an asset and its current owners.
 
-use cairn_ledger::ids::TransactionId;
+use cairn_client::{Condition, Query, TransactionId, condition_of};
 use serde_json::json;
 
 use crate::{
     Context, Output,
-    client::{Client, text},
+    client::{Client, failure, json_of, text},
     json::Json,
-    pages::Pages,
+    pages::Item,
     print::{Printed, cell, table},
 };
 use cairn_base::exit::Failure;
@@ -17,8 +17,12 @@ pub(super) fn run(
     id: &TransactionId,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let answer = client.find(&format!("/api/v2/assets/{id}"))?;
-    let answer = answer.ok_or_else(|| client.missing_asset(id))?;
+    let path = format!("/api/v2/assets/{id}");
+    let answer = match client.find(&path)? {
+        Some(answer) => answer,
+        // The check says what has this id. It succeeds only if the asset was committed meanwhile.
+        None => client.check_asset(id).and_then(|()| client.get(&path))?,
+    };
     let mut asset = answer.json()?;
     let is_cut = asset["holders_complete"] == false;
     if context.output == Output::Json {
@@ -42,21 +46,16 @@ pub(super) fn run(
 /// All unspent outputs of an asset at the height of its state, newest first.
 fn unspent(client: &Client, asset: &Json) -> Result<Vec<Json>, Failure> {
     let amount = |of: &Json| text(&of["amount"]).parse::<u128>().unwrap_or_default();
-    let pairs = vec![
-        ("asset_id", text(&asset["id"])),
-        ("spent", "false".to_owned()),
-        ("sort", "-height".to_owned()),
-        ("as_of", asset["as_of"].to_string()),
-        ("limit", "1000".to_owned()),
-    ];
-    let mut pages = Pages::new(client, "/api/v2/outputs", pairs);
+    let query = Query::new().parameter("asset_id", text(&asset["id"])).spent(false).sort("-height");
+    let query = query.parameter("as_of", &asset["as_of"]).page_size(1000);
+    let mut pages = client.library().pages::<Item>("/api/v2/outputs", query);
     let (mut outputs, mut missing) = (Vec::new(), amount(asset));
     while missing > 0 {
-        let page = pages.next()?.ok_or_else(|| {
+        let page = pages.next().transpose().map_err(failure)?.ok_or_else(|| {
             Failure::general(format!("the server lists no holders of {missing} shares"))
         })?;
         for item in &page.items {
-            let mut output = Json::parse(item.get().as_bytes()).map_err(Failure::general)?;
+            let mut output = json_of(item);
             // Metadata may be large.
             output.set("metadata", Json::Null);
             missing = missing.saturating_sub(amount(&output));
@@ -74,15 +73,23 @@ fn holder(output: &Json) -> Json {
 
 /// Whose signatures an output needs, from the details of its condition.
 pub(crate) fn required_signers(details: &Json) -> String {
-    let inner = |details: &Json| match details["threshold"].is_null() {
-        true => text(&details["public_key"]),
-        false => format!("({})", required_signers(details)),
+    condition_of(&details.to_string()).map_or_else(|| "-".to_owned(), |it| signers_of(&it))
+}
+
+/// Whose signatures a condition needs.
+pub(super) fn signers_of(condition: &Condition) -> String {
+    let (threshold, subconditions) = match condition {
+        Condition::Ed25519(key) => return key.to_string(),
+        Condition::Threshold { threshold, subconditions } => (*threshold, subconditions),
     };
-    let names: Vec<_> = details["subconditions"].elements().iter().map(inner).collect();
-    match (names.len() as u64, details["threshold"].as_u64()) {
-        (_, None) => text(&details["public_key"]),
-        (count, Some(threshold)) if threshold == count => names.join(" and "),
-        (count, Some(threshold)) => format!("{threshold} of {count}: {}", names.join(", ")),
+    let inner = |condition: &Condition| match condition {
+        Condition::Ed25519(key) => key.to_string(),
+        Condition::Threshold { .. } => format!("({})", signers_of(condition)),
+    };
+    let names: Vec<_> = subconditions.iter().map(inner).collect();
+    match names.len() == threshold as usize {
+        true => names.join(" and "),
+        false => format!("{threshold} of {}: {}", names.len(), names.join(", ")),
     }
 }
 
@@ -122,12 +129,16 @@ pub(crate) fn owners(keys: &Json) -> String {
 
 #[cfg(test)]
 mod tests {
+    use cairn_client::PublicKey;
+    use cairn_testing::stub::Stub;
+
     use super::*;
-    use crate::stub::Stub;
+    use crate::profile::Settings;
 
     #[test]
     fn the_table_shows_data_and_owners() {
-        let either = json!({ "threshold": 1, "subconditions": [{ "public_key": "Y" }, { "public_key": "Z" }] });
+        let [y, z] = [1, 2].map(|byte| PublicKey([byte; 32]));
+        let either = json!({ "threshold": 1, "subconditions": [{ "public_key": y }, { "public_key": z }] });
         let mut asset = Json::from(json!({
             "id": "a", "data": { "k": 1 }, "metadata": null, "amount": "9", "issuers": ["X"],
             "created": { "height": 3 },
@@ -138,7 +149,8 @@ mod tests {
             ],
         }));
         let reported = described(&asset);
-        for said in ["in block 3", "b in block 5", "{\"m\":2}", "W  ", "1 of 2: Y, Z  7       b:1"]
+        let joint = format!("1 of 2: {y}, {z}  7       b:1");
+        for said in ["in block 3", "b in block 5", "{\"m\":2}", "W  ", &joint]
         {
             assert!(reported.contains(said), "{said}: {reported}");
         }
@@ -149,14 +161,15 @@ mod tests {
     #[test]
     fn holders_are_read_at_one_height_until_they_have_all_shares() {
         let pages = vec![
-            (200, r#"{"items":[{"amount":"4"}],"next_cursor":"c"}"#),
-            (200, r#"{"items":[],"next_cursor":"d"}"#),
-            (200, r#"{"items":[{"amount":"5"}],"next_cursor":null}"#),
+            (200, r#"{"as_of":7,"items":[{"amount":"4"}],"next_cursor":"c"}"#),
+            (200, r#"{"as_of":7,"items":[],"next_cursor":"d"}"#),
+            (200, r#"{"as_of":7,"items":[{"amount":"5"}],"next_cursor":null}"#),
         ];
         for (shares, holders, requests) in [("4", Some(1), 1), ("9", Some(2), 3), ("10", None, 3)] {
             let stub = Stub::start(pages.clone());
             let asset = Json::from(json!({ "id": "a", "amount": shares, "as_of": 7 }));
-            let found = unspent(&stub.client(), &asset).ok().map(|outputs| outputs.len());
+            let settings = Settings { urls: vec![stub.url.clone()], ca: None, api_key: None };
+            let found = unspent(&Client::with(settings).unwrap(), &asset).ok().map(|outputs| outputs.len());
             let asked = stub.asked();
             assert_eq!((found, asked.len()), (holders, requests), "{shares}");
             assert!(asked.iter().all(|request| request.contains("&as_of=7&")), "{asked:?}");

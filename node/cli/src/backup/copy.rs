@@ -32,7 +32,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let backup = arguments.source.open()?;
     let mut blocks = arguments.source.blocks(&backup)?;
     let genesis = Arc::clone(blocks.trusted().genesis());
-    let status = client.get("/api/v2/status")?.success()?.json()?;
+    let status = client.get("/api/v2/status")?.json()?;
     let chain = text(&status["chain_id"]);
     if chain == genesis.chain().to_string() {
         return Err(Failure::general(format!(

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cairn_base::clock::Stopwatch;
+use cairn_client::ErrorCode;
 use cairn_ledger::{
     federation::{Difference, Member},
     genesis::Validator,
@@ -181,7 +182,7 @@ pub(super) fn propose(
         return Voter { client: &client, key, member }.vote(&client.transaction(&own.id)?, &change);
     }
     let proposed = send_advising(&client, &bytes, &member.sending, |code| {
-        (code == "ELECTION_POWER").then(|| power_advice(chain.rules(), known.total_power))
+        (*code == ErrorCode::ElectionPower).then(|| power_advice(chain.rules(), known.total_power))
     })?;
     if member.sending.is_dry_run() {
         note_equal(open.iter().filter(|it| it.proposes(&change)));
@@ -345,7 +346,7 @@ fn or_dash(text: &str) -> String {
 }
 
 fn open_elections(client: &Client) -> Result<(OpenElections, Json), Failure> {
-    let answer = client.get("/api/v2/elections")?.success()?.json()?;
+    let answer = client.get("/api/v2/elections")?.json()?;
     Ok((serde_json::from_str(&answer.to_string()).map_err(Failure::general)?, answer))
 }
 

@@ -336,7 +336,9 @@ mod tests {
     use cairn_ledger::{genesis::Validator, signature::SigningKey};
     use serde_json::{Map, Value, json};
 
-    use super::{super::super::stub::Stub, *};
+    use cairn_testing::stub::Stub;
+
+    use super::*;
 
     /// Longer than any test.
     const LONG: Duration = Duration::from_secs(3600);

@@ -15,7 +15,7 @@ use super::content;
 use crate::{
     Context,
     asset::{signers, transfer},
-    client::Client,
+    client::{Client, failure},
     json::Json,
     names,
     print::{Printed, table},
@@ -45,7 +45,8 @@ pub(crate) struct Sign {
 pub(super) fn prepare(arguments: &Prepare, context: &Context) -> Result<Printed, Failure> {
     let Prepare { owners, change, connection } = arguments;
     let client = Client::new(connection, context)?;
-    Ok(printed(&transfer::prepare(&client, owners, change)?))
+    let prepared = client.library().prepare_transfer(&change.transfer()?, owners);
+    Ok(printed(&prepared.map_err(failure)?))
 }
 
 /// Shows on stderr what is signed.

@@ -7,6 +7,7 @@ use std::{
 };
 
 use cairn_base::text::without_mark;
+use cairn_client::BATCH_BYTES_MAX;
 use cairn_ledger::transaction::claimed_id;
 use clap::Args;
 use flate2::bufread::MultiGzDecoder;
@@ -14,7 +15,7 @@ use flate2::bufread::MultiGzDecoder;
 use crate::{
     Context,
     asset::Wait,
-    client::{ApiResponse, BodyKind, Client, text},
+    client::{Client, text},
     interrupt,
     json::Json,
     number,
@@ -25,11 +26,7 @@ use crate::{
 use cairn_base::exit::Failure;
 use cairn_tables::items::{ItemError, Items};
 
-/// Most transactions of one request; a limit of the API.
-const BATCH_MAX: u64 = 1000;
-
-/// Largest request body, in bytes; below the limit of the API.
-const BATCH_BYTES_MAX: usize = 3 << 20;
+const BATCH_MAX: u64 = cairn_client::BATCH_MAX as u64;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -52,7 +49,6 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         open(&arguments.file).map_err(|error| named(format!("cannot be read: {error}")))?;
     let mut items = Items::new(reader);
     let progress = Progress::bytes("sending", size);
-    let path = format!("/api/v2/transactions?wait={}", arguments.wait.word());
     let mut rows = Rows::new(context.output, &["transaction", "status", "block", "reason"]);
     let (mut sent, mut bad, mut unknown, mut unsigned) = (0, 0, 0, 0);
     loop {
@@ -63,17 +59,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
                  committed, and sending all again does no harm: {}",
                 ids(&batch)
             );
-            let post = || client.post(&path, BodyKind::Lines, &batch);
-            let answer = interrupt::explained(note, post).and_then(ApiResponse::success);
-            let answer = answer.map_err(|failure| Failure {
+            let post = || client.send_batch(&Vec::from_iter(lines(&batch)), arguments.wait.into());
+            let reports = interrupt::explained(note, post).map_err(|failure| Failure {
                 message: format!(
                     "{failure} ({sent} were answered before; sending all again does no harm)"
                 ),
                 ..failure
             })?;
-            let Json::Array(reports) = answer.json()? else {
-                return Err(Failure::general(format!("{} returned no list", answer.url)));
-            };
             sent += reports.len();
             bad += reports.iter().filter(|report| !is_taken(report)).count();
             unknown += reports.iter().filter(|report| report["status"] == "unknown").count();

@@ -74,8 +74,8 @@ impl Validators {
 
 fn fetch(client: &Client, checkpoint: Option<u64>) -> Result<Trust, Failure> {
     let query = checkpoint.map(|height| format!("?checkpoint={height}")).unwrap_or_default();
-    let body = client.get(&format!("/api/v2/trust{query}"))?.body;
-    Trust::from_json(&String::from_utf8_lossy(&body))
+    let answer = client.get(&format!("/api/v2/trust{query}"))?;
+    Trust::from_json(&String::from_utf8_lossy(&answer.body))
         .map_err(|error| Failure::general(format!("{}: {error}", client.url())))
 }
 

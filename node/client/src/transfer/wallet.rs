@@ -2,17 +2,14 @@
 
 use std::collections::{HashMap, HashSet, hash_map::Entry};
 
-use cairn_ledger::{
-    ids::{OutputReference, PublicKey, TransactionId},
-    transaction::build::Spend,
-};
+use cairn_ledger::transaction::build::Spend;
 
 use super::selection::{Room, Selection, select};
 use crate::{
-    asset::unspent::{Unspent, UnspentPages, can_spend, sum},
-    client::Client,
+    Client, Error, Fault, Height, OutputReference, PaymentError, PublicKey, Result, TransactionId,
+    Unspent,
+    unspent::{can_spend, sum},
 };
-use cairn_base::exit::Failure;
 
 /// The keys that pay, and the asset.
 pub(super) struct Wallet<'a> {
@@ -48,25 +45,24 @@ impl Wallet<'_> {
         &self,
         amount: Option<u64>,
         room: Room,
-        min_height: u64,
-    ) -> Result<Holdings, Failure> {
+        min_height: Height,
+    ) -> Result<Holdings> {
         if amount.is_some() {
             let held = self.read(amount, room, min_height)?;
             if held.select(amount, room) != Selection::Short {
                 return Ok(held);
             }
         }
-        let current = self.client.current_height().map_err(|it| it.advise("nothing was paid"))?;
+        let current = self.client.current_height().map_err(PaymentError::HeightUnknown)?;
         self.read(amount, room, min_height.max(current))
     }
 
     /// Reads the outputs, until the oldest ones cover the amount within the room.
-    fn read(&self, amount: Option<u64>, room: Room, min_height: u64) -> Result<Holdings, Failure> {
+    fn read(&self, amount: Option<u64>, room: Room, min_height: Height) -> Result<Holdings> {
         let (mut held, mut seen) = (Holdings::default(), HashSet::new());
         for key in self.keys {
-            let mut pages = UnspentPages::new(self.client, key, Some(&self.asset), min_height);
-            while let Some(page) = pages.next()? {
-                for output in page.into_iter().filter(|it| seen.insert(it.spend.output)) {
+            for page in self.client.unspent_pages(key, Some(&self.asset), min_height) {
+                for output in page?.into_iter().filter(|it| seen.insert(it.spend.output)) {
                     if output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
                         held.own.push(output);
                     } else if can_spend(&output.spend.condition, self.keys) {
@@ -86,92 +82,69 @@ impl Wallet<'_> {
 
     /// Compares listed outputs with the transactions that created them, whose ids are hashes. The change goes
     /// to the listed condition, and a signature does not cover the condition that it fulfils.
-    pub(super) fn confirm(&self, listed: Vec<Unspent>) -> Result<Vec<Unspent>, Failure> {
+    pub(super) fn confirm(&self, listed: Vec<Unspent>) -> Result<Vec<Unspent>> {
         let found = self.named(&listed.iter().map(|it| it.spend.output).collect::<Vec<_>>())?;
         let differs = |(it, made): &(&Unspent, &Unspent)| {
             (it.amount, &it.spend) != (made.amount, &made.spend)
         };
         match listed.iter().zip(&found).find(differs).map(|(it, _)| it.spend.output) {
             None => Ok(listed),
-            Some(OutputReference { transaction, index }) => Err(Failure::general(format!(
-                "{} lists output {transaction}:{index} otherwise than its transaction has it; nothing was \
-                 signed. Use another validator",
-                self.client.url()
-            ))),
+            Some(output) => Err(Error::invalid(self.client.url(), Fault::OtherOutput(output))),
         }
     }
 
     /// Outputs from the transactions that created them. The ledger decides whether they are unspent.
-    pub(super) fn named(&self, outputs: &[OutputReference]) -> Result<Vec<Unspent>, Failure> {
+    pub(super) fn named(&self, outputs: &[OutputReference]) -> Result<Vec<Unspent>> {
         let mut makers = HashMap::new();
         let one = |output: &OutputReference| {
-            let (name, asset) = (format!("{}:{}", output.transaction, output.index), self.asset);
+            let (output, asset) = (*output, self.asset);
             let maker = match makers.entry(output.transaction) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => new.insert(self.client.transaction(&output.transaction)?),
             };
             if maker.asset() != asset {
                 self.client.check_asset(&asset)?;
-                let other = maker.asset();
-                return Err(Failure::general(format!(
-                    "{name} is of asset {other}, not of {asset}"
-                )));
+                return Err(PaymentError::OtherAsset { output, found: maker.asset(), asset }.into());
             }
             let Some(found) = maker.outputs().get(output.index as usize) else {
-                return Err(Failure::general(format!("there is no output {name}")));
+                return Err(PaymentError::NoSuchOutput(output).into());
             };
             let (condition, owners) = (found.condition.clone(), found.public_keys.clone());
-            let spend = Spend { output: *output, condition, owners };
+            let spend = Spend { output, condition, owners };
             if can_spend(&spend.condition, self.keys) {
                 return Ok(Unspent { asset, amount: found.amount, spend });
             }
             Err(match spend.owners.iter().any(|owner| self.keys.contains(owner)) {
                 true => self.needs_others(&spend),
-                false => Failure::general(format!("{name} does not belong to {}", self.who())),
+                false => PaymentError::NotOwned { output, keys: self.keys.to_vec() }.into(),
             })
         };
         outputs.iter().map(one).collect()
     }
 
     /// Why the holdings do not pay the amount.
-    pub(super) fn short(&self, held: &Holdings, amount: Option<u64>) -> Failure {
-        let (who, asset) = (self.who(), self.asset);
+    pub(super) fn short(&self, held: &Holdings, amount: Option<u64>) -> Error {
+        let (keys, asset) = (self.keys.to_vec(), self.asset);
         let spendable = sum(&held.own).saturating_add(sum(&held.shared));
         let Some(amount) = amount.filter(|_| spendable > 0) else {
             if let Some(locked) = held.locked.first() {
                 return self.needs_others(&locked.spend);
             }
-            let verb = if self.keys.len() == 1 { "holds" } else { "hold" };
-            let nothing = format!("{who} {verb} nothing of asset {asset} to spend");
-            return self.client.check_asset(&asset).err().unwrap_or(Failure::general(nothing));
+            let nothing = PaymentError::NothingHeld { keys, asset };
+            return self.client.check_asset(&asset).err().unwrap_or(nothing.into());
         };
-        let joint = match sum(&held.locked) {
-            0 => String::new(),
-            locked => {
-                format!(". {locked} more are held jointly, and need the signatures of others")
-            }
-        };
-        Failure::general(format!(
-            "{who} can spend {spendable} of asset {asset}; {amount} were asked for{joint}"
-        ))
+        let joint = sum(&held.locked);
+        PaymentError::Insufficient { keys, asset, amount, spendable, joint }.into()
     }
 
-    fn needs_others(&self, spend: &Spend) -> Failure {
-        let others = spend.owners.iter().filter(|key| !self.keys.contains(key));
-        Failure::general(format!(
-            "{} cannot spend asset {} without others: {} of {} have to sign. Not signed by: {}. \
-             cairn tx prepare, with an --owner for each, makes a transaction that each signs alone",
-            self.who(),
-            self.asset,
-            spend.condition.signatures_needed(),
-            spend.owners.len(),
-            others.map(PublicKey::to_string).collect::<Vec<_>>().join(", ")
-        ))
-    }
-
-    /// The keys, for a message.
-    pub(super) fn who(&self) -> String {
-        self.keys.iter().map(PublicKey::to_string).collect::<Vec<_>>().join(" and ")
+    fn needs_others(&self, spend: &Spend) -> Error {
+        Error::from(PaymentError::NeedsOthers {
+            keys: self.keys.to_vec(),
+            asset: self.asset,
+            needed: spend.condition.signatures_needed(),
+            owners: spend.owners.len(),
+            others: spend.owners.iter().filter(|key| !self.keys.contains(key)).copied().collect(),
+        })
     }
 }
 
@@ -185,9 +158,10 @@ mod tests {
             claimed_id,
         },
     };
+    use cairn_testing::stub::Stub;
 
     use super::*;
-    use crate::stub::Stub;
+    use crate::client_of;
 
     #[test]
     fn a_listed_output_is_spent_only_as_its_transaction_has_it() {
@@ -204,7 +178,7 @@ mod tests {
             [(9, own.clone(), true), (8, own, false), (9, either, false)]
         {
             let stub = Stub::start(vec![(200, str::from_utf8(&made).unwrap())]);
-            let wallet = Wallet { client: &stub.client(), keys: &keys, asset };
+            let wallet = Wallet { client: &client_of(&[&stub]), keys: &keys, asset };
             let confirmed = wallet.confirm(vec![Unspent { asset, amount, spend }]);
             assert_eq!(confirmed.is_ok(), is_true, "{confirmed:?}");
         }

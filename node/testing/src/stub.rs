@@ -1,24 +1,26 @@
 //! An HTTP server for tests. It sends prepared responses, one for each request, and records the
 //! requests.
+#![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
     net::{TcpListener, TcpStream},
-    sync::{Arc, Mutex},
+    sync::Arc,
     thread,
 };
 
-use super::{client::Client, profile::Settings};
+use parking_lot::Mutex;
 
 /// A running server.
-pub(super) struct Stub {
-    pub(super) url: String,
+pub struct Stub {
+    /// Its root.
+    pub url: String,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
 impl Stub {
     /// Sends the responses in this order, each on a new connection, then stops listening.
-    pub(super) fn start(answers: Vec<(u16, &str)>) -> Self {
+    pub fn start(answers: Vec<(u16, &str)>) -> Self {
         let answers = answers.into_iter().map(|(status, body)| {
             let later = if status == 429 { "retry-after: 0\r\n" } else { "" };
             format!(
@@ -31,37 +33,33 @@ impl Stub {
     }
 
     /// The same with raw HTTP responses.
-    pub(super) fn raw(answers: Vec<String>) -> Self {
+    pub fn raw(answers: Vec<String>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let asked = Arc::new(Mutex::new(Vec::new()));
         let heard = Arc::clone(&asked);
         thread::spawn(move || {
             for answer in answers {
-                let (stream, _) = listener.accept().unwrap();
-                heard.lock().unwrap().push(serve(&stream, &answer));
+                let (mut stream, _) = listener.accept().unwrap();
+                heard.lock().push(request(&stream));
+                stream.write_all(answer.as_bytes()).unwrap();
             }
         });
         Self { url, asked }
     }
 
-    pub(super) fn client(&self) -> Client {
-        client_of(&[&self.url])
+    /// Closes one connection without a response.
+    pub fn silent() -> Self {
+        Self::raw(vec![String::new()])
     }
 
     /// Method, path and relevant headers of each request so far.
-    pub(super) fn asked(&self) -> Vec<String> {
-        self.asked.lock().unwrap().clone()
+    pub fn asked(&self) -> Vec<String> {
+        self.asked.lock().clone()
     }
 }
 
-/// A client with these URLs.
-pub(super) fn client_of(urls: &[&str]) -> Client {
-    let urls = urls.iter().map(|url| (*url).to_owned()).collect();
-    Client::with(Settings { urls, ca: None, api_key: None }).unwrap()
-}
-
-fn serve(mut stream: &TcpStream, answer: &str) -> String {
+fn request(stream: &TcpStream) -> String {
     let mut reader = BufReader::new(stream);
     let (mut asked, mut length) = (String::new(), 0);
     loop {
@@ -84,6 +82,5 @@ fn serve(mut stream: &TcpStream, answer: &str) -> String {
     }
     let mut body = vec![0; length];
     reader.read_exact(&mut body).unwrap();
-    stream.write_all(answer.as_bytes()).unwrap();
     asked
 }

@@ -7,7 +7,7 @@ use cairn_ledger::{
     transaction::build::Share,
 };
 
-use crate::asset::unspent::{Unspent, sum};
+use crate::{Error, PaymentError, Unspent, unspent::sum};
 
 /// The approximate size of an input or output for each of its owners.
 const OWNER_BYTES: usize = 340;
@@ -83,6 +83,17 @@ pub(super) fn merges(outputs: Vec<Unspent>) -> Vec<Vec<Unspent>> {
         merges.extend(equal.chunks(most).filter(|it| it.len() > 1).map(<[Unspent]>::to_vec));
     }
     merges
+}
+
+/// The error for outputs that do not fit into one transaction.
+pub(super) fn too_many(outputs: &[Unspent], room: Room) -> Error {
+    let fitting = &outputs[..room.takes(outputs)];
+    Error::from(PaymentError::TooManyOutputs {
+        outputs: outputs.len(),
+        fitting: fitting.len(),
+        payable: sum(fitting),
+        merge: merges(outputs.to_vec()).first().map(|first| sum(first)),
+    })
 }
 
 /// What is left when the amount is taken from the outputs in their order. Each rest keeps its owners.

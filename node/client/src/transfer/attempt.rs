@@ -3,70 +3,69 @@
 use std::{thread, time::Duration};
 
 use cairn_base::clock::{self, Stopwatch};
-use cairn_ledger::{ids::TransactionId, transaction::Parsed};
 
 use crate::{
-    asset::sending::{Wait, post, sent, signed_transaction, unsure},
-    client::{ApiResponse, Client},
-    json::Json,
-    print::Printed,
+    Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, Query, Result, Sent, TransactionId, Wait,
+    http::Response,
+    sending::{rejection, signed_transaction},
 };
-use cairn_base::exit::Failure;
 
 /// For so long a pending transaction may hold the inputs.
 const PENDING_WITHIN: Duration = Duration::from_secs(60);
 /// The first and the longest pause before the same bytes are sent again, in milliseconds.
 const PAUSE_MS: (u64, u64) = (20, 500);
 
-/// How a transfer ended. A failure is neither, and may have an unknown outcome.
+/// How a transfer ended. An error is neither, and may have an unknown outcome.
 pub(super) enum Attempt {
     /// It has the state that was waited for.
-    Sent(Printed),
+    Sent(Sent),
     /// It will never be committed: another transaction has one of its inputs, or its idempotency key, in
     /// a block up to this height.
-    Lost(u64),
+    Lost(Height),
 }
 
-/// `earlier` has the transactions that the same command has sent before.
+/// `earlier` has the transactions that the same call has sent before.
 pub(super) fn attempt(
     client: &Client,
     transfer: &Parsed,
     wait: Wait,
     earlier: &[Parsed],
-) -> Result<Attempt, Failure> {
+) -> Result<Attempt> {
     let (since, mut pause_ms, mut was_refused) = (Stopwatch::start(), PAUSE_MS.0, false);
+    let mut has_lost_attempt = false;
     loop {
-        let answer = post(client, transfer.bytes(), wait)?;
-        if (200..300).contains(&answer.status) {
-            let made = Json::parse(transfer.bytes()).map_err(Failure::general)?;
-            return sent(&answer.json()?, &made).map(Attempt::Sent);
+        let mut answer = client.submit(transfer.bytes(), wait)?;
+        if answer.is_success() {
+            return client.sent(&answer, transfer.bytes()).map(Attempt::Sent);
         }
-        let (problem, lost) = (answer.json().unwrap_or_default(), answer.height.unwrap_or(0));
-        let rival = problem["spent_by"].as_str().and_then(|id| id.parse().ok());
-        match (problem["code"].as_str(), rival) {
+        has_lost_attempt |= answer.follows_lost_attempt;
+        answer.follows_lost_attempt = has_lost_attempt;
+        let ErrorAnswer { code, spent_by, .. } = answer.error_answer();
+        let lost = Height(answer.height.unwrap_or(0));
+        match (code, spent_by) {
             // With a key, signing again is safe whatever the validator says.
-            (Some("IDEMPOTENCY_KEY_USED" | "DOUBLE_SPEND"), _)
+            (Some(ErrorCode::IdempotencyKeyUsed | ErrorCode::DoubleSpend), _)
                 if transfer.idempotency_key().is_some() =>
             {
                 return Ok(Attempt::Lost(lost));
             }
-            (Some("DOUBLE_SPEND"), Some(rival)) => {
+            (Some(ErrorCode::DoubleSpend), Some(rival)) => {
                 check_rival(client, &answer, transfer, (rival, earlier))?;
                 return Ok(Attempt::Lost(lost));
             }
             // A block does not record the rival; the answer to the same bytes has it.
-            (Some("DOUBLE_SPEND"), None) if !was_refused => was_refused = true,
+            (Some(ErrorCode::DoubleSpend), None) if !was_refused => was_refused = true,
             // The rival can still lose, and a validator that was asked before may hold these bytes.
-            (Some("INPUT_PENDING"), _) if since.elapsed() < PENDING_WITHIN => {
+            (Some(ErrorCode::InputPending), _) if since.elapsed() < PENDING_WITHIN => {
                 let jitter = u64::from_le_bytes(clock::random()) % pause_ms;
                 thread::sleep(Duration::from_millis(pause_ms / 2 + jitter));
                 if pause_ms == PAUSE_MS.1 {
-                    client.use_next_url();
+                    client.fail_over(answer.at);
                 }
                 pause_ms = (2 * pause_ms).min(PAUSE_MS.1);
             }
-            (Some("INPUT_PENDING"), _) => return Err(unsure(answer.error(), transfer.bytes())),
-            _ => return Err(answer.error()),
+            (Some(ErrorCode::InputPending), _) => return Err(answer.error().leaves_unknown(transfer.id())),
+            _ => return Err(rejection(&answer, transfer.bytes())),
         }
     }
 }
@@ -75,27 +74,22 @@ pub(super) fn attempt(
 /// signed for one of the inputs.
 fn check_rival(
     client: &Client,
-    answer: &ApiResponse,
+    answer: &Response,
     transfer: &Parsed,
     (rival, earlier): (TransactionId, &[Parsed]),
-) -> Result<(), Failure> {
+) -> Result<()> {
     // The next request may reach another validator.
-    let path = format!("/api/v2/transactions/{rival}?min_height={}", answer.height.unwrap_or(0));
-    let report = client.get(&path).and_then(|found| found.json());
-    let report = report.map_err(|failure| unsure(failure, transfer.bytes()))?;
-    let is_rival = signed_transaction(&report).is_some_and(|it| is_rival(&it, transfer, earlier));
-    if is_rival {
-        return Ok(());
+    let (path, height) = (format!("/api/v2/transactions/{rival}"), answer.height.unwrap_or(0));
+    let found = client.read(&path, Query::new(), Height(height)).and_then(Response::success);
+    let report = found.and_then(|it| it.json()).map_err(|it| it.leaves_unknown(transfer.id()))?;
+    match signed_transaction(&report).is_some_and(|it| is_rival(&it, transfer, earlier)) {
+        true => Ok(()),
+        false => Err(answer.invalid(Fault::UnprovenDoubleSpend(rival)).leaves_unknown(transfer.id())),
     }
-    let why = format!(
-        "{} says that {rival} spent an input, and does not prove it by a signature of these keys",
-        answer.url
-    );
-    Err(unsure(Failure::general(why), transfer.bytes()))
 }
 
 /// Whether a key that signs an input of the transfer has made, for the same output, a signature that this
-/// command has not. Ids do not tell: a validator can rearrange the signatures of a joint output.
+/// call has not. Ids do not tell: a validator can rearrange the signatures of a joint output.
 fn is_rival(rival: &Parsed, transfer: &Parsed, earlier: &[Parsed]) -> bool {
     let is_own = |signature| {
         let mut own = earlier.iter().chain([transfer]);
@@ -122,9 +116,10 @@ mod tests {
             build::{self, Share, Spend},
         },
     };
+    use cairn_testing::stub::Stub;
 
     use super::*;
-    use crate::stub::Stub;
+    use crate::client_of;
 
     fn transfer(signer: u8, index: u32, amount: u64) -> Parsed {
         let (key, asset) = (SigningKey::from_seed([signer; 32]), TransactionId([1; 32]));
@@ -142,7 +137,7 @@ mod tests {
     fn refused_for(rival: &Parsed) -> Vec<(u16, &'static str)> {
         let named = problem("DOUBLE_SPEND", &format!(r#","spent_by":"{}""#, rival.id()));
         let text = String::from_utf8_lossy(rival.bytes());
-        vec![named, (200, format!(r#"{{"transaction":{text}}}"#).leak())]
+        vec![named, (200, format!(r#"{{"status":"committed","as_of":1,"transaction":{text}}}"#).leak())]
     }
 
     #[test]
@@ -167,7 +162,7 @@ mod tests {
         let (own, earlier, rival) = (transfer(1, 0, 5), transfer(1, 0, 6), transfer(1, 0, 7));
         let (pending, by_block) = (problem("INPUT_PENDING", ""), problem("DOUBLE_SPEND", ""));
         let report =
-            |of: &Parsed| (200, &*format!(r#"{{"id":"{}","status":"committed"}}"#, of.id()).leak());
+            |of: &Parsed| (200, &*format!(r#"{{"id":"{}","status":"committed","as_of":1}}"#, of.id()).leak());
         let after = |first| [vec![first], refused_for(&rival)].concat();
         #[rustfmt::skip]
         let table = [
@@ -186,14 +181,14 @@ mod tests {
         for (answers, wanted, why) in table {
             let stub = Stub::start(answers);
             let found = match attempt(
-                &stub.client(),
+                &client_of(&[&stub]),
                 &own,
                 Wait::Committed,
                 std::slice::from_ref(&earlier),
             ) {
                 Ok(Attempt::Sent(_)) => "sent".to_owned(),
                 Ok(Attempt::Lost(_)) => "lost".to_owned(),
-                Err(failure) => failure.message,
+                Err(error) => error.to_string(),
             };
             assert!(found.contains(wanted), "{why}: {found}");
         }

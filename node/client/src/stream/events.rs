@@ -8,12 +8,15 @@ const LINE_BYTES_MAX: u64 = 1 << 20;
 /// Largest event, in bytes.
 const EVENT_BYTES_MAX: usize = 4 << 20;
 
-/// One event. An event without data only reports the position in the stream.
+/// One server-sent event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Event {
-    pub(super) id: Option<String>,
-    pub(super) name: String,
-    pub(super) data: String,
+pub struct RawEvent {
+    /// Its position in the chain.
+    pub id: Option<String>,
+    /// Its kind: `transaction` or `block`.
+    pub name: String,
+    /// Its JSON text.
+    pub data: String,
 }
 
 /// Reads events from a response body.
@@ -24,9 +27,10 @@ impl<R: BufRead> Events<R> {
         Self(reader)
     }
 
-    /// The next complete event; `None` at the end. An incomplete event is dropped.
-    pub(super) fn next(&mut self) -> io::Result<Option<Event>> {
-        let mut event = Event::default();
+    /// The next complete event; `None` at the end. An incomplete event is dropped. An event
+    /// without data only reports the position in the stream.
+    pub(super) fn next(&mut self) -> io::Result<Option<RawEvent>> {
+        let mut event = RawEvent::default();
         let mut lines = 0;
         loop {
             let Some(line) = self.line()? else { return Ok(None) };
@@ -81,7 +85,7 @@ mod tests {
     fn all(text: &str) -> Vec<(Option<String>, String, String)> {
         let mut events = Events::new(text.as_bytes());
         let mut found = Vec::new();
-        while let Some(Event { id, name, data }) = events.next().unwrap() {
+        while let Some(RawEvent { id, name, data }) = events.next().unwrap() {
             found.push((id, name, data));
         }
         found

@@ -1,0 +1,149 @@
+//! The command's sentences for the errors and notices of the library. They add flags and commands.
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::{
+    Error, Fault, NotFound, Notice, PaymentError, PublicKey, SettingsError, TransactionId, Transient,
+    Unspent,
+};
+
+use crate::{interrupt, print::harmless};
+
+/// The number of outputs that a message names.
+const NAMED_MAX: usize = 10;
+
+/// The exit code and the sentence for an error.
+pub(crate) fn failure(error: Error) -> Failure {
+    let code = match error {
+        Error::Settings(SettingsError::ApiKey | SettingsError::Authorities { .. }) => {
+            ExitCode::Config
+        }
+        _ => ExitCode::Failed,
+    };
+    Failure::new(code, sentence(&error))
+}
+
+fn sentence(error: &Error) -> String {
+    match error {
+        Error::Rejected(answer) | Error::Transient(Transient::Unavailable(answer)) => {
+            let hint = match answer.status {
+                401 => "; --api-key, CAIRN_API_KEY or `api_key` in the profile sets the API key",
+                301 | 302 | 307 | 308 => "; redirects are not followed: use the URL that it names",
+                _ => "",
+            };
+            format!("{}{hint}", harmless(&answer.to_string()))
+        }
+        Error::OutcomeUnknown { id, cause } => outcome_unknown(id, cause),
+        Error::NotFound(NotFound::Refused(id)) => format!("{error}: cairn tx show {id} says why"),
+        Error::Payment(error) => payment(error),
+        Error::Transient(Transient::NoStream(_)) | Error::InvalidAnswer(_) => {
+            harmless(&error.to_string())
+        }
+        _ => error.to_string(),
+    }
+}
+
+fn outcome_unknown(id: &TransactionId, cause: &Error) -> String {
+    if let Error::InvalidAnswer(answer) = cause {
+        match &answer.fault {
+            Fault::Report { report, .. } => {
+                return format!("the validator answered {} for transaction {id}", harmless(report));
+            }
+            Fault::ChangeOfRefused(_) => {
+                return format!(
+                    "a validator called this payment refused, and lists its change; cairn tx show {id} \
+                     at another validator prints its status"
+                );
+            }
+            _ => {}
+        }
+    }
+    format!("{}; {}", sentence(cause), may_be_committed(id))
+}
+
+fn may_be_committed(id: &TransactionId) -> String {
+    format!(
+        "transaction {id} may have been sent, and may still be committed; cairn tx show {id} prints \
+         its status. Repeat a payment or a creation only if it has --idempotency-key"
+    )
+}
+
+fn payment(error: &PaymentError) -> String {
+    match error {
+        PaymentError::MergeFailed(cause) => {
+            format!("nothing was paid, because a merge failed: {}", sentence(cause))
+        }
+        PaymentError::HeightUnknown(cause) => format!("{}; nothing was paid", sentence(cause)),
+        PaymentError::NamedTwice(_) => "--spend names one output twice".to_owned(),
+        PaymentError::NamedInsufficient { held, amount } => {
+            format!("the outputs of --spend have {held}; {amount} were asked for")
+        }
+        PaymentError::NoIdempotencyKeys(protocol) => format!(
+            "--idempotency-key needs protocol 3, and this chain has protocol {protocol}; nothing \
+             was sent. Its members can upgrade it. Until then, write the transaction to a file \
+             with --dry-run: cairn tx send can be repeated"
+        ),
+        PaymentError::NeedsOthers { .. } => format!(
+            "{error}. cairn tx prepare, with an --owner for each, makes a transaction that each signs alone"
+        ),
+        PaymentError::OwnersAmbiguous { alone, .. } => format!("{error}: {}", spend_flags(alone)),
+        _ => error.to_string(),
+    }
+}
+
+fn spend_flags(outputs: &[Unspent]) -> String {
+    let flags = outputs.iter().take(NAMED_MAX).map(|Unspent { amount, spend, .. }| {
+        let owners: Vec<_> = spend.owners.iter().map(PublicKey::to_string).collect();
+        let (id, index) = (spend.output.transaction, spend.output.index);
+        format!("--spend {id}:{index} ({amount} of {})", owners.join(", "))
+    });
+    let more = match outputs.len() > NAMED_MAX {
+        true => "; cairn query outputs lists the others",
+        false => "",
+    };
+    format!("{}{more}", flags.collect::<Vec<_>>().join(", "))
+}
+
+/// Prints a notice, or keeps it for the case that a signal ends the command.
+pub(super) fn notice(notice: &Notice<'_>) {
+    match notice {
+        Notice::Sending(id) => interrupt::explain(Some(may_be_committed(id))),
+        Notice::SendingEnded(_) => interrupt::explain(None),
+        Notice::Merging(outputs) => {
+            note!("{outputs} outputs do not fit into one transaction: they are merged first");
+        }
+        Notice::JointAmountStays(amount) => {
+            note!("{amount} stay: they are held jointly, and others have to sign");
+        }
+        Notice::SpendsSharedAmount(amount) => {
+            note!("it spends outputs of {amount} that other keys can spend too");
+        }
+        Notice::Reconnecting { cause, after, url } => {
+            let (why, behind) = (harmless(&cause.to_string()), after.unwrap_or("nothing yet"));
+            note!("{why}; going on behind {behind} at {url}");
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_client::{Client, Wait};
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+
+    #[test]
+    fn an_answer_is_made_harmless_and_gets_the_advice_of_the_command() {
+        #[rustfmt::skip]
+        let table = [
+            (400, r#"{"detail":"a\u001b[1mb"}"#, "400: a\u{fffd}[1mb"),
+            (401, r#"{"status":401}"#,           "401: without saying why; --api-key"),
+            (503, r#"{"detail":"\u001b"}"#,      "503: \u{fffd}; transaction 0000"),
+        ];
+        for (status, body, wanted) in table {
+            let client = Client::new([Stub::start(vec![(status, body)]).url]).unwrap();
+            let said = failure(client.send(b"{}", Wait::Committed).unwrap_err()).message;
+            assert!(said.contains(wanted), "{said}");
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! The settings of a client.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use ureq::Agent;
+
+use crate::{
+    Client, Notice, Result, SettingsError,
+    client::{Credential, Observer, Shared},
+    http::tls::{self, Authorities},
+};
+
+/// The settings of a [`Client`]; [`Client::builder`] makes them.
+#[derive(Clone)]
+#[must_use]
+pub struct Builder {
+    urls: Vec<String>,
+    authorities: Authorities,
+    credential: Option<Credential>,
+    observer: Option<Observer>,
+    limits: Limits,
+    connect_timeout: Duration,
+    idle_connections: usize,
+}
+
+/// The limits of one call.
+#[derive(Clone, Copy)]
+pub(crate) struct Limits {
+    pub(crate) request_timeout: Duration,
+    pub(crate) decision_timeout: Duration,
+    pub(crate) retries: u32,
+}
+
+impl Builder {
+    pub(crate) fn new(urls: Vec<String>) -> Self {
+        let limits = Limits {
+            request_timeout: Duration::from_secs(30),
+            decision_timeout: Duration::from_secs(150),
+            retries: 5,
+        };
+        Self {
+            urls,
+            authorities: Authorities::Public,
+            credential: None,
+            observer: None,
+            limits,
+            connect_timeout: Duration::from_secs(5),
+            idle_connections: 32,
+        }
+    }
+
+    /// Sends this API key, or this token, with every request.
+    pub fn api_key(self, key: impl Into<String>) -> Self {
+        let key = key.into();
+        self.token_source(move || key.clone())
+    }
+
+    /// Calls `source` for the token of each request, so that tokens can be renewed.
+    pub fn token_source(self, source: impl Fn() -> String + Send + Sync + 'static) -> Self {
+        Self { credential: Some(Arc::new(source)), ..self }
+    }
+
+    /// Trusts the CA certificates in this PEM file instead of the public ones.
+    pub fn ca_file(self, path: impl Into<PathBuf>) -> Self {
+        Self { authorities: Authorities::File(path.into()), ..self }
+    }
+
+    /// Trusts the CA certificates in this PEM text instead of the public ones.
+    pub fn ca_pem(self, pem: impl Into<Vec<u8>>) -> Self {
+        Self { authorities: Authorities::Pem(pem.into()), ..self }
+    }
+
+    /// The time to connect to one validator. The default is 5 seconds.
+    pub fn connect_timeout(self, connect_timeout: Duration) -> Self {
+        Self { connect_timeout, ..self }
+    }
+
+    /// The time for one validator to answer a read. The default is 30 seconds.
+    pub fn request_timeout(mut self, timeout: Duration) -> Self {
+        self.limits.request_timeout = timeout;
+        self
+    }
+
+    /// The time for one validator to answer a write. The default of 150 seconds is longer than the
+    /// validator's own timeout.
+    pub fn decision_timeout(mut self, timeout: Duration) -> Self {
+        self.limits.decision_timeout = timeout;
+        self
+    }
+
+    /// How often a request is repeated after an answer with `Retry-After`. The default is 5.
+    pub fn retries(mut self, retries: u32) -> Self {
+        self.limits.retries = retries;
+        self
+    }
+
+    /// The number of unused connections that stay open. The default is 32.
+    pub fn idle_connections(self, idle_connections: usize) -> Self {
+        Self { idle_connections, ..self }
+    }
+
+    /// Calls `observer` with each [`Notice`], on the thread that uses the client.
+    pub fn on_notice(self, observer: impl Fn(&Notice<'_>) + Send + Sync + 'static) -> Self {
+        Self { observer: Some(Arc::new(observer)), ..self }
+    }
+
+    /// Makes the client. It connects at its first request.
+    ///
+    /// # Errors
+    /// [`crate::Error::Settings`] for an invalid URL, API key or CA certificate.
+    pub fn build(self) -> Result<Client> {
+        let Self { urls, authorities, credential, observer, limits, .. } = self;
+        if urls.is_empty() {
+            return Err(SettingsError::NoUrl.into());
+        }
+        let urls = urls.iter().map(|url| root(url)).collect::<Result<_>>()?;
+        let config = Agent::config_builder()
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .user_agent(concat!("cairn/", env!("CARGO_PKG_VERSION")))
+            .timeout_connect(Some(self.connect_timeout))
+            .max_idle_connections(self.idle_connections)
+            .max_idle_connections_per_host(self.idle_connections)
+            .tls_config(tls::config(&authorities)?)
+            .build();
+        let agent = config.into();
+        let shared = Shared { agent, urls, credential, observer, limits, state: <_>::default() };
+        let client = Client(Arc::new(shared));
+        client.authorization()?;
+        Ok(client)
+    }
+}
+
+/// The URL without a trailing slash.
+fn root(url: &str) -> Result<String> {
+    let root = url.trim().trim_end_matches('/');
+    let host = root.strip_prefix("http://").or_else(|| root.strip_prefix("https://"));
+    match host.is_some_and(|host| !host.contains(['?', '#', '@', ' '])) {
+        true => Ok(root.to_owned()),
+        false => Err(SettingsError::Url(url.to_owned()).into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Error;
+
+    #[test]
+    fn invalid_settings_are_found_before_a_request() {
+        let valid = || Client::builder([" https://a.example/ledger/"]);
+        assert_eq!(valid().build().unwrap().urls(), ["https://a.example/ledger"]);
+        #[rustfmt::skip]
+        let table = [
+            (Client::builder([""; 0]),            "no URL"),
+            (Client::builder(["a.example:9984"]), "is not supported"),
+            (Client::builder(["http://"]),        "is not supported"),
+            (valid().api_key("a\nb"),             "invalid characters"),
+            (valid().ca_pem("text"),              "contains no PEM certificate"),
+            (valid().ca_file("/no/ca.pem"),       "/no/ca.pem: cannot be read"),
+        ];
+        for (builder, wanted) in table {
+            let error = builder.build().unwrap_err();
+            assert!(matches!(error, Error::Settings(_)), "{error}");
+            assert!(error.to_string().contains(wanted), "{error}");
+        }
+        let shown = format!("{:?}", valid().api_key("secret").build().unwrap());
+        assert!(shown.contains("a.example") && !shown.contains("secret"), "{shown}");
+    }
+}

@@ -1,0 +1,113 @@
+//! The client, and the state that its clones share.
+
+use std::{
+    fmt,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
+    },
+};
+
+use ureq::Agent;
+
+use crate::{Builder, Height, Notice, Result, SettingsError, builder::Limits};
+
+/// A client of one federation. Clones share the connections, the current validator and the highest
+/// height that was seen, and any thread may use them.
+#[derive(Clone)]
+pub struct Client(pub(crate) Arc<Shared>);
+
+/// Returns the API key or the token for a request.
+pub(crate) type Credential = Arc<dyn Fn() -> String + Send + Sync>;
+pub(crate) type Observer = Arc<dyn Fn(&Notice<'_>) + Send + Sync>;
+
+pub(crate) struct Shared {
+    pub(crate) agent: Agent,
+    /// At least one, without a trailing slash.
+    pub(crate) urls: Vec<String>,
+    pub(crate) credential: Option<Credential>,
+    pub(crate) observer: Option<Observer>,
+    pub(crate) limits: Limits,
+    pub(crate) state: State,
+}
+
+/// What the requests so far have shown.
+#[derive(Default)]
+pub(crate) struct State {
+    /// The index of the URL at which requests begin.
+    current: AtomicUsize,
+    pub(crate) seen_height: AtomicU64,
+    /// The indexes of the URLs that are known to be the root of an API.
+    pub(crate) roots: Mutex<Vec<usize>>,
+}
+
+impl Client {
+    /// A client with the default settings. Each URL is the root of a validator's API, such as
+    /// `https://alice.example:9984`.
+    ///
+    /// # Errors
+    /// [`crate::Error::Settings`] without a URL, or for an invalid one.
+    pub fn new(urls: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Self> {
+        Self::builder(urls).build()
+    }
+
+    /// Begins a client with an API key, a private CA or other timeouts.
+    pub fn builder(urls: impl IntoIterator<Item = impl AsRef<str>>) -> Builder {
+        Builder::new(urls.into_iter().map(|url| url.as_ref().to_owned()).collect())
+    }
+
+    /// The URLs of all validators.
+    pub fn urls(&self) -> &[String] {
+        &self.0.urls
+    }
+
+    /// The URL at which the next request begins.
+    pub fn url(&self) -> &str {
+        &self.0.urls[self.current()]
+    }
+
+    /// The highest height that this client has written or read. Its reads see at least that height.
+    pub fn seen_height(&self) -> Height {
+        Height(self.0.state.seen_height.load(Relaxed))
+    }
+
+    /// Makes later reads see at least this height, such as that of a write by another process.
+    pub fn advance_to(&self, height: Height) {
+        self.0.state.seen_height.fetch_max(height.0, Relaxed);
+    }
+
+    pub(crate) fn current(&self) -> usize {
+        self.0.state.current.load(Relaxed)
+    }
+
+    /// Returns the index of the URL after one that has failed, and makes it the current one. Many
+    /// threads that see the same failure advance by one.
+    pub(crate) fn fail_over(&self, failed: usize) -> usize {
+        let next = (failed + 1) % self.0.urls.len();
+        let _ = self.0.state.current.compare_exchange(failed, next, Relaxed, Relaxed);
+        next
+    }
+
+    /// The value of the header `Authorization`.
+    pub(crate) fn authorization(&self) -> Result<Option<String>> {
+        let Some(token) = self.0.credential.as_ref().map(|source| source()) else {
+            return Ok(None);
+        };
+        match token.bytes().all(|byte| (32..127).contains(&byte)) {
+            true => Ok(Some(format!("Bearer {token}"))),
+            false => Err(SettingsError::ApiKey.into()),
+        }
+    }
+
+    pub(crate) fn notify(&self, notice: &Notice<'_>) {
+        if let Some(observer) = &self.0.observer {
+            observer(notice);
+        }
+    }
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("urls", &self.0.urls).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,305 @@
+//! Why a call failed, by what the caller can do next.
+
+mod payment;
+
+use std::{fmt, io, path::PathBuf};
+
+use cairn_verifier::VerifyError;
+
+pub use self::payment::{Difference, PaymentError};
+use crate::{ErrorCode, OutputReference, TransactionId};
+
+/// The result of a call.
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// Why a call failed. A creation or a payment can be in the ledger only after
+/// [`Error::OutcomeUnknown`].
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// A validator rejected the request, or the ledger refused the transaction. The same call fails
+    /// again.
+    #[error("{0}")]
+    Rejected(Box<ErrorAnswer>),
+    /// No validator could serve the request. The same call may succeed later.
+    #[error(transparent)]
+    Transient(#[from] Transient),
+    /// The transaction may have been sent, and may still be committed. Ask for it by its id, send
+    /// the same bytes again, or repeat a call that has an idempotency key.
+    #[error("{cause}; transaction {id} may have been sent, and may still be committed")]
+    OutcomeUnknown {
+        /// The id of the transaction.
+        id: TransactionId,
+        /// Why there is no outcome.
+        cause: Box<Error>,
+    },
+    /// An answer is malformed or false. Another validator may answer correctly.
+    #[error(transparent)]
+    InvalidAnswer(Box<InvalidAnswer>),
+    /// The ledger has no such transaction or asset.
+    #[error(transparent)]
+    NotFound(#[from] NotFound),
+    /// The creation or the payment cannot be made as it was described.
+    #[error(transparent)]
+    Payment(Box<PaymentError>),
+    /// A setting of the client is invalid.
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
+}
+
+impl Error {
+    /// Whether the same call may succeed later, and cannot pay twice.
+    pub fn is_transient(&self) -> bool {
+        match self {
+            Self::Transient(_) => true,
+            // The outcome of a merge does not change who owns what.
+            Self::Payment(error) => match &**error {
+                PaymentError::MergeFailed(Self::OutcomeUnknown { .. })
+                | PaymentError::Contended(_) => true,
+                PaymentError::MergeFailed(cause) | PaymentError::HeightUnknown(cause) => {
+                    cause.is_transient()
+                }
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+
+    /// The stable code of the validator's answer, such as `DOUBLE_SPEND`.
+    pub fn code(&self) -> Option<&ErrorCode> {
+        match self {
+            Self::Rejected(answer) | Self::Transient(Transient::Unavailable(answer)) => {
+                answer.code.as_ref()
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) fn invalid(url: &str, fault: Fault) -> Self {
+        Self::InvalidAnswer(Box::new(InvalidAnswer { url: url.to_owned(), fault }))
+    }
+
+    /// This error as the reason why a transaction has no outcome.
+    pub(crate) fn leaves_unknown(self, id: TransactionId) -> Self {
+        Self::OutcomeUnknown { id, cause: Box::new(self) }
+    }
+}
+
+impl From<PaymentError> for Error {
+    fn from(error: PaymentError) -> Self {
+        Self::Payment(Box::new(error))
+    }
+}
+
+/// An answer with the status of an error.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ErrorAnswer {
+    /// The validator.
+    pub url: String,
+    /// The HTTP status.
+    pub status: u16,
+    /// The stable code. API v1 and proxies have none.
+    pub code: Option<ErrorCode>,
+    /// The validator's description of this case. It is untrusted text.
+    pub detail: Option<String>,
+    /// For `DOUBLE_SPEND`, the transaction that has spent the input.
+    pub spent_by: Option<TransactionId>,
+}
+
+impl fmt::Display for ErrorAnswer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { url, status, code, detail, .. } = self;
+        let code = code.as_ref().map(|code| format!(" {code}")).unwrap_or_default();
+        let detail = detail.as_deref().unwrap_or("without saying why");
+        write!(f, "{url} answered {:.1000}", format!("{status}{code}: {detail}"))
+    }
+}
+
+/// Why no validator could serve a request.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Transient {
+    /// No validator responded.
+    #[error("no answer from {}", joined(.0, "; "))]
+    NoAnswer(Vec<ConnectionError>),
+    /// The last validator that was asked is busy, behind, or without a quorum.
+    #[error("{0}")]
+    Unavailable(Box<ErrorAnswer>),
+    /// No validator opened a stream. There is one error for each.
+    #[error("no stream: {}", joined(.0, "; "))]
+    NoStream(Vec<Error>),
+    /// The connection of a stream failed.
+    #[error(transparent)]
+    StreamBroken(ConnectionError),
+    /// The validator with this URL closed a stream.
+    #[error("{0} ended the stream")]
+    StreamEnded(String),
+}
+
+/// A failed connection to one validator.
+#[derive(Debug, thiserror::Error)]
+#[error("{url}: {cause}")]
+#[non_exhaustive]
+pub struct ConnectionError {
+    /// The validator.
+    pub url: String,
+    /// The error of the network, of TLS or of HTTP.
+    pub cause: Box<dyn std::error::Error + Send + Sync>,
+}
+
+/// An answer that no correct validator gives.
+#[derive(Debug, thiserror::Error)]
+#[error("{url} {fault}")]
+#[non_exhaustive]
+pub struct InvalidAnswer {
+    /// The validator.
+    pub url: String,
+    /// What it did.
+    pub fault: Fault,
+}
+
+/// What is wrong with an answer.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Fault {
+    /// The body is not the JSON of this route.
+    #[error("returned invalid JSON: {0}")]
+    Json(serde_json::Error),
+    /// The body is not a page.
+    #[error("returned an invalid page: {0}")]
+    Page(serde_json::Error),
+    /// A page has the cursor by which it was requested.
+    #[error("returned the same page twice")]
+    RepeatedPage,
+    /// The number of reports is not that of the transactions.
+    #[error("returned {reports} results for {sent} transactions")]
+    ReportCount {
+        /// The number of transactions.
+        sent: usize,
+        /// The number of reports.
+        reports: usize,
+    },
+    /// The report on a transaction has another id, or is neither `pending` nor `committed`.
+    #[error("answered {report} for transaction {id}")]
+    Report {
+        /// The transaction that was sent.
+        id: TransactionId,
+        /// The body of the answer.
+        report: String,
+    },
+    /// The bytes of a transaction do not have the requested id.
+    #[error("returned another transaction for {id}: {found}")]
+    OtherTransaction {
+        /// The requested id.
+        id: TransactionId,
+        /// The id of the bytes, or why they have none.
+        found: String,
+    },
+    /// The transaction of an idempotency key is not signed, or has another key.
+    #[error("returned a transaction without this key")]
+    OtherIdempotencyKey,
+    /// A listed output has an invalid amount or condition.
+    #[error("lists an output that is invalid")]
+    InvalidOutput,
+    /// A listed output differs from the transaction that created it.
+    #[error(
+        "lists output {}:{} otherwise than its transaction has it; nothing was signed. Use another validator",
+        .0.transaction, .0.index
+    )]
+    OtherOutput(OutputReference),
+    /// This transaction is said to have spent an input, and the owner has not signed it.
+    #[error("says that {0} spent an input, and does not prove it by a signature of these keys")]
+    UnprovenDoubleSpend(TransactionId),
+    /// This payment was called refused, and its change is listed as unspent.
+    #[error("lists the change of transaction {0}, which was called refused")]
+    ChangeOfRefused(TransactionId),
+    /// A receipt fails the verification.
+    #[error("returned a receipt that proves nothing: {0}")]
+    Receipt(VerifyError),
+    /// A valid receipt is not that of this transaction.
+    #[error("returned the receipt of another transaction than {0}")]
+    OtherReceipt(TransactionId),
+}
+
+/// What the ledger lacks.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum NotFound {
+    /// No committed transaction has this id.
+    #[error("there is no committed transaction {0}")]
+    Transaction(TransactionId),
+    /// No asset has this id.
+    #[error("there is no asset {0}")]
+    Asset(TransactionId),
+    /// The id is that of a transfer, not that of its asset.
+    #[error("{id} is a transfer of asset {asset}: use the id of the asset")]
+    IsTransfer {
+        /// The requested id.
+        id: TransactionId,
+        /// The asset of the transfer.
+        asset: TransactionId,
+    },
+    /// The transaction with this id is not decided yet.
+    #[error("transaction {0} waits for a decision")]
+    Pending(TransactionId),
+    /// The transaction with this id was refused.
+    #[error("transaction {0} was refused")]
+    Refused(TransactionId),
+}
+
+/// An invalid setting.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SettingsError {
+    /// The list of URLs is empty.
+    #[error("no URL of a validator is given")]
+    NoUrl,
+    /// This is no URL of HTTP or HTTPS.
+    #[error("{0:?} is not supported: use a URL such as https://alice.example:9984")]
+    Url(String),
+    /// The server at a URL has no API of Cairn there.
+    #[error("{url} is not the root of a Cairn API: try {suggestion}")]
+    NotAnApi {
+        /// The URL.
+        url: String,
+        /// The URL that is probably meant.
+        suggestion: String,
+    },
+    /// The server at this URL answered the request for a stream with something else.
+    #[error("{0} has no event stream: is it the root of a Cairn API?")]
+    NoEventStream(String),
+    /// The API key or the token cannot be sent in a header.
+    #[error("the API key contains invalid characters")]
+    ApiKey,
+    /// The CA certificates cannot be used.
+    #[error("{}: {fault}", file.as_ref().map_or("the CA text".into(), |it| it.to_string_lossy()))]
+    Authorities {
+        /// Their file, if they are in one.
+        file: Option<PathBuf>,
+        /// What is wrong.
+        fault: AuthoritiesFault,
+    },
+}
+
+/// Why CA certificates cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum AuthoritiesFault {
+    /// The file cannot be read.
+    #[error("cannot be read: {0}")]
+    Unreadable(io::Error),
+    /// The file has so many bytes.
+    #[error("{0} bytes are too many for a file of certificates")]
+    TooLarge(u64),
+    /// The text is invalid PEM.
+    #[error(transparent)]
+    Pem(Box<dyn std::error::Error + Send + Sync>),
+    /// The text has no certificate.
+    #[error("contains no PEM certificate, which begins with -----BEGIN CERTIFICATE-----")]
+    Empty,
+}
+
+fn joined(items: &[impl fmt::Display], separator: &str) -> String {
+    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(separator)
+}

@@ -1,0 +1,233 @@
+//! Requests to any route, for what the typed calls lack. They fail over as all calls do, and add no
+//! `min_height`.
+
+mod response;
+mod root;
+pub mod tls;
+
+use std::{io, thread, time::Duration};
+
+use ureq::{RequestBuilder, Timeout, http::header};
+
+pub use self::response::Response;
+use crate::{Client, ConnectionError, Result, Transient};
+
+/// The longest delay of `Retry-After` that is accepted.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
+
+/// The content type of a request body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BodyKind {
+    /// One JSON value.
+    Json,
+    /// One JSON value a line.
+    Lines,
+}
+
+/// A GET, or with a body a POST.
+pub(crate) struct Request<'a> {
+    pub(crate) path: &'a str,
+    pub(crate) body: Option<(BodyKind, &'a [u8])>,
+}
+
+impl Client {
+    /// GETs a path with its query, such as `/api/v2/blocks?limit=1`.
+    ///
+    /// # Errors
+    /// Without a response, or for any status but 2xx.
+    pub fn get(&self, path: &str) -> Result<Response> {
+        self.request(self.current(), &Request { path, body: None })?.success()
+    }
+
+    /// The same as [`Client::get`], but the status 404 is `None`.
+    ///
+    /// # Errors
+    /// Without a response, or for any other status but 2xx.
+    pub fn find(&self, path: &str) -> Result<Option<Response>> {
+        let answer = self.request(self.current(), &Request { path, body: None })?;
+        if answer.status == 404 { Ok(None) } else { answer.success().map(Some) }
+    }
+
+    /// Posts a request that may be sent twice. Returns the response with any status.
+    ///
+    /// # Errors
+    /// Without a response. The request may have arrived then.
+    pub fn post(&self, path: &str, kind: BodyKind, body: &[u8]) -> Result<Response> {
+        self.request(self.current(), &Request { path, body: Some((kind, body)) })
+    }
+
+    /// Tries each URL once, from that with the index `at`, and retries where a server sends
+    /// `Retry-After`.
+    pub(crate) fn request(&self, mut at: usize, request: &Request<'_>) -> Result<Response> {
+        let (mut silent, mut retries, mut is_lost) = (Vec::new(), 0, false);
+        loop {
+            match self.exchange(at, request, self.authorization()?.as_deref()) {
+                Err(error) => {
+                    is_lost |= may_have_arrived(&error);
+                    silent.push(self.connection_error(at, error));
+                    if silent.len() == self.urls().len() {
+                        return Err(Transient::NoAnswer(silent).into());
+                    }
+                    at = self.fail_over(at);
+                }
+                Ok(answer) => match answer.retry_after {
+                    Some(delay) if retries < self.0.limits.retries => {
+                        is_lost |= answer.status >= 500;
+                        retries += 1;
+                        silent.clear();
+                        at = self.fail_over(at);
+                        thread::sleep(delay.min(RETRY_AFTER_MAX));
+                    }
+                    _ => {
+                        self.check_root(&answer)?;
+                        return Ok(Response { follows_lost_attempt: is_lost, ..answer });
+                    }
+                },
+            }
+        }
+    }
+
+    /// One request to one validator.
+    fn exchange(
+        &self,
+        at: usize,
+        Request { path, body }: &Request<'_>,
+        authorization: Option<&str>,
+    ) -> Result<Response, ureq::Error> {
+        let (root, limits) = (&self.urls()[at], self.0.limits);
+        let (agent, url) = (&self.0.agent, format!("{root}{path}"));
+        let response = match body {
+            None => {
+                let request = authorized(agent.get(url), authorization);
+                request.config().timeout_global(Some(limits.request_timeout)).build().call()
+            }
+            Some((kind, body)) => {
+                let kind = match kind {
+                    BodyKind::Json => "application/json",
+                    BodyKind::Lines => "application/x-ndjson",
+                };
+                let request = authorized(agent.post(url), authorization);
+                let request = request.header(header::CONTENT_TYPE, kind);
+                request.config().timeout_global(Some(limits.decision_timeout)).build().send(*body)
+            }
+        };
+        Response::read((at, root), response?)
+    }
+
+    pub(crate) fn connection_error(
+        &self,
+        at: usize,
+        cause: impl std::error::Error + Send + Sync + 'static,
+    ) -> ConnectionError {
+        ConnectionError { url: self.urls()[at].clone(), cause: Box::new(cause) }
+    }
+}
+
+pub(crate) fn authorized<B>(
+    request: RequestBuilder<B>,
+    authorization: Option<&str>,
+) -> RequestBuilder<B> {
+    match authorization {
+        Some(value) => request.header(header::AUTHORIZATION, value),
+        None => request,
+    }
+}
+
+/// Whether a request can have reached the server before this error.
+fn may_have_arrived(error: &ureq::Error) -> bool {
+    match error {
+        ureq::Error::Io(error) => error.kind() != io::ErrorKind::ConnectionRefused,
+        ureq::Error::HostNotFound
+        | ureq::Error::ConnectionFailed
+        | ureq::Error::Timeout(Timeout::Resolve | Timeout::Connect) => false,
+        _ => true,
+    }
+}
+
+/// A query string with its question mark, and with percent-encoded values.
+pub fn query<'a>(pairs: impl IntoIterator<Item = (&'a str, String)>) -> String {
+    let pairs: Vec<String> =
+        pairs.into_iter().map(|(name, value)| format!("{name}={}", percent(&value))).collect();
+    if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) }
+}
+
+/// Percent-encodes a value for a query string.
+fn percent(value: &str) -> String {
+    let mut text = String::with_capacity(value.len());
+    for byte in value.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            text.push(char::from(byte));
+        } else {
+            text.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::{ErrorCode, client_of};
+
+    #[test]
+    fn a_server_error_becomes_one_sentence() {
+        #[rustfmt::skip]
+        let table = [
+            (r#"{"message":"Not found","status":400}"#,      "400: Not found"),
+            (r#"{"message":{"asset_id":"Invalid hash"}}"#,   "400: asset_id: Invalid hash"),
+            (r#"{"detail":"no quorum","code":"NO_QUORUM"}"#, "400 NO_QUORUM: no quorum"),
+            ("null",                                         "400: without saying why"),
+        ];
+        for (body, expected) in table {
+            let stub = Stub::start(vec![(400, body)]);
+            let error = client_of(&[&stub]).get("/x").unwrap_err();
+            assert_eq!(error.to_string(), format!("{} answered {expected}", stub.url));
+            assert!(!error.is_transient());
+        }
+    }
+
+    #[test]
+    fn a_request_goes_on_to_the_validator_that_answers_and_later_ones_begin_there() {
+        let (silent, busy) = (Stub::silent(), Stub::start(vec![(429, "")]));
+        let serving = Stub::start(vec![(200, "1"), (200, "2")]);
+        let client = client_of(&[&silent, &busy, &serving]);
+        assert_eq!(client.clone().get("/x").unwrap().body, b"1");
+        assert_eq!((client.url(), client.fail_over(0)), (&*serving.url, 1));
+        assert_eq!(client.url(), serving.url, "a late report of the same failure changes nothing");
+        assert_eq!(client.get("/x").unwrap().body, b"2");
+    }
+
+    #[test]
+    fn retries_end_and_each_has_a_fresh_token() {
+        let stub = Stub::start(vec![(429, r#"{"status":429,"code":"RATE_LIMITED"}"#); 3]);
+        let number = AtomicU32::new(0);
+        let source = move || number.fetch_add(1, Ordering::Relaxed).to_string();
+        let client = Client::builder([&stub.url]).retries(1).token_source(source).build().unwrap();
+        let error = client.get("/x").unwrap_err();
+        assert_eq!((error.is_transient(), error.code()), (true, Some(&ErrorCode::RateLimited)));
+        assert_eq!(stub.asked(), [1, 2].map(|it| format!("GET /x [authorization: bearer {it}]")));
+    }
+
+    #[test]
+    fn a_pending_transaction_is_not_sent_again_and_again() {
+        let body = r#"{"detail":"no decision","outcome":"unknown","status":503}"#;
+        let answer = format!(
+            "HTTP/1.1 503 No\r\nretry-after: 0\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
+            body.len()
+        );
+        let stub = Stub::raw(vec![answer.clone(), answer]);
+        let answer = client_of(&[&stub]).post("/x", BodyKind::Json, b"{}").unwrap();
+        assert_eq!((answer.status, stub.asked().len()), (503, 1));
+    }
+
+    #[test]
+    fn query_values_are_percent_encoded() {
+        assert_eq!(query([]), "");
+        let pairs = [("filter", "a.b = \"ü\" & 1+1".to_owned()), ("limit", "5".to_owned())];
+        assert_eq!(query(pairs), "?filter=a.b%20%3D%20%22%C3%BC%22%20%26%201%2B1&limit=5");
+    }
+}

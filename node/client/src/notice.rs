@@ -1,0 +1,28 @@
+//! What a client reports while a call is in progress.
+
+use crate::{Error, TransactionId};
+
+/// A step of a call, for logs and progress displays: see [`crate::Builder::on_notice`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Notice<'a> {
+    /// This transaction is sent next. A program that ends now does not know its outcome.
+    Sending(TransactionId),
+    /// The requests for this transaction have ended.
+    SendingEnded(TransactionId),
+    /// So many outputs do not fit into the payment's transaction, and are merged first.
+    Merging(usize),
+    /// A transfer of everything leaves this amount, because other keys have to sign for it.
+    JointAmountStays(u64),
+    /// A transfer spends outputs of this amount that other keys can spend too.
+    SpendsSharedAmount(u64),
+    /// A stream was interrupted, and connects again.
+    Reconnecting {
+        /// Why it was interrupted.
+        cause: &'a Error,
+        /// The id of its last event.
+        after: Option<&'a str>,
+        /// The validator that is asked next.
+        url: &'a str,
+    },
+}

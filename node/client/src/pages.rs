@@ -1,0 +1,187 @@
+//! Lists of API v2, page by page: each page contains the cursor of the next.
+
+use std::{fmt, marker::PhantomData};
+
+use cairn_api_types::{Asset, BlockSummary, Output, Step};
+use serde::de::DeserializeOwned;
+
+use crate::{Client, Fault, Height, Page, PublicKey, Result, TransactionId, http};
+
+/// Selects the rows of a list. As text it is a query string.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[must_use]
+pub struct Query(Vec<(&'static str, String)>);
+
+impl Query {
+    /// Selects all rows.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Only rows that match an expression, such as `asset.kind = "car" and metadata.km < 1000`.
+    pub fn filter(self, expression: &str) -> Self {
+        self.parameter("filter", expression)
+    }
+
+    /// Sorts by a field or by `height`; a `-` before it reverses the order.
+    pub fn sort(self, field: &str) -> Self {
+        self.parameter("sort", field)
+    }
+
+    /// The state at this height.
+    pub fn as_of(self, height: Height) -> Self {
+        self.parameter("as_of", height)
+    }
+
+    /// The most rows of one page: 1 to 1,000. The default is 100.
+    pub fn page_size(self, rows: u64) -> Self {
+        self.parameter("limit", rows)
+    }
+
+    /// Continues with the `next_cursor` of a page of the same query.
+    pub fn cursor(self, cursor: &str) -> Self {
+        self.parameter("cursor", cursor)
+    }
+
+    /// Only outputs that list this key among their owners.
+    pub fn owner(self, key: &PublicKey) -> Self {
+        self.parameter("public_key", key)
+    }
+
+    /// Only outputs of this asset.
+    pub fn asset(self, id: &TransactionId) -> Self {
+        self.parameter("asset_id", id)
+    }
+
+    /// Only spent outputs, or only unspent ones.
+    pub fn spent(self, is_spent: bool) -> Self {
+        self.parameter("spent", is_spent)
+    }
+
+    /// Sets any parameter of the route, and replaces an earlier value.
+    pub fn parameter(mut self, name: &'static str, value: impl fmt::Display) -> Self {
+        self.0.retain(|(known, _)| *known != name);
+        self.0.push((name, value.to_string()));
+        self
+    }
+
+    pub(crate) fn value(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str())
+    }
+}
+
+impl fmt::Display for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&http::query(self.0.iter().cloned()))
+    }
+}
+
+/// The pages of one list, each fetched when it is needed. All are true at the height of the first,
+/// whichever validators serve them. The iterator ends after an error.
+#[derive(Debug)]
+#[must_use = "no page is fetched before it is needed"]
+pub struct Pages<T> {
+    client: Client,
+    path: String,
+    /// The query for the next page; `None` after the last.
+    query: Option<Query>,
+    min_height: Height,
+    rows: PhantomData<fn() -> T>,
+}
+
+impl Client {
+    /// The assets that match a query.
+    pub fn assets(&self, query: Query) -> Pages<Asset> {
+        self.pages("/api/v2/assets", query)
+    }
+
+    /// The outputs that match a query.
+    pub fn outputs(&self, query: Query) -> Pages<Output> {
+        self.pages("/api/v2/outputs", query)
+    }
+
+    /// All transactions of an asset, oldest first.
+    pub fn history(&self, asset: &TransactionId) -> Pages<Step> {
+        self.pages(&format!("/api/v2/assets/{asset}/history"), Query::new())
+    }
+
+    /// The blocks, newest first.
+    pub fn blocks(&self) -> Pages<BlockSummary> {
+        self.pages("/api/v2/blocks", Query::new())
+    }
+
+    /// The list at any path, with rows of any type.
+    pub fn pages<T>(&self, path: &str, query: Query) -> Pages<T> {
+        let (client, path) = (self.clone(), path.to_owned());
+        Pages { client, path, query: Some(query), min_height: Height(0), rows: PhantomData }
+    }
+}
+
+impl<T: DeserializeOwned> Pages<T> {
+    /// The rows of all pages.
+    pub fn items(self) -> impl Iterator<Item = Result<T>> {
+        self.flat_map(|page| match page {
+            Ok(page) => page.items.into_iter().map(Ok).collect(),
+            Err(error) => vec![Err(error)],
+        })
+    }
+
+    /// Changes the size of the following pages.
+    pub fn set_page_size(&mut self, rows: u64) {
+        self.query = self.query.take().map(|query| query.page_size(rows));
+    }
+
+    pub(crate) fn at_least(self, min_height: Height) -> Self {
+        Self { min_height, ..self }
+    }
+
+    fn fetch(&mut self, query: Query) -> Result<Page<T>> {
+        let answer = self.client.read(&self.path, query.clone(), self.min_height)?.success()?;
+        let page: Page<T> = serde_json::from_slice(&answer.body)
+            .map_err(|error| answer.invalid(Fault::Page(error)))?;
+        let Some(cursor) = &page.next_cursor else { return Ok(page) };
+        if query.value("cursor") == Some(cursor) {
+            return Err(answer.invalid(Fault::RepeatedPage));
+        }
+        self.query = Some(query.cursor(cursor));
+        Ok(page)
+    }
+}
+
+impl<T: DeserializeOwned> Iterator for Pages<T> {
+    type Item = Result<Page<T>>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let query = self.query.take()?;
+        Some(self.fetch(query))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::client_of;
+
+    #[test]
+    fn pages_are_read_until_there_is_no_cursor() {
+        let stub = Stub::start(vec![
+            (200, r#"{"as_of":1,"items":[1,2],"next_cursor":"a+b"}"#),
+            (200, r#"{"as_of":1,"items":[3],"next_cursor":null}"#),
+        ]);
+        let pages = client_of(&[&stub]).pages("/x", Query::new().page_size(2));
+        assert_eq!(pages.items().collect::<Result<Vec<u8>>>().unwrap(), [1, 2, 3]);
+        assert_eq!(stub.asked(), ["GET /x?limit=2", "GET /x?limit=2&cursor=a%2Bb"]);
+    }
+
+    #[test]
+    fn a_repeated_cursor_is_an_error() {
+        let page = (200, r#"{"as_of":1,"items":[1],"next_cursor":"a"}"#);
+        let stub = Stub::start(vec![page, page]);
+        let mut pages = client_of(&[&stub]).pages::<u8>("/x", Query::new());
+        pages.next().unwrap().unwrap();
+        assert!(pages.next().unwrap().unwrap_err().to_string().contains("same page twice"));
+        assert!(pages.next().is_none());
+    }
+}

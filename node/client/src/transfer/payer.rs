@@ -1,0 +1,202 @@
+//! Chooses outputs, signs and sends, until the payment is made once.
+
+use cairn_base::clock;
+use cairn_ledger::{
+    json::Strictness,
+    transaction::{
+        self,
+        build::{self, Spend},
+    },
+};
+
+use super::{
+    Transfer,
+    attempt::{Attempt, attempt},
+    payment::Payment,
+    selection::{Selection, change, merges, too_many},
+    wallet::Wallet,
+};
+use crate::{
+    Client, Error, Fault, Height, Notice, Parsed, PaymentError, PublicKey, Result, Sent, Share,
+    Signed, SigningKey, TransactionId, Unspent, Wait, idempotency::Earlier, unspent::sum,
+};
+
+/// How often a payment chooses its outputs. Each time another payment of the same owner was committed.
+const CHOICES_MAX: usize = 1000;
+
+impl Client {
+    /// Pays once, also while other threads or programs pay with the same keys. The rest of the spent
+    /// outputs returns to their owners. Two equal calls are two payments, unless they have an
+    /// idempotency key.
+    ///
+    /// # Errors
+    /// The payment can be in the ledger only after [`Error::OutcomeUnknown`].
+    pub fn transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Sent> {
+        let public: Vec<PublicKey> = keys.iter().map(|key| key.public()).collect();
+        let mut payer = Payer::new(self, transfer, (keys, &public))?;
+        for _ in 0..CHOICES_MAX {
+            if let Some(earlier) = payer.earlier()? {
+                return Ok(earlier.sent);
+            }
+            match payer.pay(transfer.wait) {
+                Ok(Some(sent)) => return Ok(sent),
+                Ok(None) => {}
+                Err(error) => return payer.earlier_despite(error).map(|earlier| earlier.sent),
+            }
+        }
+        Err(PaymentError::Contended(CHOICES_MAX).into())
+    }
+
+    /// Chooses outputs and signs a transfer, and sends nothing.
+    ///
+    /// # Errors
+    /// [`PaymentError::TooManyOutputs`] where [`Client::transfer`] would merge outputs first.
+    pub fn sign_transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Signed> {
+        let public: Vec<PublicKey> = keys.iter().map(|key| key.public()).collect();
+        let payer = Payer::new(self, transfer, (keys, &public))?;
+        if let Some(earlier) = payer.earlier()? {
+            return Ok(earlier.signed());
+        }
+        let signed = payer.choose().and_then(|choice| match choice {
+            Choice::Spend(spent) => payer.sign_payment(&spent),
+            Choice::Merge(outputs) => Err(too_many(&outputs, payer.payment.room())),
+        });
+        match signed {
+            Ok(signed) => Ok(Signed { bytes: signed.bytes().to_vec(), is_committed: false }),
+            Err(error) => payer.earlier_despite(error).map(Earlier::signed),
+        }
+    }
+}
+
+/// The state of one call.
+struct Payer<'a> {
+    wallet: Wallet<'a>,
+    keys: &'a [&'a SigningKey],
+    payment: Payment<'a>,
+    /// The next choice must see the blocks up to this height.
+    height: Height,
+    /// Its transactions so far, merges included.
+    sent: Vec<Parsed>,
+    /// Its payments that a validator has called refused.
+    lost: Vec<TransactionId>,
+}
+
+/// The outputs that cover the amount.
+enum Choice {
+    /// They fit into one transaction.
+    Spend(Vec<Unspent>),
+    /// They have to be merged first.
+    Merge(Vec<Unspent>),
+}
+
+impl<'a> Payer<'a> {
+    fn new(
+        client: &'a Client,
+        transfer: &'a Transfer,
+        (keys, public): (&'a [&'a SigningKey], &'a [PublicKey]),
+    ) -> Result<Self> {
+        let payment = Payment::of(transfer, client, public)?;
+        let wallet = Wallet { client, keys: public, asset: payment.asset };
+        Ok(Self { wallet, keys, payment, height: Height(0), sent: Vec::new(), lost: Vec::new() })
+    }
+
+    fn earlier(&self) -> Result<Option<Earlier>> {
+        self.payment.earlier(self.wallet.client, self.height)
+    }
+
+    /// Another call with the same idempotency key may have caused the error by spending the outputs.
+    fn earlier_despite(&self, error: Error) -> Result<Earlier> {
+        self.earlier().ok().flatten().ok_or(error)
+    }
+
+    /// Chooses outputs and pays. `None` if it has to choose again.
+    fn pay(&mut self, wait: Wait) -> Result<Option<Sent>> {
+        let transfer = match self.choose()? {
+            Choice::Spend(spent) => self.sign_payment(&spent)?,
+            Choice::Merge(outputs) => return self.merge(&outputs).map(|()| None),
+        };
+        if !self.payment.named.is_empty() {
+            return self.wallet.client.send(transfer.bytes(), wait).map(Some);
+        }
+        match attempt(self.wallet.client, &transfer, wait, &self.sent)? {
+            Attempt::Sent(sent) => Ok(Some(sent)),
+            Attempt::Lost(height) => {
+                self.height = self.height.max(height);
+                self.lost.push(transfer.id());
+                self.sent.push(transfer);
+                Ok(None)
+            }
+        }
+    }
+
+    fn choose(&self) -> Result<Choice> {
+        if !self.payment.named.is_empty() {
+            return self.wallet.named(self.payment.named).map(Choice::Spend);
+        }
+        let (client, amount, room) = (self.wallet.client, self.payment.amount, self.payment.room());
+        let mut held = self.wallet.holdings(amount, room, self.height)?;
+        let makers = held.own.iter().chain(&held.shared).map(|it| it.spend.output.transaction);
+        if let Some(id) = makers.into_iter().find(|id| self.lost.contains(id)) {
+            return Err(Error::invalid(client.url(), Fault::ChangeOfRefused(id)).leaves_unknown(id));
+        }
+        if !self.lost.is_empty() && self.keys.len() == 1 {
+            // Payments at the same moment then begin at different outputs.
+            let first = usize::from_le_bytes(clock::random()) % held.own.len().max(1);
+            held.own.rotate_left(first);
+        }
+        match held.select(amount, room) {
+            Selection::Short => Err(self.wallet.short(&held, amount)),
+            Selection::TooMany(spent) => Ok(Choice::Merge(spent)),
+            Selection::Fits(spent) => {
+                if amount.is_none() && !held.locked.is_empty() {
+                    client.notify(&Notice::JointAmountStays(sum(&held.locked)));
+                }
+                let shared: Vec<_> =
+                    spent.iter().filter(|it| held.shared.contains(it)).cloned().collect();
+                if !shared.is_empty() {
+                    client.notify(&Notice::SpendsSharedAmount(sum(&shared)));
+                }
+                self.wallet.confirm(spent).map(Choice::Spend)
+            }
+        }
+    }
+
+    /// Turns many outputs into few of the same owners, so that the payment is one transaction.
+    fn merge(&mut self, outputs: &[Unspent]) -> Result<()> {
+        let merges = merges(outputs.to_vec());
+        if merges.is_empty() {
+            return Err(too_many(outputs, self.payment.room()));
+        }
+        self.wallet.client.notify(&Notice::Merging(outputs.len()));
+        for listed in merges {
+            let spent = self.wallet.confirm(listed)?;
+            let spends: Vec<Spend> = spent.iter().map(|it| it.spend.clone()).collect();
+            let merge = self.sign("null", &spends, &change(&spent, 0))?;
+            let outcome = attempt(self.wallet.client, &merge, Wait::Committed, &self.sent);
+            self.sent.push(merge);
+            let height = match outcome.map_err(PaymentError::MergeFailed)? {
+                Attempt::Sent(sent) => sent.height.unwrap_or(Height(0)),
+                Attempt::Lost(height) => height,
+            };
+            self.height = self.height.max(height);
+        }
+        Ok(())
+    }
+
+    fn sign_payment(&self, spent: &[Unspent]) -> Result<Parsed> {
+        let (spends, shares) = self.payment.paid_by(spent)?;
+        self.sign(&self.payment.metadata, &spends, &shares)
+    }
+
+    /// Each signing gives another id, so that equal payments are two. Named outputs name the payment,
+    /// and the same call gives the same transaction.
+    fn sign(&self, metadata: &str, spends: &[Spend], shares: &[Share]) -> Result<Parsed> {
+        let fresh: Vec<_> = self.keys.iter().map(|key| key.with_entropy(clock::random())).collect();
+        let fresh: Vec<&SigningKey> = fresh.iter().collect();
+        let mut prepared = build::prepare(self.payment.asset, metadata, spends, shares)
+            .map_err(PaymentError::Build)?;
+        prepared.sign(if self.payment.named.is_empty() { &fresh } else { self.keys });
+        let bytes = prepared.signed().ok_or(PaymentError::SignatureMissing)?;
+        Ok(transaction::parse(bytes.into(), Strictness::Strict).map_err(PaymentError::Invalid)?)
+    }
+}

@@ -1,0 +1,60 @@
+//! A transfer that its owners sign apart.
+
+use cairn_ledger::transaction::build;
+
+use super::{
+    Transfer,
+    payment::Payment,
+    selection::{Selection, too_many},
+    wallet::Wallet,
+};
+use crate::{
+    Client, Error, Height, PaymentError, Prepared, PublicKey, Result, Unspent,
+    unspent::{can_spend, sum},
+};
+
+impl Client {
+    /// Chooses outputs for a transfer that these owners sign on their own machines, with
+    /// [`Prepared::sign`]. Two equal calls give one transaction.
+    ///
+    /// # Errors
+    /// [`PaymentError::OwnersAmbiguous`] if it is not known which owner gives how much.
+    pub fn prepare_transfer(&self, transfer: &Transfer, owners: &[PublicKey]) -> Result<Prepared> {
+        let payment = Payment::of(transfer, self, owners)?;
+        if let Some(earlier) = payment.earlier(self, Height(0))? {
+            return Err(PaymentError::AlreadyCommitted(earlier.transaction.id()).into());
+        }
+        let wallet = Wallet { client: self, keys: owners, asset: payment.asset };
+        let spent = match payment.named {
+            [] => choose(&wallet, &payment)?,
+            named => wallet.named(named)?,
+        };
+        let (spends, shares) = payment.paid_by(&spent)?;
+        let prepared = build::prepare(payment.asset, &payment.metadata, &spends, &shares);
+        Ok(prepared.map_err(PaymentError::Build)?)
+    }
+}
+
+/// Several owners spend what they hold together. What each holds alone is spent only if the amount is
+/// all that they have, because otherwise it is not known who gives how much.
+fn choose(wallet: &Wallet<'_>, payment: &Payment<'_>) -> Result<Vec<Unspent>> {
+    let (owners, amount, room) = (wallet.keys, payment.amount, payment.room());
+    let mut held = wallet.holdings(amount.filter(|_| owners.len() == 1), room, Height(0))?;
+    let mut alone: Vec<Unspent> = Vec::new();
+    if owners.len() > 1 && amount != Some(sum(&held.own).saturating_add(sum(&held.shared))) {
+        let is_alone =
+            |it: &mut Unspent| owners.iter().any(|owner| can_spend(&it.spend.condition, &[*owner]));
+        alone.extend(held.own.extract_if(.., is_alone).chain(held.shared.extract_if(.., is_alone)));
+    }
+    match held.select(amount, room) {
+        Selection::Fits(spent) => wallet.confirm(spent),
+        Selection::TooMany(spent) => Err(too_many(&spent, room)),
+        Selection::Short if alone.is_empty() => Err(wallet.short(&held, amount)),
+        Selection::Short => Err(Error::from(PaymentError::OwnersAmbiguous {
+            keys: owners.to_vec(),
+            asset: wallet.asset,
+            together: sum(&held.own).saturating_add(sum(&held.shared)),
+            alone,
+        })),
+    }
+}

@@ -1,0 +1,99 @@
+//! The unspent outputs that list a key.
+
+use cairn_api_types::Output;
+use cairn_ledger::transaction::build::Spend;
+use serde_json::Value;
+
+use crate::{Client, Condition, Error, Fault, Height, PublicKey, Query, Result, TransactionId};
+
+/// An output, with the data to spend it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unspent {
+    /// Its asset.
+    pub asset: TransactionId,
+    /// The number of its shares.
+    pub amount: u64,
+    /// Its name, its condition and its owners.
+    pub spend: Spend,
+}
+
+impl Client {
+    /// The unspent outputs that list a key, oldest first: of one asset, or of all. They include joint
+    /// outputs, and all are true at one height.
+    pub fn unspent(
+        &self,
+        owner: &PublicKey,
+        asset: Option<&TransactionId>,
+    ) -> impl Iterator<Item = Result<Unspent>> + use<> {
+        self.unspent_pages(owner, asset, Height(0)).flat_map(|page| match page {
+            Ok(outputs) => outputs.into_iter().map(Ok).collect(),
+            Err(error) => vec![Err(error)],
+        })
+    }
+
+    /// The amount of an asset that a key owns alone.
+    pub fn balance(&self, owner: &PublicKey, asset: &TransactionId) -> Result<u64> {
+        self.unspent(owner, Some(asset)).try_fold(0_u64, |sum, output| {
+            let Unspent { amount, spend, .. } = output?;
+            Ok(if spend.owners.len() == 1 { sum.saturating_add(amount) } else { sum })
+        })
+    }
+
+    /// The same as [`Client::unspent`] page by page, at `min_height` or later.
+    pub(crate) fn unspent_pages(
+        &self,
+        owner: &PublicKey,
+        asset: Option<&TransactionId>,
+        min_height: Height,
+    ) -> impl Iterator<Item = Result<Vec<Unspent>>> + use<> {
+        let query = Query::new().owner(owner).spent(false).page_size(1000);
+        let (query, client) = (asset.into_iter().fold(query, Query::asset), self.clone());
+        self.outputs(query).at_least(min_height).map(move |page| {
+            let outputs = page?.items.iter().map(unspent).collect::<Option<_>>();
+            outputs.ok_or_else(|| Error::invalid(client.url(), Fault::InvalidOutput))
+        })
+    }
+}
+
+/// Reads the `details` of an output's `condition` from their JSON text.
+pub fn condition_of(details: &str) -> Option<Condition> {
+    condition(&serde_json::from_str(details).ok()?)
+}
+
+/// Whether signatures by these keys fulfil a condition.
+pub(crate) fn can_spend(condition: &Condition, keys: &[PublicKey]) -> bool {
+    match condition {
+        Condition::Ed25519(key) => keys.contains(key),
+        Condition::Threshold { threshold, subconditions } => {
+            let open = subconditions.iter().filter(|sub| can_spend(sub, keys)).count();
+            open >= *threshold as usize
+        }
+    }
+}
+
+/// The sum of outputs of one asset, of which there are never more than `AMOUNT_MAX` shares.
+pub(crate) fn sum(outputs: &[Unspent]) -> u64 {
+    outputs.iter().fold(0, |sum, output| sum.saturating_add(output.amount))
+}
+
+fn unspent(listed: &Output) -> Option<Unspent> {
+    let owners = listed.public_keys.iter().map(|key| key.parse().ok()).collect::<Option<_>>()?;
+    let fields: Value = serde_json::from_str(listed.condition.get()).ok()?;
+    let condition = condition(&fields["details"])?;
+    Some(Unspent {
+        asset: listed.asset_id,
+        amount: listed.amount.parse().ok()?,
+        spend: Spend { output: listed.output.into(), condition, owners },
+    })
+}
+
+fn condition(details: &Value) -> Option<Condition> {
+    if details["threshold"].is_null() {
+        return Some(Condition::Ed25519(details["public_key"].as_str()?.parse().ok()?));
+    }
+    let subconditions = details["subconditions"].as_array().into_iter().flatten().map(condition);
+    Some(Condition::Threshold {
+        threshold: u32::try_from(details["threshold"].as_u64()?).ok()?,
+        subconditions: subconditions.collect::<Option<_>>()?,
+    })
+}
