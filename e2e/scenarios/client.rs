@@ -74,7 +74,8 @@ impl Client {
     ) -> anyhow::Result<Self> {
         let (seen, stop) = (Arc::<Mutex<ClientRecord>>::default(), Arc::<AtomicBool>::default());
         // `commits` repeats requests itself, because it counts them.
-        let usual = cairn_client::Client::builder([url]).retries(0).connect_timeout(CONNECT_TIMEOUT);
+        let usual =
+            cairn_client::Client::builder([url]).retries(0).connect_timeout(CONNECT_TIMEOUT);
         let usual = usual.request_timeout(TIMEOUT).decision_timeout(TIMEOUT);
         let start = |at| {
             let api = settings(at, usual.clone()).build()?;
@@ -203,7 +204,10 @@ fn commits(
             // It was committed before, and has spent its inputs; this validator does not have the
             // block yet.
             Err(error)
-                if matches!(error.code(), Some(ErrorCode::TxDuplicate | ErrorCode::DoubleSpend)) => {}
+                if matches!(
+                    error.code(),
+                    Some(ErrorCode::TxDuplicate | ErrorCode::DoubleSpend)
+                ) => {}
             Err(error @ Error::Rejected(_)) => {
                 seen.lock().expect("clients do not panic").refused.push(error.to_string());
                 return false;

@@ -55,6 +55,12 @@ impl ValidatorFields {
     }
 }
 
+impl From<ValidatorFields> for Validator {
+    fn from(ValidatorFields { name, consensus_key, member_key, power }: ValidatorFields) -> Self {
+        Self { name, consensus_key, member_key, power }
+    }
+}
+
 /// The open elections.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Elections {

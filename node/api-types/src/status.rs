@@ -9,6 +9,7 @@ use cairn_ledger::{
     federation::Election,
     genesis::Validator,
     ids::{Height, PublicKey},
+    protocol::Protocol,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -227,6 +228,13 @@ pub struct Status {
     pub pending: usize,
     /// Versions of the validator and its APIs.
     pub versions: Versions,
+}
+
+impl Status {
+    /// The protocol of the chain. A program that knows only protocol 1 reports none.
+    pub fn rules(&self) -> Protocol {
+        Protocol::of(self.protocol.max(1))
+    }
 }
 
 /// Versions of the validator and its APIs.

@@ -11,6 +11,7 @@ use cairn_client::{
     Parsed, TransactionId, Wait,
     http::{Response, tls},
 };
+use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use ureq::tls::TlsConfig;
 
@@ -87,6 +88,10 @@ impl Client {
 }
 
 impl ApiResponse {
+    pub(super) fn typed<T: DeserializeOwned>(&self) -> Result<T, Failure> {
+        self.0.json().map_err(failure)
+    }
+
     pub(super) fn json(&self) -> Result<Json, Failure> {
         Json::parse(&self.body).map_err(|error| {
             Failure::general(format!("{} returned invalid JSON: {error}", self.url))

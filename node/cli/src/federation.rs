@@ -6,6 +6,7 @@ mod recover;
 
 use std::collections::BTreeMap;
 
+use cairn_client::{Height, api};
 use cairn_ledger::{
     federation::Member,
     genesis::Validator,
@@ -14,13 +15,12 @@ use cairn_ledger::{
     upgrade::approval,
 };
 use clap::{Args, Subcommand};
-use serde::Deserialize;
 
 use self::elect::Fields;
 use super::{
     Context,
     asset::{Sending, send, signers},
-    client::Client,
+    client::{Client, failure},
     genesis::protocol_number,
     json::Json,
     pasted::pasted,
@@ -151,26 +151,20 @@ pub(super) struct Signing {
     connection: Connection,
 }
 
-/// The answer of `GET /api/v2/validators`.
-#[derive(Deserialize)]
+/// The validators of a block, as the ledger's rules take them.
 struct Validators {
-    height: u64,
+    height: Height,
     total_power: u64,
     quorum: u64,
     validators: Vec<Validator>,
-    #[serde(default)]
     addresses: BTreeMap<String, String>,
 }
 
-/// The part of `GET /api/v2/status` that is about the chain.
-#[derive(Deserialize)]
+/// What a validator reports about its chain.
 struct ChainFields {
     chain_id: ChainId,
-    /// Missing in the answers of programs that know only protocol 1.
-    protocol: Option<u16>,
-    #[serde(default)]
+    rules: Protocol,
     voting_validators: Vec<String>,
-    #[serde(default)]
     joining: BTreeMap<String, PublicKey>,
 }
 
@@ -178,12 +172,6 @@ impl Validators {
     fn member(&self, name: &str) -> Option<Member> {
         let validator = self.validators.iter().find(|it| it.name == name)?.clone();
         Some(Member { validator, address: self.addresses.get(name).cloned().unwrap_or_default() })
-    }
-}
-
-impl ChainFields {
-    fn rules(&self) -> Protocol {
-        self.protocol.map_or(Protocol::V1, Protocol::of)
     }
 }
 
@@ -212,9 +200,10 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
 
 fn validators(client: &Client, height: Option<u64>) -> Result<(Validators, Json), Failure> {
     let query = height.map_or(String::new(), |height| format!("?height={height}"));
-    let answer = client.get(&format!("/api/v2/validators{query}"))?.json()?;
-    let read = serde_json::from_str(&answer.to_string()).map_err(Failure::general)?;
-    Ok((read, answer))
+    let answer = client.get(&format!("/api/v2/validators{query}"))?;
+    let api::Validators { height, total_power, quorum, validators, addresses } = answer.typed()?;
+    let validators = validators.into_iter().map(Validator::from).collect();
+    Ok((Validators { height, total_power, quorum, validators, addresses }, answer.json()?))
 }
 
 fn members(client: &Client, height: Option<u64>) -> Result<Printed, Failure> {
@@ -234,15 +223,17 @@ fn members(client: &Client, height: Option<u64>) -> Result<Printed, Failure> {
 }
 
 fn chain(client: &Client) -> Result<ChainFields, Failure> {
-    let answer = client.get("/api/v2/status")?.json()?;
-    serde_json::from_str(&answer.to_string()).map_err(Failure::general)
+    let status = client.library().status().map_err(failure)?;
+    let (chain_id, rules) = (status.chain_id.parse().map_err(Failure::general)?, status.rules());
+    let api::Status { voting_validators, joining, .. } = status;
+    Ok(ChainFields { chain_id, rules, voting_validators, joining })
 }
 
 /// Sends a member's approval of each protocol up to `to`. Its validator does the rest.
 fn upgrade(to: Protocol, member: &Signing, context: &Context) -> Result<Printed, Failure> {
     let client = Client::new(&member.connection, context)?;
     let chain = chain(&client)?;
-    let protocol = chain.rules();
+    let protocol = chain.rules;
     let later = std::iter::successors(protocol.next(), |it| it.next());
     let steps: Vec<_> = later.take_while(|it| to.includes(*it)).collect();
     let Some((last, earlier)) = steps.split_last() else {

@@ -84,7 +84,8 @@ fn subscription(arguments: &Arguments) -> Subscription {
     let Arguments { from, asset, operation, public_key, events, refused, connection: _ } =
         arguments;
     let all = asset.iter().fold(Subscription::new(), Subscription::asset);
-    let all = operation.iter().fold(all, |all, it| all.parameter("operation", it.to_ascii_uppercase()));
+    let all =
+        operation.iter().fold(all, |all, it| all.parameter("operation", it.to_ascii_uppercase()));
     let all = public_key.iter().fold(all, Subscription::owner);
     let all = from.iter().fold(all, |all, from| all.parameter("from", from));
     let all = match events {

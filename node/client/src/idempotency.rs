@@ -3,12 +3,11 @@
 use cairn_ledger::{
     idempotency::IdempotencyKey,
     json::{self, Strictness},
-    protocol::Protocol,
 };
 
 use crate::{
-    Client, Difference, Error, Fault, Height, Parsed, PaymentError, PublicKey, Result, Sent, Signed,
-    sending::signed_transaction,
+    Client, Difference, Error, Fault, Height, Parsed, PaymentError, PublicKey, Result, Sent,
+    Signed, sending::signed_transaction,
 };
 
 /// The key for a text, if there is one. Fails on a chain without such keys.
@@ -21,8 +20,7 @@ pub(crate) fn key_of(
     if text.trim().is_empty() {
         return Err(PaymentError::BlankIdempotencyKey.into());
     }
-    // A program that knows only protocol 1 reports none.
-    let protocol = Protocol::of(client.status()?.protocol.max(1));
+    let protocol = client.status()?.rules();
     if !protocol.has_idempotency_keys() {
         return Err(PaymentError::NoIdempotencyKeys(protocol).into());
     }

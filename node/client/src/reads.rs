@@ -2,7 +2,9 @@
 
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
-use cairn_api_types::{AssetNow, Elections, Report, Status, TransactionStatus, Validators, WholeBlock};
+use cairn_api_types::{
+    AssetNow, Elections, Report, Status, TransactionStatus, Validators, WholeBlock,
+};
 use cairn_ledger::{json::Strictness, transaction};
 use serde::de::DeserializeOwned;
 
@@ -48,7 +50,8 @@ impl Client {
             return with_id(id, &answer.body, &answer);
         }
         if self.seen_height() > Height(0)
-            && let Some(answer) = self.read_found(&format!("/api/v2/transactions/{id}"), Height(0))?
+            && let Some(answer) =
+                self.read_found(&format!("/api/v2/transactions/{id}"), Height(0))?
             && let Report { status: TransactionStatus::Committed, transaction: Some(text), .. } =
                 answer.json()?
         {

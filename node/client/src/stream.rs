@@ -139,7 +139,7 @@ impl Client {
 
 impl Stream {
     /// The position of the stream. A program that stores it continues with [`Subscription::after`].
-    pub fn position(&self) -> Option<EventId> {
+    pub fn last_event_id(&self) -> Option<EventId> {
         self.last.as_ref()?.parse().ok()
     }
 
@@ -182,7 +182,7 @@ impl Stream {
             self.backoff = FIRST_WAIT;
         }
         // A position without an event may be in the future, as `from` may.
-        if let Some(position) = self.position().filter(|_| !event.data.is_empty()) {
+        if let Some(position) = self.last_event_id().filter(|_| !event.data.is_empty()) {
             self.client.advance_to(position.height);
         }
         Ok(event)

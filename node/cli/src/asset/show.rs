@@ -138,7 +138,8 @@ mod tests {
     #[test]
     fn the_table_shows_data_and_owners() {
         let [y, z] = [1, 2].map(|byte| PublicKey([byte; 32]));
-        let either = json!({ "threshold": 1, "subconditions": [{ "public_key": y }, { "public_key": z }] });
+        let either =
+            json!({ "threshold": 1, "subconditions": [{ "public_key": y }, { "public_key": z }] });
         let mut asset = Json::from(json!({
             "id": "a", "data": { "k": 1 }, "metadata": null, "amount": "9", "issuers": ["X"],
             "created": { "height": 3 },
@@ -150,8 +151,7 @@ mod tests {
         }));
         let reported = described(&asset);
         let joint = format!("1 of 2: {y}, {z}  7       b:1");
-        for said in ["in block 3", "b in block 5", "{\"m\":2}", "W  ", &joint]
-        {
+        for said in ["in block 3", "b in block 5", "{\"m\":2}", "W  ", &joint] {
             assert!(reported.contains(said), "{said}: {reported}");
         }
         asset.set("last_transaction", json!({ "id": "a" }));
@@ -169,7 +169,8 @@ mod tests {
             let stub = Stub::start(pages.clone());
             let asset = Json::from(json!({ "id": "a", "amount": shares, "as_of": 7 }));
             let settings = Settings { urls: vec![stub.url.clone()], ca: None, api_key: None };
-            let found = unspent(&Client::with(settings).unwrap(), &asset).ok().map(|outputs| outputs.len());
+            let found =
+                unspent(&Client::with(settings).unwrap(), &asset).ok().map(|outputs| outputs.len());
             let asked = stub.asked();
             assert_eq!((found, asked.len()), (holders, requests), "{shares}");
             assert!(asked.iter().all(|request| request.contains("&as_of=7&")), "{asked:?}");

@@ -134,7 +134,11 @@ mod tests {
         for (amounts, flag, expected, why) in table {
             let recipients: Vec<Recipient> = amounts.iter().map(|amount| to(*amount)).collect();
             let found = shares(&recipients, flag).map_err(|_| ());
-            assert_eq!(found.map(|all| all.iter().map(|it| it.amount).collect()), expected, "{why}");
+            assert_eq!(
+                found.map(|all| all.iter().map(|it| it.amount).collect()),
+                expected,
+                "{why}"
+            );
         }
     }
 

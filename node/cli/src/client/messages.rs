@@ -2,8 +2,8 @@
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{
-    Error, Fault, NotFound, Notice, PaymentError, PublicKey, SettingsError, TransactionId, Transient,
-    Unspent,
+    Error, Fault, NotFound, Notice, PaymentError, PublicKey, SettingsError, TransactionId,
+    Transient, Unspent,
 };
 
 use crate::{interrupt, print::harmless};

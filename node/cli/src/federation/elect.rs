@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use cairn_base::clock::Stopwatch;
-use cairn_client::ErrorCode;
+use cairn_client::{
+    ErrorCode,
+    api::{ElectionFields, Elections},
+};
 use cairn_ledger::{
     federation::{Difference, Member},
     genesis::Validator,
@@ -13,7 +16,6 @@ use cairn_ledger::{
     transaction::{self, Parsed, build, claimed_id},
 };
 use clap::Args;
-use serde::Deserialize;
 use serde_json::json;
 
 use super::{ChainFields, Signing, Validators, chain, machines, validators};
@@ -69,42 +71,26 @@ impl Fields {
     }
 }
 
-/// The answer of `GET /api/v2/elections`.
-#[derive(Deserialize)]
-struct OpenElections {
-    quorum: u64,
-    elections: Vec<OpenElection>,
+/// The validator as an election would make it.
+fn change_of(election: &ElectionFields) -> Member {
+    Member { validator: election.validator.clone().into(), address: election.address.clone() }
 }
 
-#[derive(Deserialize)]
-struct OpenElection {
-    id: TransactionId,
-    proposer: PublicKey,
-    validator: Validator,
-    address: String,
-    votes: u64,
-}
-
-impl OpenElection {
-    fn change(&self) -> Member {
-        Member { validator: self.validator.clone(), address: self.address.clone() }
-    }
-
-    fn proposes(&self, change: &Member) -> bool {
-        // A removal may name an earlier key.
-        let removes = |it: &Validator| it.power == 0 && it.name == change.validator.name;
-        self.change() == *change || removes(&self.validator) && removes(&change.validator)
-    }
+fn proposes(election: &ElectionFields, change: &Member) -> bool {
+    // A removal may name an earlier key.
+    let removes = |it: &Validator| it.power == 0 && it.name == change.validator.name;
+    let proposed = change_of(election);
+    proposed == *change || removes(&proposed.validator) && removes(&change.validator)
 }
 
 pub(super) fn list(client: &Client) -> Result<Printed, Failure> {
-    let (OpenElections { quorum, elections }, answer) = open_elections(client)?;
+    let (Elections { quorum, elections, .. }, answer) = open_elections(client)?;
     if elections.is_empty() {
         return Ok(Printed { table: "No election is open.\n".to_owned(), json: Some(answer) });
     }
     let mut hints = String::new();
     for (at, later) in elections.iter().enumerate() {
-        if let Some(equal) = elections[..at].iter().find(|it| it.proposes(&later.change())) {
+        if let Some(equal) = elections[..at].iter().find(|it| proposes(it, &change_of(later))) {
             let (equal, later) = (equal.id, later.id);
             hints += &format!(
                 "\nElections {equal} and {later} propose the same: approve either, and the vote counts for both.\n"
@@ -115,8 +101,8 @@ pub(super) fn list(client: &Client) -> Result<Printed, Failure> {
         ["election", "validator", "power", "votes", "consensus key", "member key", "address"];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     rows.extend(elections.into_iter().map(
-        |OpenElection { id, validator, address, votes, .. }| {
-            let Validator { name, consensus_key, member_key, power } = validator;
+        |ElectionFields { id, validator, address, votes, .. }| {
+            let Validator { name, consensus_key, member_key, power } = validator.into();
             let votes = format!("{votes} of {quorum} needed");
             let keys = [consensus_key, member_key].map(|key| key.to_string());
             let first = [id.to_string(), name, power.to_string(), votes];
@@ -151,7 +137,7 @@ pub(super) fn propose(
 ) -> Result<Printed, Failure> {
     let client = Client::new(&member.connection, context)?;
     let chain = chain(&client)?;
-    if !chain.rules().changes_validators() {
+    if !chain.rules.changes_validators() {
         return Err(Failure::general(
             "validators do not change in protocol 1: upgrade the chain with `cairn federation upgrade`",
         ));
@@ -177,15 +163,16 @@ pub(super) fn propose(
     let bytes = build::proposal(&named, &seed, (chain.chain_id, &known.validators), key);
     let bytes = bytes.map_err(Failure::general)?;
     let open = open_elections(&client)?.0.elections;
-    if let Some(own) = open.iter().find(|it| it.proposer == key.public() && it.change() == change) {
+    if let Some(own) = open.iter().find(|it| it.proposer == key.public() && change_of(it) == change)
+    {
         note!("this member has proposed that already");
         return Voter { client: &client, key, member }.vote(&client.transaction(&own.id)?, &change);
     }
     let proposed = send_advising(&client, &bytes, &member.sending, |code| {
-        (*code == ErrorCode::ElectionPower).then(|| power_advice(chain.rules(), known.total_power))
+        (*code == ErrorCode::ElectionPower).then(|| power_advice(chain.rules, known.total_power))
     })?;
     if member.sending.is_dry_run() {
-        note_equal(open.iter().filter(|it| it.proposes(&change)));
+        note_equal(open.iter().filter(|it| proposes(it, &change)));
         note!("{}", describe(&change, &known).0.trim_end());
         return Ok(proposed);
     }
@@ -213,7 +200,7 @@ pub(super) fn approve(
     let [key] = &signers(&member.signer, context)?[..] else {
         return Err(Failure::general("one member votes at a time: give one --key"));
     };
-    Voter { client: &client, key, member }.vote(&election, &open.change())
+    Voter { client: &client, key, member }.vote(&election, &change_of(&open))
 }
 
 /// A member that votes.
@@ -237,7 +224,7 @@ impl Voter<'_> {
         let (described, differences) = describe(change, &known);
         // A vote that is repeated changes nothing.
         let has_voted = || claimed_id(&vote).is_some_and(|vote| client.transaction(&vote).is_ok());
-        let counts_by_change = chain(client)?.rules().counts_votes_by_change();
+        let counts_by_change = chain(client)?.rules.counts_votes_by_change();
         let open = self.open_for(change)?;
         note_equal(open.iter().filter(|it| it.id != id));
         if !member.force && (!has_voted() || !counts_by_change && open.len() > 1) {
@@ -279,9 +266,9 @@ impl Voter<'_> {
         Ok(printed)
     }
 
-    fn open_for(&self, change: &Member) -> Result<Vec<OpenElection>, Failure> {
+    fn open_for(&self, change: &Member) -> Result<Vec<ElectionFields>, Failure> {
         let mut open = open_elections(self.client)?.0.elections;
-        open.retain(|it| it.proposes(change));
+        open.retain(|it| proposes(it, change));
         Ok(open)
     }
 
@@ -312,8 +299,8 @@ impl Voter<'_> {
 }
 
 /// Names the other elections that propose the change for which a member votes.
-fn note_equal<'a>(elections: impl Iterator<Item = &'a OpenElection>) {
-    for OpenElection { id, .. } in elections {
+fn note_equal<'a>(elections: impl Iterator<Item = &'a ElectionFields>) {
+    for ElectionFields { id, .. } in elections {
         note!("election {id} proposes the same: this vote counts for both");
     }
 }
@@ -345,9 +332,9 @@ fn or_dash(text: &str) -> String {
     if text.is_empty() { "-" } else { text }.to_owned()
 }
 
-fn open_elections(client: &Client) -> Result<(OpenElections, Json), Failure> {
-    let answer = client.get("/api/v2/elections")?.json()?;
-    Ok((serde_json::from_str(&answer.to_string()).map_err(Failure::general)?, answer))
+fn open_elections(client: &Client) -> Result<(Elections, Json), Failure> {
+    let answer = client.get("/api/v2/elections")?;
+    Ok((answer.typed()?, answer.json()?))
 }
 
 /// The answer for an election that is not open: success only if its change is in force.

@@ -43,7 +43,8 @@ pub enum PaymentError {
     /// Other keys have to sign for an output: see [`crate::Client::prepare_transfer`].
     #[error(
         "{} cannot spend asset {asset} without others: {needed} of {owners} have to sign. Not signed by: {}",
-        who(keys), joined(others, ", ")
+        who(keys),
+        joined(others, ", ")
     )]
     NeedsOthers {
         /// The keys that pay.
@@ -62,7 +63,8 @@ pub enum PaymentError {
     #[error(
         "{} hold {together} of asset {asset} together, and {} each alone. Say who gives how much by \
          naming the outputs, from which the amount is taken in their order",
-        who(keys), crate::unspent::sum(alone)
+        who(keys),
+        crate::unspent::sum(alone)
     )]
     OwnersAmbiguous {
         /// The owners.

@@ -84,7 +84,10 @@ mod tests {
                 Err(failure) => {
                     let wanted =
                         format!("{} is not the root of a Cairn API: try http://", stub.url);
-                    assert!(!is_root && failure.to_string().starts_with(&wanted), "{why}: {failure}");
+                    assert!(
+                        !is_root && failure.to_string().starts_with(&wanted),
+                        "{why}: {failure}"
+                    );
                 }
             }
         }

@@ -5,7 +5,8 @@ use std::{thread, time::Duration};
 use cairn_base::clock::{self, Stopwatch};
 
 use crate::{
-    Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, Query, Result, Sent, TransactionId, Wait,
+    Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, Query, Result, Sent, TransactionId,
+    Wait,
     http::Response,
     sending::{rejection, signed_transaction},
 };
@@ -64,7 +65,9 @@ pub(super) fn attempt(
                 }
                 pause_ms = (2 * pause_ms).min(PAUSE_MS.1);
             }
-            (Some(ErrorCode::InputPending), _) => return Err(answer.error().leaves_unknown(transfer.id())),
+            (Some(ErrorCode::InputPending), _) => {
+                return Err(answer.error().leaves_unknown(transfer.id()));
+            }
             _ => return Err(rejection(&answer, transfer.bytes())),
         }
     }
@@ -84,7 +87,9 @@ fn check_rival(
     let report = found.and_then(|it| it.json()).map_err(|it| it.leaves_unknown(transfer.id()))?;
     match signed_transaction(&report).is_some_and(|it| is_rival(&it, transfer, earlier)) {
         true => Ok(()),
-        false => Err(answer.invalid(Fault::UnprovenDoubleSpend(rival)).leaves_unknown(transfer.id())),
+        false => {
+            Err(answer.invalid(Fault::UnprovenDoubleSpend(rival)).leaves_unknown(transfer.id()))
+        }
     }
 }
 
@@ -137,7 +142,10 @@ mod tests {
     fn refused_for(rival: &Parsed) -> Vec<(u16, &'static str)> {
         let named = problem("DOUBLE_SPEND", &format!(r#","spent_by":"{}""#, rival.id()));
         let text = String::from_utf8_lossy(rival.bytes());
-        vec![named, (200, format!(r#"{{"status":"committed","as_of":1,"transaction":{text}}}"#).leak())]
+        vec![
+            named,
+            (200, format!(r#"{{"status":"committed","as_of":1,"transaction":{text}}}"#).leak()),
+        ]
     }
 
     #[test]
@@ -161,8 +169,9 @@ mod tests {
     fn a_payment_is_lost_only_to_a_rival_that_its_owner_has_signed() {
         let (own, earlier, rival) = (transfer(1, 0, 5), transfer(1, 0, 6), transfer(1, 0, 7));
         let (pending, by_block) = (problem("INPUT_PENDING", ""), problem("DOUBLE_SPEND", ""));
-        let report =
-            |of: &Parsed| (200, &*format!(r#"{{"id":"{}","status":"committed","as_of":1}}"#, of.id()).leak());
+        let report = |of: &Parsed| {
+            (200, &*format!(r#"{{"id":"{}","status":"committed","as_of":1}}"#, of.id()).leak())
+        };
         let after = |first| [vec![first], refused_for(&rival)].concat();
         #[rustfmt::skip]
         let table = [

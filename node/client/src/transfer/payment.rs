@@ -44,8 +44,8 @@ impl<'a> Payment<'a> {
         let outputs = named.iter().map(|it| format!(" {}:{}", it.transaction, it.index));
         let request =
             amount.is_none().then(|| format!("everything{}", outputs.collect::<String>()));
-        let metadata =
-            key.map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
+        let metadata = key
+            .map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
         Ok(Self { transfer, asset: transfer.asset, amount, named, metadata, key })
     }
 
@@ -80,11 +80,7 @@ impl<'a> Payment<'a> {
     }
 
     /// The committed transaction of its idempotency key. Fails if that is another payment.
-    pub(super) fn earlier(
-        &self,
-        client: &Client,
-        min_height: Height,
-    ) -> Result<Option<Earlier>> {
+    pub(super) fn earlier(&self, client: &Client, min_height: Height) -> Result<Option<Earlier>> {
         let Some(key) = &self.key else { return Ok(None) };
         let Some(earlier) = Earlier::find(client, key, min_height)? else { return Ok(None) };
         let (transaction, outputs) = (&earlier.transaction, earlier.transaction.outputs());
