@@ -32,9 +32,9 @@
 //! signs nothing. A process that peers with more than a third of the voting power have notified stops
 //! signing (`duplicate`): one of these peers is honest.
 //!
-//! When the notices have expired, the process begins its era again, with the journal read from the disk
+//! When the notices have expired, the process begins its epoch again, with the journal read from the disk
 //! and with rule 1. That is as safe as a restart: a peer answers only the process that has its connection,
-//! and two quorums share an honest peer. For the same reason a new era need not know of earlier notices.
+//! and two quorums share an honest peer. For the same reason a new epoch need not know of earlier notices.
 
 mod ask;
 mod duplicate;

@@ -223,7 +223,7 @@ impl Journal {
         let first = Height(1);
         let slot = Slot {
             sequence: 1,
-            epoch: 1,
+            generation: 1,
             height: first,
             floor: first,
             attested: 0,
@@ -408,8 +408,8 @@ impl Journal {
     }
 
     fn record(&mut self, kind: u8, fill: impl FnOnce(&mut Writer)) {
-        let Slot { epoch, height, .. } = self.slot;
-        let stamp = Stamp { epoch, height, synced: self.synced };
+        let Slot { generation, height, .. } = self.slot;
+        let stamp = Stamp { generation, height, synced: self.synced };
         self.owner.write_record(&mut self.pending, stamp, kind, fill);
     }
 
@@ -447,7 +447,7 @@ impl Journal {
     fn begin(&mut self, height: Height) -> Result<(), JournalError> {
         self.pending.clear();
         self.synced = 0;
-        self.slot.epoch += 1;
+        self.slot.generation += 1;
         self.slot.height = height;
         self.slot.floor = self.slot.floor.max(height);
         self.slot.attested = 0;

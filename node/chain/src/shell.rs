@@ -51,11 +51,11 @@ use cairn_store::{Store, StoreError, retrying::RetryingStore};
 use cairn_telemetry::{metrics::Metrics, traces::DecisionTimes};
 
 mod abstention;
+mod block_repair;
 mod block_sync;
 mod certified;
 mod effects;
 mod host;
-mod mend;
 mod pace;
 mod peer_reports;
 mod peers;
@@ -239,7 +239,7 @@ pub enum End {
 impl Parts {
     /// The validators that vote.
     pub fn set(&self) -> &Arc<ValidatorSet> {
-        &self.history.era().set
+        &self.history.epoch().set
     }
 
     /// Makes the chain, which takes the key and the journal.
@@ -412,7 +412,7 @@ impl Shell {
             runtime.spawn(reader.run()),
             runtime.spawn(reports.clone().keep_asking(mesh, events, status.clone())),
             runtime.spawn(watch_peers(parts.mesh.clone(), parts.mesh.events(), inbox.clone())),
-            runtime.spawn(mend::run(
+            runtime.spawn(block_repair::run(
                 parts.mesh.clone(),
                 parts.store.clone(),
                 parts.history.clone(),

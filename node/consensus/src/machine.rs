@@ -10,8 +10,6 @@
 mod catch_up;
 mod height;
 mod height_messages;
-#[cfg(test)]
-mod loss;
 #[cfg(feature = "planted-bugs")]
 mod plant;
 mod proposed_blocks;

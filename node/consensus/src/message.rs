@@ -5,9 +5,9 @@
 //! the number of validators before memory is allocated.
 
 mod codec;
-mod edge;
 #[cfg(test)]
 mod tests;
+mod validation;
 
 use cairn_ledger::{
     block::Header,
@@ -18,7 +18,7 @@ pub(crate) use codec::{
     put_polka, put_proposal, put_round_option, put_vote, take_flag, take_polka, take_proposal,
     take_round_number, take_round_option, take_validator, take_vote,
 };
-pub use edge::verify;
+pub use validation::verify;
 
 use cairn_ledger::ids::Peer;
 

@@ -32,9 +32,9 @@ use self::{
     steps::{Checkpoint, Step, Steps},
 };
 
-/// Validators, and since when they vote. A recovery begins an era, also if it keeps them.
+/// Validators, and since when they vote. A recovery begins an epoch, also if it keeps them.
 #[derive(Clone, Debug)]
-pub struct Era {
+pub struct Epoch {
     /// The height of the block that made them validators; 0 for those of the genesis.
     pub made: Height,
     /// The last position of the ordered log in that block.
@@ -49,7 +49,7 @@ pub struct Era {
 #[derive(Debug)]
 pub struct History {
     /// Oldest first; at least one.
-    eras: Vec<Era>,
+    epochs: Vec<Epoch>,
     tip: RwLock<FederationTip>,
     steps: RwLock<Steps>,
     /// Copies of the steps: a damaged or absent block is fetched from a peer, and who the peers are
@@ -57,7 +57,7 @@ pub struct History {
     copies: Option<Copies>,
     /// The blocks with which the chain continued after the loss of a quorum.
     recoveries: Vec<Height>,
-    /// The proof of each era after the first.
+    /// The proof of each epoch after the first.
     changes: Vec<SetChange>,
     /// The trust file of this validator, if it has one.
     trust: Option<Arc<Trust>>,
@@ -75,10 +75,10 @@ impl History {
         let tip = FederationTip::founded(genesis);
         let set = Arc::clone(tip.set());
         let (made, order_to) = (Height(0), Position(0));
-        let eras = vec![Era { made, order_to, set, elections: Vec::new() }];
+        let epochs = vec![Epoch { made, order_to, set, elections: Vec::new() }];
         let (tip, steps) = (RwLock::new(tip), RwLock::default());
         Self {
-            eras,
+            epochs,
             tip,
             steps,
             copies: None,
@@ -198,10 +198,10 @@ impl History {
             self.recoveries.push(height);
         }
         if is_recovery(&block.header) || !tip.record().has_members_of(self.tip.get_mut().record()) {
-            self.changes.push(SetChange::of(block, &self.era().set, tip.record()));
+            self.changes.push(SetChange::of(block, &self.epoch().set, tip.record()));
             let elections = self.tip.get_mut().record().concluded(height, &parsed);
             let set = Arc::clone(tip.set());
-            self.eras.push(Era { made: height, order_to, set, elections });
+            self.epochs.push(Epoch { made: height, order_to, set, elections });
         }
         let replaced = self.steps.get_mut().add(&block.header, self.tip.get_mut(), &tip);
         *self.tip.get_mut() = tip;
@@ -249,11 +249,11 @@ impl History {
     }
 
     fn fork(&self) -> Self {
-        let (eras, tip) = (self.eras.clone(), RwLock::new(self.tip()));
+        let (epochs, tip) = (self.epochs.clone(), RwLock::new(self.tip()));
         let steps = RwLock::new(self.steps.read().clone());
         let (copies, recoveries) = (self.copies.clone(), self.recoveries.clone());
         let (changes, trust) = (self.changes.clone(), self.trust.clone());
-        Self { eras, tip, steps, copies, recoveries, changes, trust }
+        Self { epochs, tip, steps, copies, recoveries, changes, trust }
     }
 
     /// Keeps a copy of the stored block that led from the tip to the federation `after`.
@@ -338,8 +338,8 @@ impl History {
 
     /// The validators that vote on the block at a height.
     pub fn at(&self, height: Height) -> &Arc<ValidatorSet> {
-        let era = self.eras.iter().rev().find(|era| era.made < height);
-        &era.unwrap_or(&self.eras[0]).set
+        let epoch = self.epochs.iter().rev().find(|epoch| epoch.made < height);
+        &epoch.unwrap_or(&self.epochs[0]).set
     }
 
     /// The protocol of the next block.
@@ -352,16 +352,16 @@ impl History {
         self.tip.read().rules()
     }
 
-    /// The era of the next block.
-    pub fn era(&self) -> &Era {
-        self.eras.last().expect("there is at least one")
+    /// The epoch of the next block.
+    pub fn epoch(&self) -> &Epoch {
+        self.epochs.last().expect("there is at least one")
     }
 
     /// The elections that changed the validators, the newest first, each with the height of its last
     /// vote.
     pub fn concluded(&self) -> impl Iterator<Item = (Height, &Election)> {
-        let eras = self.eras.iter().rev();
-        eras.flat_map(|era| era.elections.iter().rev().map(|election| (era.made, election)))
+        let epochs = self.epochs.iter().rev();
+        epochs.flat_map(|epoch| epoch.elections.iter().rev().map(|election| (epoch.made, election)))
     }
 
     /// The blocks with which the chain continued after the loss of a quorum.

@@ -58,12 +58,12 @@ pub struct MempoolLimits {
     pub bytes: usize,
     /// After this time without a decision a transaction is removed and its outcome is
     /// [`SubmitOutcome::Unknown`]. Its id can be queried later.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 impl Default for MempoolLimits {
     fn default() -> Self {
-        Self { transactions: 50_000, bytes: 64 << 20, patience: Duration::from_secs(120) }
+        Self { transactions: 50_000, bytes: 64 << 20, timeout: Duration::from_secs(120) }
     }
 }
 
@@ -153,7 +153,7 @@ impl Mempool {
             metrics,
         });
         tokio::spawn(Self::flush(Arc::clone(&mempool)));
-        tokio::spawn(Self::expire(Arc::clone(&mempool), limits.patience));
+        tokio::spawn(Self::expire(Arc::clone(&mempool), limits.timeout));
         mempool
     }
 
@@ -383,9 +383,9 @@ impl Mempool {
         drop(permit);
     }
 
-    /// Removes transactions that have been pending for longer than `patience`.
-    async fn expire(self: Arc<Self>, patience: Duration) {
-        let pause = (patience / 8).clamp(Duration::from_millis(5), Duration::from_secs(1));
+    /// Removes transactions that have been pending for longer than `timeout`.
+    async fn expire(self: Arc<Self>, timeout: Duration) {
+        let pause = (timeout / 8).clamp(Duration::from_millis(5), Duration::from_secs(1));
         let mut stopping = self.stopping.subscribe();
         while !*stopping.borrow() {
             tokio::select! {

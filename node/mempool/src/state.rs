@@ -409,7 +409,7 @@ impl MempoolState {
     pub(super) fn expire(&mut self, now: Instant) {
         while let Some((since, entry_id)) = self.by_age.front().copied() {
             let is_current = self.is_current(&entry_id);
-            if is_current && now.saturating_duration_since(since) < self.limits.patience {
+            if is_current && now.saturating_duration_since(since) < self.limits.timeout {
                 break;
             }
             if is_current {

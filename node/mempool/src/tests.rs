@@ -405,7 +405,7 @@ async fn transactions_are_accepted_all_or_none() {
 
 #[tokio::test]
 async fn the_outcome_is_unknown_after_the_time_limit() {
-    let limits = MempoolLimits { patience: Duration::from_millis(20), ..MempoolLimits::default() };
+    let limits = MempoolLimits { timeout: Duration::from_millis(20), ..MempoolLimits::default() };
     let mempool = limited(&Log::closed(), limits);
     let outcome = mempool.submit(one("a"), None).unwrap();
     assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));

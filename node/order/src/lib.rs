@@ -161,7 +161,7 @@ pub trait Order: Send + Sync + 'static {
     /// The leader, given the reachable validators. It uses local information only.
     fn lead(&self, reachable: &[Peer]) -> Lead;
 
-    /// The number of elections as far as this validator knows: the term of Raft, or the epoch of
+    /// The number of elections as far as this validator knows: the term of Raft, or that of
     /// the lease in TiKV. 0 without elections.
     fn term(&self) -> u64 {
         0

@@ -24,7 +24,7 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | hint | Reads from TiKV. With a higher epoch, the writer seems to be alive, and slots are read later. |
+//! | hint | Reads from TiKV. With a higher term, the writer seems to be alive, and slots are read later. |
 //! | slot | None, unless it is the writer: that can show members different slots, which delays blocks. |
 //! | batch | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
 //! | answer to a batch | A false position or writer delays a batch. The mempool appends what blocks lack again. |
@@ -162,7 +162,7 @@ const TUNING: Tuning = Tuning {
 /// The last hint about the end of the log.
 #[derive(Clone, Copy, Debug, Default)]
 struct Hint {
-    epoch: u64,
+    term: u64,
     end: u64,
     at: Option<Instant>,
 }
@@ -171,7 +171,7 @@ struct Hint {
 #[derive(Clone, Copy, Debug, Default)]
 struct WriterInfo {
     holder: Option<Peer>,
-    epoch: u64,
+    term: u64,
     leading: bool,
 }
 
@@ -199,8 +199,8 @@ impl Inner {
     }
 
     /// Records the writer.
-    fn set_writer(&self, holder: Option<Peer>, epoch: u64, leading: bool) {
-        *self.known.lock() = WriterInfo { holder, epoch, leading };
+    fn set_writer(&self, holder: Option<Peer>, term: u64, leading: bool) {
+        *self.known.lock() = WriterInfo { holder, term, leading };
     }
 
     /// Records the result of a call, and logs changes between success and failure.
@@ -235,9 +235,9 @@ impl Inner {
     }
 
     /// Sends the end of the log to the other validators.
-    fn broadcast_hint(&self, epoch: u64) {
+    fn broadcast_hint(&self, term: u64) {
         let mut writer = Writer::tagged(self.chain().as_bytes());
-        writer.u8(HINT).u64(epoch).u64(self.view.end().borrow().0);
+        writer.u8(HINT).u64(term).u64(self.view.end().borrow().0);
         self.forwarder.transport.send_to_all(Bytes::from(writer.finish()));
     }
 
@@ -352,7 +352,7 @@ impl Order for Tikv {
     }
 
     fn term(&self) -> u64 {
-        self.inner.known.lock().epoch
+        self.inner.known.lock().term
     }
 
     fn describe(&self) -> String {
@@ -364,7 +364,7 @@ impl Order for Tikv {
         };
         let end = *self.inner.view.end().borrow();
         let line =
-            format!("tikv {role}, writer {holder}, epoch {}, last position {end}", known.epoch);
+            format!("tikv {role}, writer {holder}, epoch {}, last position {end}", known.term);
         match self.inner.problem() {
             None => line,
             Some(problem) => format!("{line}; {problem}"),
@@ -400,12 +400,12 @@ impl Receiver {
         let malformed = reader.malformed();
         match reader.u8()? {
             HINT => {
-                let (epoch, end) = (reader.u64()?, reader.u64()?);
+                let (term, end) = (reader.u64()?, reader.u64()?);
                 reader.finish()?;
-                if epoch > NUMBER_MAX || end > NUMBER_MAX {
+                if term > NUMBER_MAX || end > NUMBER_MAX {
                     return Err(malformed.into());
                 }
-                Ok(Hint { epoch, end, at: Some(Instant::now()) })
+                Ok(Hint { term, end, at: Some(Instant::now()) })
             }
             SLOT => {
                 let (first, value) = (reader.u64()?, reader.bytes(SLOT_BYTES_MAX)?);
@@ -416,19 +416,19 @@ impl Receiver {
         }
     }
 
-    /// Adds a slot that was received from the writer, if it is the next one of its epoch. The first
-    /// slot of an epoch is always read from TiKV, which proves that the writer held the lease. A
+    /// Adds a slot that was received from the writer, if it is the next one of its term. The first
+    /// slot of a term is always read from TiKV, which proves that the writer held the lease. A
     /// malicious writer gains nothing: validators vote on the content of blocks, and the next
     /// writer continues at the end of the log in TiKV.
     fn receive_slot(&self, from: Peer, slot: Slot) -> Hint {
         let Inner { known, view, .. } = &*self.0;
-        let (epoch, end) = (slot.epoch, slot.last());
+        let (term, end) = (slot.term, slot.last());
         let known = *known.lock();
         let by_the_writer = known.holder == Some(from) && slot.writer == from && !known.leading;
-        if by_the_writer && known.epoch == epoch && view.epoch() == epoch {
+        if by_the_writer && known.term == term && view.term() == term {
             view.take(slot);
         }
-        Hint { epoch, end, at: Some(Instant::now()) }
+        Hint { term, end, at: Some(Instant::now()) }
     }
 
     fn batch(&self, request: &Bytes) -> Result<Bytes, DecodeError> {
@@ -452,8 +452,8 @@ impl Service for Receiver {
         match self.receive(from, &message) {
             Ok(hint) => {
                 let known = *self.0.known.lock();
-                // Only the writer knows the end. A new one first sends a higher epoch.
-                if known.holder != Some(from) && hint.epoch <= known.epoch {
+                // Only the writer knows the end. A new one first sends a higher term.
+                if known.holder != Some(from) && hint.term <= known.term {
                     return;
                 }
                 *self.0.hint.lock() = hint;

@@ -3,7 +3,7 @@
 //! blocks there.
 //!
 //! A validator without a connection is asked by an inquiry, because a replacement of this validator may
-//! have the connection. A liar gains at most 64 requests for each comparison, and one warning in an era.
+//! have the connection. A liar gains at most 64 requests for each comparison, and one warning in an epoch.
 
 use std::{
     path::PathBuf,
@@ -45,7 +45,7 @@ pub(super) struct BranchCheck {
 impl BranchCheck {
     /// Sets `found` when this validator must stop.
     pub(super) async fn run(self, found: Arc<OnceLock<Failure>>) {
-        let validators = (0..).zip(self.history.era().set.validators()).map(|(peer, _)| peer);
+        let validators = (0..).zip(self.history.epoch().set.validators()).map(|(peer, _)| peer);
         let others = validators.filter(|peer| *peer != self.me);
         let mut watched: FuturesUnordered<_> = others.map(|peer| self.watch(peer)).collect();
         if let Some((why, evidence)) = watched.next().await {
@@ -67,7 +67,7 @@ impl BranchCheck {
             let Some(last) = self.certified(peer, tip).await else { continue };
             pause = COMPARE_EVERY;
             let Some((own, other)) = self.first_difference(peer, last).await else { continue };
-            let (then, now) = (self.history.at(own.height), &self.history.era().set);
+            let (then, now) = (self.history.at(own.height), &self.history.epoch().set);
             let Some(fork) = Fork::between(&own, &other, then, now) else { continue };
             if let Some(why) = fork.reason_to_stop(&own, &other.header) {
                 return (why, other);
@@ -124,7 +124,7 @@ impl BranchCheck {
             // Earlier programs send whole blocks only.
             Err(AskError::Declined { .. }) => {
                 let height = at_most.min(self.reports.height_of(peer)?);
-                let set = Arc::clone(&self.history.era().set);
+                let set = Arc::clone(&self.history.epoch().set);
                 ask_blocks(&self.mesh, set, height, peer).await.first().map(CertifiedHeader::of)
             }
             Err(AskError::Disconnected(_) | AskError::Silent(_)) => {

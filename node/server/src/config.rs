@@ -273,6 +273,8 @@ struct WrittenListen {
 struct WrittenMempool {
     transactions: Option<usize>,
     bytes: Option<usize>,
+    timeout_s: Option<u64>,
+    /// The name of `timeout_s` in earlier versions.
     patience_s: Option<u64>,
 }
 
@@ -395,7 +397,7 @@ impl WrittenListen {
 
 impl WrittenMempool {
     fn checked(self) -> Result<MempoolLimits, String> {
-        let Self { transactions, bytes, patience_s } = self;
+        let Self { transactions, bytes, timeout_s, patience_s } = self;
         let usual = MempoolLimits::default();
         let transactions = transactions.unwrap_or(usual.transactions);
         let bytes = bytes.unwrap_or(usual.bytes);
@@ -410,14 +412,22 @@ impl WrittenMempool {
                 "mempool.bytes: {bytes} is less than one transaction: it must be at least {least}"
             ));
         }
-        let patience = match patience_s {
-            None => usual.patience,
+        if let (Some(new), Some(old)) = (timeout_s, patience_s)
+            && new != old
+        {
+            return Err(format!(
+                "mempool.timeout_s is {new}, and its earlier name mempool.patience_s is {old}: remove one of them"
+            ));
+        }
+        let key = if timeout_s.is_some() { "timeout_s" } else { "patience_s" };
+        let timeout = match timeout_s.or(patience_s) {
+            None => usual.timeout,
             Some(seconds @ 1..=86_400) => Duration::from_secs(seconds),
             Some(other) => {
-                return Err(format!("mempool.patience_s: {other} must be from 1 to 86400"));
+                return Err(format!("mempool.{key}: {other} must be from 1 to 86400"));
             }
         };
-        Ok(MempoolLimits { transactions, bytes, patience })
+        Ok(MempoolLimits { transactions, bytes, timeout })
     }
 }
 
@@ -579,6 +589,14 @@ mod tests {
     }
 
     #[test]
+    fn the_timeout_of_the_mempool_has_two_names() {
+        for keys in ["timeout_s = 7", "patience_s = 7", "timeout_s = 7\npatience_s = 7"] {
+            let config = parse(&format!("{LEAST}[mempool]\n{keys}\n")).unwrap();
+            assert_eq!(config.mempool.timeout, Duration::from_secs(7), "{keys}");
+        }
+    }
+
+    #[test]
     fn flags_take_precedence_over_the_file() {
         let text = format!(
             "{LEAST}order = 'memory'\nlog = 'warn'\nlog_format = 'json'\ncreate_keys = true\n[listen]\napi = '0.0.0.0:80'\n[peers]\nbob = 'bob.example:9987'\n[intake]\ntransactions = 5\npatience_s = 7\n[api]\nadvertised_streams_url = 'wss://a.example/b'\n"
@@ -588,7 +606,7 @@ mod tests {
         assert_eq!(config.peers["bob"], "bob.example:9987");
         assert_eq!(config.mempool.transactions, 5);
         assert_eq!(config.api.advertised_streams_url.as_deref(), Some("wss://a.example/b"));
-        assert_eq!(config.mempool.patience, Duration::from_secs(7));
+        assert_eq!(config.mempool.timeout, Duration::from_secs(7));
         assert_eq!((config.order, config.log.as_str()), (OrderKind::Memory, "warn"));
         assert_eq!((config.log_format, config.create_keys), (LogFormat::Json, true));
         let overrides = Overrides {
@@ -711,7 +729,9 @@ mod tests {
             ("create_keys = 'yes'",                  "boolean",             "a text, not a truth"),
             ("[mempool]\ntransactions = 0",          "mempool.transactions", "nothing fits"),
             ("[intake]\nbytes = 10",                 "mempool.bytes",       "not one fits"),
-            ("[intake]\npatience_s = 0",             "mempool.patience_s",  "no patience"),
+            ("[intake]\npatience_s = 0",             "mempool.patience_s",  "no time to wait"),
+            ("[mempool]\ntimeout_s = 86401",         "mempool.timeout_s",   "more than a day"),
+            ("[mempool]\ntimeout_s = 7\npatience_s = 8", "mempool.timeout_s is 7, and its earlier name mempool.patience_s is 8", "two values"),
             ("[api]\nadvertised_streams_url = 'http://a'", "api.advertised_streams_url", "no WebSocket"),
             ("[api]\nadvertised_streams_url = 'ws:///a'",  "api.advertised_streams_url", "no host"),
             ("[api]\nadvertised_streams_url = 'ws://a b'", "api.advertised_streams_url", "a blank"),

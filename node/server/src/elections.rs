@@ -31,12 +31,12 @@ use cairn_mempool::Mempool;
 use cairn_query::Query;
 
 /// A new validator that is fewer blocks behind has them within a second.
-const LEVEL_WITHIN_BLOCKS: u64 = 100;
+const CAUGHT_UP_WITHIN_BLOCKS: u64 = 100;
 
 /// How many comparisons later a proposal that has not concluded does not hold up others any more.
 const DECIDED_WITHIN: i32 = 20;
 
-/// Votes and proposes for one member, as long as an era lasts.
+/// Votes and proposes for one member, as long as an epoch lasts.
 pub(super) struct Elections {
     pub(super) desired: PathBuf,
     /// Whether it votes; otherwise it only proposes.
@@ -196,12 +196,15 @@ impl Elections {
     fn is_here(&self, change: &Member, record: &Federation) -> bool {
         let name = &change.validator.name;
         let Height(tip) = self.query.height();
-        let is_level = |peer: Peer| {
+        let is_caught_up = |peer: Peer| {
             self.mesh.name(peer) == *name
-                && self.reports.height_of(peer).is_some_and(|it| it.0 + LEVEL_WITHIN_BLOCKS >= tip)
+                && self
+                    .reports
+                    .height_of(peer)
+                    .is_some_and(|it| it.0 + CAUGHT_UP_WITHIN_BLOCKS >= tip)
         };
         record.members().any(|it| it.validator.name == *name)
-            || self.mesh.connected().into_iter().any(is_level)
+            || self.mesh.connected().into_iter().any(is_caught_up)
     }
 
     fn check_quorum(&self, change: &Member, record: &Federation) -> Result<(), String> {

@@ -105,7 +105,7 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     let store = &opened.store;
     store.scrub()?;
     let (height, damaged) = (store.tip().0.height, store.damaged());
-    if opened.history.era().set.validators().len() == 1 && !damaged.is_empty() {
+    if opened.history.epoch().set.validators().len() == 1 && !damaged.is_empty() {
         let blocks: Vec<_> = damaged.iter().take(10).map(ToString::to_string).collect();
         let why = format!(
             "blocks {} are damaged, and no other validator has them: put the files back from a backup",

@@ -9,7 +9,7 @@ use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::{journal, shell::Fatal};
 
 /// The failure to make a directory.
-pub(super) fn unmade(path: &Path, error: std::io::Error) -> Failure {
+pub(super) fn create_dir_failure(path: &Path, error: std::io::Error) -> Failure {
     let code = ExitCode::DataDirectory.or_full(&error);
     Failure::new(code, format!("{} cannot be made: {}", path.display(), advise(error)))
 }

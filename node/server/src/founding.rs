@@ -25,8 +25,8 @@ use tokio::{
 
 use super::{
     HttpServices,
-    failures::unmade,
-    listeners::{listen, twin_of},
+    failures::create_dir_failure,
+    listeners::{clone_listener, listen},
     read_genesis, store_failure,
 };
 use crate::config::Config;
@@ -148,7 +148,7 @@ pub(super) fn is_due(config: &Config) -> Result<bool, Failure> {
 /// Makes the keys, shows them, waits. Nothing when the validator was told to end meanwhile.
 pub(super) async fn wait(config: &Config) -> Result<Option<FoundedNode>, Failure> {
     // Durably: the keys in it must not go with its name.
-    keys::make_directory(&config.data).map_err(|error| unmade(&config.data, error))?;
+    keys::make_directory(&config.data).map_err(|error| create_dir_failure(&config.data, error))?;
     let _directory = Directory::hold(&config.data).map_err(store_failure)?;
     // Before the keys: a busy port must change no file.
     let admin = listen(config.listen.admin, "admin")?;
@@ -177,9 +177,9 @@ pub(super) async fn wait(config: &Config) -> Result<Option<FoundedNode>, Failure
         recovery: None,
     }
     .router();
-    let twin = twin_of(&admin)?;
+    let clone = clone_listener(&admin)?;
     let (answering, stop) = watch::channel(false);
-    let server = tokio::spawn(serve(twin, router, http.admin.clone(), stop));
+    let server = tokio::spawn(serve(clone, router, http.admin.clone(), stop));
 
     tokio::select! {
         found = until_whole(&config.genesis, &status) => found?,
@@ -299,7 +299,8 @@ pub(super) fn genesis(config: &Config) -> Result<Genesis, Failure> {
 /// follow.
 pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
     if is_new(config, genesis) {
-        keys::make_directory(&config.data).map_err(|error| unmade(&config.data, error))?;
+        keys::make_directory(&config.data)
+            .map_err(|error| create_dir_failure(&config.data, error))?;
         let _directory = Directory::hold(&config.data).map_err(store_failure)?;
         return make_keys(config).map(drop);
     }
@@ -383,7 +384,7 @@ fn follow(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
         chain = %genesis.chain(),
         "the volume is empty and the chain is founded: the consensus key is lost, and this validator follows"
     );
-    keys::make_directory(&config.data).map_err(|error| unmade(&config.data, error))?;
+    keys::make_directory(&config.data).map_err(|error| create_dir_failure(&config.data, error))?;
     let mark = config.data.join(FOLLOWER);
     replace(&mark, |file| file.write_all(FOLLOWER_TEXT)).map_err(store_failure)
 }

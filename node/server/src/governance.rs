@@ -16,10 +16,10 @@ use cairn_mempool::Mempool;
 /// The interval between two attempts.
 const ATTEMPT_EVERY: Duration = Duration::from_secs(1);
 
-/// Why the desired members or the desired protocol cannot be reached, for the status. It outlives an era.
+/// Why the desired members or the desired protocol cannot be reached, for the status. It outlives an epoch.
 pub(super) type ElectionProblem = Arc<Mutex<Option<String>>>;
 
-/// Runs as long as an era lasts. An upgrade waits for all validators, so elections go on beside it.
+/// Runs as long as an epoch lasts. An upgrade waits for all validators, so elections go on beside it.
 pub(super) async fn run(
     elections: Option<Elections>,
     upgrader: Option<Upgrader>,

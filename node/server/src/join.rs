@@ -1,14 +1,14 @@
 //! Joins a large ledger from a snapshot, instead of executing all of its blocks.
 //!
-//! 1. At the beginning of an era the validator compares its ledger with those of its peers. If
-//!    theirs are much larger, the era ends.
+//! 1. At the beginning of an epoch the validator compares its ledger with those of its peers. If
+//!    theirs are much larger, the epoch ends.
 //! 2. It verifies the blocks that changed the federation, and connects to the current validators.
 //! 3. It picks a recent certified block. Its `state_root` proves the unspent outputs after the
 //!    block before it. With a trust file, changes and block must pass through its checkpoint.
-//! 4. It fetches that snapshot ([`sources`]) and installs it. The next era begins at its height, and
+//! 4. It fetches that snapshot ([`sources`]) and installs it. The next epoch begins at its height, and
 //!    fetches the earlier blocks in the background.
 //!
-//! If a step fails, the next era fetches and executes all blocks.
+//! If a step fails, the next epoch fetches and executes all blocks.
 
 mod sources;
 
@@ -42,10 +42,10 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use self::sources::{Ask, PATIENCE, Sources, has_a_correct_one};
+use self::sources::{Ask, STEP_TIMEOUT, Sources, has_a_correct_one};
 use super::{
-    era::{EraOpener, Peers},
-    listeners::twin_of,
+    epoch::{EpochOpener, Peers},
+    listeners::clone_listener,
     store_failure, trust,
 };
 use cairn_base::exit::Failure;
@@ -81,7 +81,7 @@ enum NotJoined {
 pub(super) struct JoinAttempts {
     /// The chain has waited in vain for enough offers.
     has_waited: AtomicBool,
-    /// A snapshot was looked for between two eras.
+    /// A snapshot was looked for between two epochs.
     has_joined: AtomicBool,
 }
 
@@ -91,7 +91,7 @@ struct KnownValidators {
     mesh: Arc<Mesh>,
 }
 
-impl EraOpener {
+impl EpochOpener {
     /// Starts the task that sets `wanted` if a snapshot is worthwhile. The chain fetches no blocks
     /// while that is likely. There is no task if this validator takes no snapshot.
     pub(super) fn compare_with_peers(
@@ -115,7 +115,7 @@ impl EraOpener {
         let compare = async move {
             if are_far_ahead(&mesh, &set, is_worthwhile, &may_fetch).await {
                 wanted.store(true, Ordering::Relaxed);
-                // The chain keeps waiting until its era ends.
+                // The chain keeps waiting until its epoch ends.
                 may_fetch.closed().await;
             } else if !*may_fetch.borrow() {
                 attempts.has_waited.store(true, Ordering::Relaxed);
@@ -125,7 +125,7 @@ impl EraOpener {
         Some(tokio::spawn(compare).abort_handle())
     }
 
-    /// Fetches and installs a snapshot, between two eras. Returns the history for the next one.
+    /// Fetches and installs a snapshot, between two epochs. Returns the history for the next one.
     pub(super) async fn join(&self) -> Result<Arc<History>, Failure> {
         self.join_attempts.has_joined.store(true, Ordering::Relaxed);
         self.report_joining("looks for one");
@@ -156,7 +156,9 @@ impl EraOpener {
         let (last, next) = loop {
             match self.choose_block(known).await {
                 Ok(found) => break found,
-                Err(NotJoined::Yet(_)) if watch.elapsed() < PATIENCE => sleep(RETRY_AFTER).await,
+                Err(NotJoined::Yet(_)) if watch.elapsed() < STEP_TIMEOUT => {
+                    sleep(RETRY_AFTER).await
+                }
                 Err(not_joined) => return Err(not_joined),
             }
         };
@@ -168,7 +170,7 @@ impl EraOpener {
             let store = store.snapshots().expect("no other store asks for a snapshot");
             store.install(&last, next.state_root, &mut iter::from_fn(|| receiver.blocking_recv()))
         });
-        let sources = Sources::new(&*known.mesh, &known.history.era().set, height);
+        let sources = Sources::new(&*known.mesh, &known.history.epoch().set, height);
         let shards = stream::iter(0..=u8::MAX).map(|shard| sources.shard(shard));
         let (mut shards, mut fetched) = (shards.buffered(SHARDS_AT_ONCE).enumerate(), Ok(()));
         while let Some((done, chunks)) = shards.next().await {
@@ -206,20 +208,21 @@ impl EraOpener {
         };
         let offers = join_all(mesh.connected().into_iter().map(ask)).await;
         let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
-        let before = history.era().made;
+        let before = history.epoch().made;
         for (peer, offer) in &offers {
             if let Err(why) = follow_changes(mesh, history, *peer, offer.changed).await {
                 tracing::debug!(target: "cairn_node::node", why, peer = mesh.name(*peer), "a change of the federation was not taken");
             }
         }
-        if history.era().made != before {
+        if history.epoch().made != before {
             mesh.stop().await;
             *known = self.connect(Arc::clone(history)).map_err(NotJoined::Failed)?;
             return Err(NotJoined::Yet("the validators keep changing".to_owned()));
         }
         let having = |height| offers.iter().filter(move |it| it.1.height >= height).map(|it| *it.0);
         let heights = offers.values().map(|offer| offer.height);
-        let height = heights.filter(|it| has_a_correct_one(&history.era().set, having(*it))).max();
+        let height =
+            heights.filter(|it| has_a_correct_one(&history.epoch().set, having(*it))).max();
         let too_few = || NotJoined::Yet(TOO_FEW.to_owned());
         let height = height.filter(|it| *it >= history.tip().changed()).ok_or_else(too_few)?;
         if height <= self.store.tip().0.height.next() {
@@ -246,7 +249,7 @@ impl EraOpener {
     fn connect(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
         let peers = Peers::of(&self.config, &self.genesis, &history, &self.member_key)?;
         let mesh = self.connections(peers, &history);
-        mesh.start(twin_of(&self.listener)?);
+        mesh.start(clone_listener(&self.listener)?);
         Ok(KnownValidators { history, mesh })
     }
 
@@ -327,7 +330,7 @@ async fn next_change(mesh: &Mesh, history: &History, peer: Peer) -> Result<Histo
     let mut reader = Reader::new("change of the federation", &bytes);
     let elections = if skips { reader.bytes(bytes.len()) } else { Ok(&[][..]) };
     let elections = elections.map_err(|error| error.to_string())?;
-    let change = Block::decode(reader.rest(), history.era().set.founders());
+    let change = Block::decode(reader.rest(), history.epoch().set.founders());
     let change = change.map_err(|error| error.to_string())?;
     block_in_place(|| history.skip_to(&change, elections))
 }
@@ -358,7 +361,7 @@ async fn named_headers(mesh: &Mesh, history: &History, peer: Peer) -> Option<Vec
 }
 
 async fn certified(mesh: &Mesh, history: &History, peer: Peer, height: Height) -> Option<Block> {
-    let blocks = ask_blocks(mesh, Arc::clone(&history.era().set), height, peer).await;
+    let blocks = ask_blocks(mesh, Arc::clone(&history.epoch().set), height, peer).await;
     let is_right = |it: &Block| it.header.height == height && history.verify(it).is_ok();
     blocks.into_iter().next().filter(is_right)
 }

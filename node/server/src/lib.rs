@@ -33,7 +33,7 @@ mod branch_check;
 pub mod config;
 mod desired;
 mod elections;
-mod era;
+mod epoch;
 mod examination;
 mod failures;
 mod fork;
@@ -59,10 +59,10 @@ pub use cairn_history::History;
 pub use cairn_search::IndexProblem;
 pub use cairn_store::{Finding, Problem as StoreProblem};
 pub use elections::{RunningMembers, power_advice};
-use era::{Era, EraOpener, Peers};
+use epoch::{EpochOpener, EpochRuntime, Peers};
 pub use examination::{CannotStart, Examination, Examined, Problem, examine};
 pub use failures::store_failure;
-use failures::{fatal_failure, unmade};
+use failures::{create_dir_failure, fatal_failure};
 use founding::{FoundedNode, ShutdownSignal};
 use governance::ElectionProblem;
 use listeners::Listeners;
@@ -188,7 +188,8 @@ impl OpenedNode {
             }
         }
         let http = http.map_or_else(|| HttpServices::open(config), Ok)?;
-        std::fs::create_dir_all(&config.data).map_err(|error| unmade(&config.data, error))?;
+        std::fs::create_dir_all(&config.data)
+            .map_err(|error| create_dir_failure(&config.data, error))?;
         let wanted = config.order == OrderKind::Tikv || config.store == StoreKind::Tikv;
         let tikv = match config.tikv.as_ref().filter(|_| wanted) {
             Some(cluster) => Some(Tikv::open(cluster, genesis.chain(), &http.api.metrics)?),
@@ -309,8 +310,8 @@ fn find_me(genesis: &Genesis, config: &Config, member_key: &SigningKey) -> Resul
 
 /// A running validator.
 struct Running {
-    era: Era,
-    eras: EraOpener,
+    epoch: EpochRuntime,
+    epochs: EpochOpener,
     search: Arc<Search>,
     traces: Arc<Traces>,
     stop_serving: watch::Sender<bool>,
@@ -341,7 +342,7 @@ impl Running {
         let ledger = (Arc::clone(&query), Arc::clone(&store));
         let recovery =
             Arc::new(ChainRecovery::new(config.data.clone(), member, ledger, status.clone()));
-        let eras = EraOpener {
+        let epochs = EpochOpener {
             query,
             genesis: Arc::clone(&genesis),
             member_key,
@@ -360,31 +361,31 @@ impl Running {
             unconnected_because: watch::Sender::default(),
             config,
         };
-        let era = eras.begin(history, Some(signing)).await?;
-        let config = &eras.config;
+        let epoch = epochs.begin(history, Some(signing)).await?;
+        let config = &epochs.config;
         let admin = Admin {
             identity,
             genesis: Some(Arc::clone(&genesis)),
             status: status.clone(),
             metrics: Arc::clone(&metrics),
             mempool: Some(Arc::clone(&mempool)),
-            query: Some(Arc::clone(&eras.query)),
-            recovery: Some(Arc::clone(&eras.recovery) as Arc<dyn api::Recovery>),
+            query: Some(Arc::clone(&epochs.query)),
+            recovery: Some(Arc::clone(&epochs.recovery) as Arc<dyn api::Recovery>),
         };
-        let search = open_search(config, &eras.store, &metrics)?;
-        eras.store.scrub_every(config.scrub_every).map_err(store_failure)?;
+        let search = open_search(config, &epochs.store, &metrics)?;
+        epochs.store.scrub_every(config.scrub_every).map_err(store_failure)?;
         search.scrub_every(config.scrub_every).map_err(store_failure)?;
         if traces.are_on() {
             tokio::spawn(tell_what_is_searchable(Arc::clone(&search), Arc::clone(&traces)));
         }
         let api = Api::open(ApiParts {
-            query: Arc::clone(&eras.query),
+            query: Arc::clone(&epochs.query),
             search: Arc::clone(&search),
             mempool: Arc::clone(&mempool),
             metrics: Arc::clone(&metrics),
             traces: Arc::clone(&traces),
             status,
-            quorum_height: Arc::clone(&eras.quorum_height) as Arc<dyn api::QuorumHeight>,
+            quorum_height: Arc::clone(&epochs.quorum_height) as Arc<dyn api::QuorumHeight>,
             highest_stored_height,
             pages: &cairn_explorer::Explorer,
             settings: settings(config, http.access),
@@ -400,7 +401,7 @@ impl Running {
         }));
         tokio::spawn(volume::keep_measuring(config.data.clone(), Arc::clone(&metrics)));
         tokio::spawn(volume::keep_room(config.data.clone(), mempool, metrics));
-        if let Some(tikv) = &eras.tikv
+        if let Some(tikv) = &epochs.tikv
             && config.tikv.as_ref().is_some_and(|tikv| tikv.collect_garbage)
         {
             tokio::spawn(tikv.clone().collect_garbage());
@@ -409,55 +410,55 @@ impl Running {
             target: LOG_TARGET,
             validator = config.name,
             chain = %genesis.chain(),
-            height = eras.store.tip().0.height.0,
+            height = epochs.store.tip().0.height.0,
             api = %config.listen.api,
             "serving"
         );
-        Ok(Self { era, eras, search, traces, stop_serving, servers })
+        Ok(Self { epoch, epochs, search, traces, stop_serving, servers })
     }
 
     /// Waits for a reason to end, then ends in order.
     async fn run_until_shutdown(self, mut shutdown: ShutdownSignal) -> Result<(), Failure> {
-        let Self { mut era, eras, search, traces, stop_serving, servers } = self;
+        let Self { mut epoch, epochs, search, traces, stop_serving, servers } = self;
         let (reason, last) = loop {
-            if let Some(reason) = reason_to_end(&era, &mut shutdown).await {
-                break (reason, Some(era));
+            if let Some(reason) = reason_to_end(&epoch, &mut shutdown).await {
+                break (reason, Some(epoch));
             }
-            eras.mempool.set_order(None);
-            let wants_snapshot = era.wants_snapshot.load(Ordering::Relaxed);
-            let next = match era.end().await {
+            epochs.mempool.set_order(None);
+            let wants_snapshot = epoch.wants_snapshot.load(Ordering::Relaxed);
+            let next = match epoch.end().await {
                 Ok(_) if wants_snapshot => {
                     let joined = tokio::select! {
                         () = shutdown.requested() => break (Ok(()), None),
-                        joined = eras.join() => joined,
+                        joined = epochs.join() => joined,
                     };
                     match joined {
-                        Ok(history) => eras.begin(history, None).await,
+                        Ok(history) => epochs.begin(history, None).await,
                         Err(failure) => Err(failure),
                     }
                 }
-                Ok(End::ValidatorsChanged) => eras.next().await,
-                Ok(End::DuplicateGone) => eras.without_duplicate().await,
-                Ok(End::Stopped) => eras.again().await,
+                Ok(End::ValidatorsChanged) => epochs.next().await,
+                Ok(End::DuplicateGone) => epochs.without_duplicate().await,
+                Ok(End::Stopped) => epochs.again().await,
                 Err(fatal) => break (Err(fatal_failure(fatal)), None),
             };
             match next {
-                Ok(next) => era = next,
+                Ok(next) => epoch = next,
                 Err(failure) => break (Err(failure), None),
             }
         };
         stop_serving.send_replace(true);
-        eras.mempool.stop().await;
+        epochs.mempool.stop().await;
         for server in servers {
             let _ = tokio::time::timeout(Duration::from_secs(6), server).await;
         }
         let ended = match last {
-            Some(era) => era.end().await.map(|_| ()).map_err(fatal_failure),
+            Some(epoch) => epoch.end().await.map(|_| ()).map_err(fatal_failure),
             None => Ok(()),
         };
         tokio::task::block_in_place(|| {
             search.stop();
-            eras.store.stop();
+            epochs.store.stop();
             traces.stop();
         });
         let ended = reason.and(ended);
@@ -469,21 +470,24 @@ impl Running {
     }
 }
 
-/// Why the validator has to end; nothing when only the era has ended.
-async fn reason_to_end(era: &Era, shutdown: &mut ShutdownSignal) -> Option<Result<(), Failure>> {
+/// Why the validator has to end; nothing when only the epoch has ended.
+async fn reason_to_end(
+    epoch: &EpochRuntime,
+    shutdown: &mut ShutdownSignal,
+) -> Option<Result<(), Failure>> {
     let mut look = tokio::time::interval(LOOK);
     loop {
         tokio::select! {
             () = shutdown.requested() => return Some(Ok(())),
-            () = era.shell.ended() => return None,
+            () = epoch.shell.ended() => return None,
             _ = look.tick() => {
-                if let Some(failure) = era.fork.get() {
+                if let Some(failure) = epoch.fork.get() {
                     return Some(Err(failure.clone()));
                 }
-                if era.wants_snapshot.load(Ordering::Relaxed) {
+                if epoch.wants_snapshot.load(Ordering::Relaxed) {
                     return None;
                 }
-                match &*era.log_ended.borrow() {
+                match &*epoch.log_ended.borrow() {
                     None => {}
                     Some(LogEnd::Failed(failure)) => return Some(Err(failure.clone())),
                     Some(LogEnd::Damaged(why)) => {
@@ -539,7 +543,7 @@ fn settings(config: &Config, access: Arc<Access>) -> ApiSettings {
     }
 }
 
-/// The mempool gets its log when the first era begins.
+/// The mempool gets its log when the first epoch begins.
 fn open_mempool(config: &Config, store: &Arc<dyn Store>, metrics: &Arc<Metrics>) -> Arc<Mempool> {
     let store = Arc::clone(store);
     let lookup = move |id: &_| match store.locate(id) {

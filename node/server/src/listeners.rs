@@ -53,10 +53,10 @@ pub(super) fn listen(address: std::net::SocketAddr, what: &str) -> Result<TcpLis
 
 /// The same socket once more: who serves next takes over without a moment in which no process
 /// listens.
-pub(super) fn twin_of(listener: &TcpListener) -> Result<TcpListener, Failure> {
-    let twin = listener.as_fd().try_clone_to_owned();
-    let twin = twin.and_then(|twin| TcpListener::from_std(std::net::TcpListener::from(twin)));
-    twin.map_err(|error| Failure::general(format!("a port cannot be shared: {error}")))
+pub(super) fn clone_listener(listener: &TcpListener) -> Result<TcpListener, Failure> {
+    let clone = listener.as_fd().try_clone_to_owned();
+    let clone = clone.and_then(|clone| TcpListener::from_std(std::net::TcpListener::from(clone)));
+    clone.map_err(|error| Failure::general(format!("a port cannot be shared: {error}")))
 }
 
 /// A validator cannot reach another one.

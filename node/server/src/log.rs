@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 use super::{signing::Signing, tikv::Tikv};
 use crate::config::{Config, OrderKind};
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_history::{Era, History};
+use cairn_history::{Epoch, History};
 use cairn_telemetry::metrics::Metrics;
 
 /// What opening the log needs.
@@ -45,7 +45,7 @@ pub(super) type OpenedOrder = (Arc<dyn Order>, watch::Receiver<Option<LogEnd>>);
 
 /// The directory of the Raft log of the validators that vote now, and its chain.
 pub(super) fn raft_of(history: &History) -> (String, ChainId) {
-    let Era { made, set, .. } = history.era();
+    let Epoch { made, set, .. } = history.epoch();
     if *made == Height(0) {
         return ("raft".to_owned(), set.chain());
     }
@@ -60,7 +60,7 @@ impl LogOpener<'_> {
         signing: &Signing,
         tip: Position,
     ) -> Result<OpenedOrder, Failure> {
-        let set = &self.history.era().set;
+        let set = &self.history.epoch().set;
         let validators = set.validators().len();
         match self.config.order {
             OrderKind::Tikv => {
@@ -76,7 +76,7 @@ impl LogOpener<'_> {
             )),
             OrderKind::Memory => Ok((Arc::new(Memory::after(tip)), watch::channel(None).1)),
             OrderKind::Raft => {
-                let Era { made, order_to: before, .. } = *self.history.era();
+                let Epoch { made, order_to: before, .. } = *self.history.epoch();
                 let (name, chain) = raft_of(self.history);
                 if made == Height(0) {
                     let expected = tip > Position(0)
@@ -126,7 +126,7 @@ impl LogOpener<'_> {
             directory: self.config.data.join(directory),
             chain,
             me: self.me,
-            validators: u16::try_from(self.history.era().set.validators().len())
+            validators: u16::try_from(self.history.epoch().set.validators().len())
                 .expect("a chain has at most 128 validators"),
             member,
             expected,

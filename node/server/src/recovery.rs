@@ -41,8 +41,8 @@ use cairn_query::Query;
 /// How long validators that have started together take to check their signatures and elect a leader.
 const QUORUM_AFTER_START_WITHIN: Duration = Duration::from_secs(8);
 
-/// What a recovery needs of the running era.
-pub(super) struct RecoveryEra {
+/// What a recovery needs of the running epoch.
+pub(super) struct RecoveryEpoch {
     pub(super) chain: BlockInbox,
     pub(super) mesh: Arc<Mesh>,
     pub(super) set: Arc<ValidatorSet>,
@@ -55,7 +55,7 @@ pub(super) struct RecoveryEra {
     pub(super) highest_stored_height: Height,
 }
 
-impl RecoveryEra {
+impl RecoveryEpoch {
     fn own(&self) -> Result<&Validator, String> {
         let own = self.set.validators().get(usize::from(self.me));
         own.ok_or_else(|| "this node is no validator of the chain: ask one that is".to_owned())
@@ -68,7 +68,7 @@ pub(super) struct ChainRecovery {
     query: Arc<Query>,
     store: Arc<dyn Store>,
     status: watch::Receiver<NodeStatus>,
-    era: RwLock<Option<Arc<RecoveryEra>>>,
+    epoch: RwLock<Option<Arc<RecoveryEpoch>>>,
     promise: PromiseFile,
     /// The document that this validator would make now, while it approves one without its member; and
     /// the validators that do so too.
@@ -90,15 +90,15 @@ impl ChainRecovery {
         (query, store): (Arc<Query>, Arc<dyn Store>),
         status: watch::Receiver<NodeStatus>,
     ) -> Self {
-        let (era, expected, problem) = Default::default();
+        let (epoch, expected, problem) = Default::default();
         let promise = PromiseFile::open(&data);
-        Self { data, member, query, store, status, era, promise, expected, problem }
+        Self { data, member, query, store, status, epoch, promise, expected, problem }
     }
 
-    /// An era has begun. After a recovery, the transactions of the blocks that it discarded are
+    /// An epoch has begun. After a recovery, the transactions of the blocks that it discarded are
     /// submitted again.
-    pub(super) fn begin(&self, era: RecoveryEra, mempool: &Mempool) {
-        *self.era.write() = Some(Arc::new(era));
+    pub(super) fn begin(&self, epoch: RecoveryEpoch, mempool: &Mempool) {
+        *self.epoch.write() = Some(Arc::new(epoch));
         (*self.expected.lock(), *self.problem.lock()) = (None, None);
         let height = self.query.height();
         if self.query.history().recoveries().last() == Some(&height) {
@@ -127,8 +127,8 @@ impl ChainRecovery {
         problem.map(|why| format!("the automatic recovery waits: {why}")).or(signed)
     }
 
-    fn era(&self) -> Result<Arc<RecoveryEra>, String> {
-        self.era.read().clone().ok_or_else(|| "the validator is starting: try again".to_owned())
+    fn epoch(&self) -> Result<Arc<RecoveryEpoch>, String> {
+        self.epoch.read().clone().ok_or_else(|| "the validator is starting: try again".to_owned())
     }
 
     fn executor(&self) -> Executor {
@@ -150,9 +150,9 @@ impl ChainRecovery {
 
     /// What a document has to take into account of this validator.
     fn report(&self, without: &[String]) -> Result<Report, String> {
-        let (era, (tip, _)) = (self.era()?, self.store.tip());
+        let (epoch, (tip, _)) = (self.epoch()?, self.store.tip());
         let promised = self.promise.read(tip.height.next())?;
-        let mut precommitted = era.chain.precommitted().map_err(|error| error.to_string())?;
+        let mut precommitted = epoch.chain.precommitted().map_err(|error| error.to_string())?;
         precommitted.extend(&promised.precommitted);
         // A promise ends with the next block.
         let next = tip.height.next();
@@ -165,9 +165,9 @@ impl ChainRecovery {
             round: promised.round(),
             lock: promised.lock,
             precommitted,
-            can_sign: era.signs_from.is_some_and(|from| from <= needed),
-            is_retired: self.query.history().tip().record().is_retired(&era.consensus_key),
-            lost_blocks: era.highest_stored_height > tip.height,
+            can_sign: epoch.signs_from.is_some_and(|from| from <= needed),
+            is_retired: self.query.history().tip().record().is_retired(&epoch.consensus_key),
+            lost_blocks: epoch.highest_stored_height > tip.height,
             is_due: self.expected.lock().is_some(),
         })
     }
@@ -206,25 +206,25 @@ impl ChainRecovery {
 
     /// Promises not to vote, and approves.
     fn approve_here(&self, mut document: Document, by: Approver) -> Result<Document, String> {
-        let era = self.era()?;
+        let epoch = self.epoch()?;
         let terms = self.examine(&document)?;
         if !document.is_approved() {
             self.check_no_quorum(&terms.without)?;
         }
         if document.proven_round().is_none() {
-            self.check_own_key(&era, &document)?;
+            self.check_own_key(&epoch, &document)?;
         }
-        self.promise.approve(&document, by, &era.chain)?;
+        self.promise.approve(&document, by, &epoch.chain)?;
         document.approve(&self.member).map_err(|error| error.to_string())?;
         tracing::warn!(target: "cairn_node::node", height = document.height.next().0, "casts no vote at the height of a recovery");
         Ok(document)
     }
 
     /// Refuses a document that gives this validator a key which is not on its volume.
-    fn check_own_key(&self, era: &RecoveryEra, document: &Document) -> Result<(), String> {
-        let name = &era.own()?.name;
+    fn check_own_key(&self, epoch: &RecoveryEpoch, document: &Document) -> Result<(), String> {
+        let name = &epoch.own()?.name;
         let changes = document.changes().map_err(|error| error.to_string())?;
-        let here = [Some(era.consensus_key), spare_key::read(&self.data)];
+        let here = [Some(epoch.consensus_key), spare_key::read(&self.data)];
         match changes.iter().find(|(of, key)| of == name && !here.contains(&Some(*key))) {
             Some((_, key)) => Err(format!(
                 "the document gives {name} the consensus key {key}, which is not on this volume: make a new document"
@@ -235,12 +235,12 @@ impl ChainRecovery {
 
     /// Signs the certificate of a document that all have approved who are not left out.
     fn sign_here(&self, mut document: Document) -> Result<Document, String> {
-        let era = self.era()?;
+        let epoch = self.epoch()?;
         self.examine(&document)?;
         if !document.is_approved() || !document.awaited().is_empty() {
             return Err("not all validators have approved it".to_owned());
         }
-        self.promise.sign(&document, &era.chain)?;
+        self.promise.sign(&document, &epoch.chain)?;
         document.sign(&self.member).map_err(|error| error.to_string())?;
         Ok(document)
     }
@@ -249,12 +249,12 @@ impl ChainRecovery {
 #[async_trait::async_trait]
 impl Recovery for ChainRecovery {
     fn consensus_key(&self) -> Option<PublicKey> {
-        Some(self.era().ok()?.consensus_key)
+        Some(self.epoch().ok()?.consensus_key)
     }
 
     fn registration(&self) -> Option<Vec<u8>> {
-        let era = self.era().ok()?;
-        let (known, key) = (era.own().ok()?, era.consensus_key);
+        let epoch = self.epoch().ok()?;
+        let (known, key) = (epoch.own().ok()?, epoch.consensus_key);
         let is_new =
             known.consensus_key != key && !self.query.history().tip().record().is_retired(&key);
         is_new.then(|| self.register(&key)).flatten()

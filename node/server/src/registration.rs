@@ -47,7 +47,7 @@ pub(super) struct Registration {
 }
 
 impl Registration {
-    /// Runs until the era ends: then the chain knows the key.
+    /// Runs until the epoch ends: then the chain knows the key.
     pub(super) async fn run(self) {
         let lacks_key = self.not_voting_because.borrow().clone().unwrap_or_default();
         let (mut since, mut was_clear) = (Stopwatch::start(), false);
@@ -74,7 +74,7 @@ impl Registration {
     }
 
     fn obstacle(&self) -> Option<&'static str> {
-        if is_more_than_a_third(&self.history.era().set, self.mesh.refusals().into_keys()) {
+        if is_more_than_a_third(&self.history.epoch().set, self.mesh.refusals().into_keys()) {
             Some("waits while its peers are connected to another process of this validator")
         } else if !self.status.borrow().quorum {
             Some("waits for a quorum; without one, only a recovery registers the key")

@@ -63,11 +63,11 @@ pub(super) fn set_aside_replaced_key(data: &Path, record: &Federation) -> Result
 
 /// Sets an unused consensus key aside if another member has registered it, so that this one cannot.
 fn set_aside_taken_key(data: &Path, history: &History, me: Peer) -> Result<(), Failure> {
-    let (path, era) = (data.join("consensus.key"), history.era());
-    if era.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
+    let (path, epoch) = (data.join("consensus.key"), history.epoch());
+    if epoch.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
         return Ok(());
     }
-    if era.set.index_of(&keys::read(&path)?.public()).is_none_or(|holder| holder == me) {
+    if epoch.set.index_of(&keys::read(&path)?.public()).is_none_or(|holder| holder == me) {
         return Ok(());
     }
     tracing::warn!(target: "cairn_node::node", "another validator has registered the unused consensus key of this one: makes a new one");
@@ -107,7 +107,7 @@ pub(super) fn open_signing(
     me: Peer,
     tip: Height,
 ) -> Result<Signing, Failure> {
-    let (path, set) = (data.join("consensus.key"), &history.era().set);
+    let (path, set) = (data.join("consensus.key"), &history.epoch().set);
     set_aside_taken_key(data, history, me)?;
     if !path.exists() {
         keys::write_new(&path, &keys::generate())?;

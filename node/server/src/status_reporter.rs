@@ -25,7 +25,7 @@ use cairn_mempool::{AdmissionMode, Mempool};
 use cairn_mesh::{Mesh, Peer};
 use cairn_order::{Lead, Order};
 use cairn_store::{DamageCounts, Store};
-use cairn_telemetry::metrics::{Metrics, bring_up, value_of};
+use cairn_telemetry::metrics::{Metrics, advance_to, value_of};
 
 /// The target of its log lines, as filters and collectors know it from the first release.
 const TARGET: &str = "cairn_node::node::telling";
@@ -184,16 +184,16 @@ impl StatusReporter {
         metrics.pending_transactions.set(value_of(self.mempool.waiting()));
         metrics.pending_bytes.set(value_of(self.mempool.waiting_bytes()));
         let DamageCounts { blocks, damaged, repaired, read_ms } = self.store.damage_counts();
-        bring_up(&metrics.store_scrubbed, blocks);
+        advance_to(&metrics.store_scrubbed, blocks);
         // The search index is built again by itself.
         let search = metrics.search_repairs.get();
-        bring_up(&metrics.store_damaged, damaged + search);
-        bring_up(&metrics.store_repaired, repaired + search);
+        advance_to(&metrics.store_damaged, damaged + search);
+        advance_to(&metrics.store_repaired, repaired + search);
         metrics.store_read.set(value_of(read_ms.unwrap_or(0) / 1000));
         let mesh = self.mesh.counters();
-        bring_up(&metrics.mesh_connects, mesh.connects);
-        bring_up(&metrics.mesh_sent_bytes, mesh.bytes_sent);
-        bring_up(&metrics.mesh_received_bytes, mesh.bytes_received);
+        advance_to(&metrics.mesh_connects, mesh.connects);
+        advance_to(&metrics.mesh_sent_bytes, mesh.bytes_sent);
+        advance_to(&metrics.mesh_received_bytes, mesh.bytes_received);
         metrics.mesh_queue_bytes.set(value_of(self.mesh.queued_bytes()));
         for (reason, all) in [
             ("queue_full", mesh.dropped),
@@ -201,7 +201,7 @@ impl StatusReporter {
             ("overloaded", mesh.overloaded),
             ("unauthenticated", mesh.unauthenticated),
         ] {
-            bring_up(&metrics.frames_dropped.with_label_values(&[reason]), all);
+            advance_to(&metrics.frames_dropped.with_label_values(&[reason]), all);
         }
     }
 

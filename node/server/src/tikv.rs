@@ -27,7 +27,7 @@ const LOG_TARGET: &str = "cairn_node::node::tikv";
 
 /// How long a starting node waits for a cluster that does not answer, before it ends and leaves
 /// it to whoever starts it to try again. After a restart of PD, stores report only once a minute.
-const PATIENCE: Duration = Duration::from_secs(200);
+const START_TIMEOUT: Duration = Duration::from_secs(200);
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(500);
 /// How often old versions are looked after, by one validator for all.
@@ -68,7 +68,7 @@ impl Tikv {
             match claimed {
                 Ok(space) => return Ok(Self { space }),
                 Err(ClaimError::Call(CallError::Unreachable(why)))
-                    if started.elapsed() < PATIENCE =>
+                    if started.elapsed() < START_TIMEOUT =>
                 {
                     if !std::mem::replace(&mut said, true) {
                         tracing::warn!(
@@ -101,7 +101,7 @@ impl Tikv {
                 findings,
             ) {
                 Ok(store) => return Ok(Arc::new(store)),
-                Err(StoreError::Unreachable(why)) if started.elapsed() < PATIENCE => {
+                Err(StoreError::Unreachable(why)) if started.elapsed() < START_TIMEOUT => {
                     if !std::mem::replace(&mut said, true) {
                         tracing::warn!(target: LOG_TARGET, why, "waits for TiKV");
                     }

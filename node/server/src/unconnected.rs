@@ -45,13 +45,13 @@ pub(super) struct UnconnectedCatchUp {
     pub(super) configured: Vec<String>,
     /// Whether this process has the consensus key that its blocks name.
     pub(super) has_registered_key: bool,
-    /// Why it is not ready. It outlives the era.
+    /// Why it is not ready. It outlives the epoch.
     pub(super) not_ready_because: watch::Sender<Option<&'static str>>,
 }
 
 impl UnconnectedCatchUp {
     pub(super) async fn run(self) {
-        // Each fetched change of the validators begins an era.
+        // Each fetched change of the validators begins an epoch.
         let mut goes_on = *self.not_ready_because.borrow() == Some(FETCHES);
         loop {
             if !goes_on {
@@ -93,7 +93,7 @@ impl UnconnectedCatchUp {
                 || ahead.iter().any(|(_, answered)| answered == key)
         });
         // One of them is correct, and with them a snapshot is possible.
-        if !is_more_than_a_third(&self.history.era().set, will_serve.map(|(peer, _)| peer)) {
+        if !is_more_than_a_third(&self.history.epoch().set, will_serve.map(|(peer, _)| peer)) {
             let is_unknown = |key: &PublicKey| self.validators().all(|(_, known)| known != *key);
             sources.extend(ahead.into_iter().filter(|it| is_unknown(&it.1)).map(|it| it.0));
         }
@@ -114,13 +114,13 @@ impl UnconnectedCatchUp {
         let answer = self.mesh.inquire(&address, request, HEADER_WITHIN).await?;
         let theirs = CertifiedHeader::decode(&answer.bytes)?;
         let has_it =
-            theirs.header.height == height && theirs.is_decided_by(&self.history.era().set);
+            theirs.header.height == height && theirs.is_decided_by(&self.history.epoch().set);
         has_it.then_some((address, answer.member_key))
     }
 
     /// Passes the blocks of one answer to the chain. `None` if it has not stored all of them.
     async fn fetch(&self, address: &str) -> Option<()> {
-        let (set, first) = (&self.history.era().set, self.query.height().next());
+        let (set, first) = (&self.history.epoch().set, self.query.height().next());
         let request = Request::BlocksFrom(first).encode();
         let (answer, founders) =
             (self.mesh.inquire(address, request, BLOCKS_WITHIN).await?, set.founders());
@@ -137,7 +137,7 @@ impl UnconnectedCatchUp {
 
     fn other_obstacle(&self) -> Option<&'static str> {
         let is_refused =
-            is_more_than_a_third(&self.history.era().set, self.mesh.refusals().into_keys());
+            is_more_than_a_third(&self.history.epoch().set, self.mesh.refusals().into_keys());
         let knows_nobody = self.query.height() == Height(0)
             && self.mesh.connected().is_empty()
             && self.mesh.counters().unauthenticated > 0;
@@ -150,6 +150,6 @@ impl UnconnectedCatchUp {
 
     /// The validators with their member keys.
     fn validators(&self) -> impl Iterator<Item = (Peer, PublicKey)> + '_ {
-        (0..).zip(self.history.era().set.validators().iter().map(|it| it.member_key))
+        (0..).zip(self.history.epoch().set.validators().iter().map(|it| it.member_key))
     }
 }

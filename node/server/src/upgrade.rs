@@ -45,7 +45,7 @@ impl ConsentSigner {
     }
 }
 
-/// Works towards one upgrade, as long as an era lasts.
+/// Works towards one upgrade, as long as an epoch lasts.
 pub(super) struct Upgrader {
     /// The next protocol.
     pub(super) protocol: Protocol,
@@ -88,7 +88,7 @@ impl Upgrader {
 
     async fn collect(&self) -> Result<Upgrade, String> {
         let (protocol, set) =
-            (self.protocol.number(), Arc::clone(&self.signer.query.history().era().set));
+            (self.protocol.number(), Arc::clone(&self.signer.query.history().epoch().set));
         let mut consents = Vec::new();
         for (peer, validator) in (0..).zip(set.validators()) {
             let name = &validator.name;

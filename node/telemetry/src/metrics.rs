@@ -118,7 +118,7 @@ cairn_metrics::metrics! {
     order_has_leader: Gauge = gauge("cairn_order_has_leader", "boolean");
     /// Changes of the log's leader that this validator observed.
     order_leader_changes: Counter = counter("cairn_order_leader_changes_total", "changes");
-    /// Term of Raft, or epoch of the writer of the log in TiKV.
+    /// Term of Raft, or of the writer of the log in TiKV.
     order_term: Gauge = gauge("cairn_order_term", "terms");
     /// Log entries after the last stored block.
     order_backlog: Gauge = gauge("cairn_order_backlog", "entries");
@@ -181,9 +181,9 @@ cairn_metrics::metrics! {
     pending_bytes: Gauge = gauge("cairn_pending_bytes", "bytes");
     /// Maximum number of bytes that may wait.
     pending_bytes_max: Gauge = gauge("cairn_pending_bytes_max", "bytes");
-    /// Time to parse transactions that arrived together, and to check their ids, schemas and signatures.
+    /// Time to parse transactions that arrived together, and to check their ids, schemas and signatures; `door` is admission.
     verification: Histograms = histograms("cairn_verification_seconds", "seconds", &[AT], CHECK_SECONDS);
-    /// Number of transactions that arrived together.
+    /// Number of transactions that arrived together; `door` is admission.
     verification_transactions: Histograms = histograms(
         "cairn_verification_transactions", "transactions",
         &[AT], TRANSACTIONS
@@ -260,7 +260,7 @@ pub fn value_of(count: impl TryInto<i64>) -> i64 {
 }
 
 /// Increases a counter to a total that is counted elsewhere.
-pub fn bring_up(counter: &Counter, all: u64) {
+pub fn advance_to(counter: &Counter, all: u64) {
     counter.inc_by(all.saturating_sub(counter.get()));
 }
 

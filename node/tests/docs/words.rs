@@ -13,6 +13,7 @@ const PRIVATE: &[(&str, &str)] = &[
     ("nobody's day", "not traced"),
     ("somebody's day", "a trace"),
     ("transaction's day", "the path of a transaction"),
+    ("Era", "Epoch"),
     ("weather", "transient errors"),
     ("Effect::Cut", "Effect::BuildBlock"),
     ("Told", "ShutdownSignal"),

@@ -69,7 +69,7 @@ impl Changes {
         if self.pending.is_empty() {
             let validators = scene.invariants.federation().set().validators();
             assert!(self.expected.values().eq(validators), "{:?} gave {validators:?}", self.made);
-            scene.log.keeper.changes();
+            scene.log.backend.changes();
             if may_begin {
                 self.begin(nodes, scene);
                 self.pending.iter().for_each(|bytes| scene.invariants.admit(bytes));
@@ -115,7 +115,7 @@ impl Changes {
             }
             2 if may_register => self.register("key", node, scene),
             3 if may_register && !is_only_copy && is_quorum(self.power(&away), total) => {
-                scene.log.keeper.loses_volume(node.me);
+                scene.log.backend.loses_volume(node.me);
                 node.lose_keys(scene);
                 node.put_back();
                 self.register("volume", node, scene);

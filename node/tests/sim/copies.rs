@@ -18,7 +18,7 @@ use cairn_order::{
 };
 
 use crate::{
-    log::{Keeper, between},
+    log::{LogBackend, between},
     plants::Planted,
     random::Random,
 };
@@ -256,7 +256,7 @@ impl State {
     }
 }
 
-impl Keeper for Copies {
+impl LogBackend for Copies {
     fn append(&self, _: Peer, batch: &Batch) -> Option<u64> {
         let mut state = self.state();
         if state.leader.is_none() {

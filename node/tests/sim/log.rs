@@ -7,7 +7,7 @@ use cairn_mesh::Peer;
 use cairn_order::{Batch, Ordered};
 
 /// One log for all validators of a run.
-pub(crate) trait Keeper {
+pub(crate) trait LogBackend {
     /// Appends a batch at a running validator. Returns its position, unless there is no leader.
     fn append(&self, at: Peer, batch: &Batch) -> Option<u64>;
 
@@ -40,7 +40,7 @@ pub(crate) struct Replayed {
     pub(crate) next: Cell<usize>,
 }
 
-impl Keeper for Replayed {
+impl LogBackend for Replayed {
     fn append(&self, _: Peer, batch: &Batch) -> Option<u64> {
         let next = self.next.get();
         self.next.set(next + 1);

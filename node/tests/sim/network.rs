@@ -114,7 +114,7 @@ pub(crate) enum Event {
         from: Peer,
         message: Message,
         /// The height at which the validators of the sender were elected.
-        era: Height,
+        epoch: Height,
     },
     /// A deadline of a chain has come.
     Wake {

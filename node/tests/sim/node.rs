@@ -246,7 +246,7 @@ impl Node {
     /// Crashes the process.
     pub(crate) fn crash(&mut self, scene: &mut Scene<'_>) {
         self.process = None;
-        scene.log.keeper.crashes(self.me);
+        scene.log.backend.crashes(self.me);
         self.life += 1;
         let random = &mut scene.network.random;
         let kept = random.pick(&[0, 500, 1000]);
@@ -260,7 +260,7 @@ impl Node {
         let store = Arc::new(RetryingStore::new(self.volume.lock().open())) as Arc<dyn Store>;
         let tip = self.found(&*store, scene);
         let history = Arc::new(self.read_history(&*store, scene));
-        scene.log.keeper.starts(self.me, tip.order.0);
+        scene.log.backend.starts(self.me, tip.order.0);
         let (clock, me) = (Arc::default(), self.index());
         let mut chain = self.open_chain(&store, &history, &clock, scene);
         scene.planted.plant_in_chain(&mut chain);
@@ -513,7 +513,7 @@ impl Node {
     /// Handles a message from a peer.
     pub(crate) fn receive(
         &mut self,
-        (from, era): (Peer, Height),
+        (from, epoch): (Peer, Height),
         message: Message,
         scene: &mut Scene<'_>,
     ) {
@@ -521,7 +521,7 @@ impl Node {
         // Signatures of correct validators of the same set are valid, and verifying them again
         // would be slow.
         let is_valid = scene.invariants.byzantine != Some(from)
-            && era == process.history.era().made
+            && epoch == process.history.epoch().made
             && self.roster.validator(from).is_some();
         let from = self.roster.index(from);
         if !is_valid && message::verify(&self.roster.set, &message, from).is_err() {

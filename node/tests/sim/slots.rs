@@ -24,7 +24,7 @@ use cairn_tikv::Space;
 use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 
-use crate::log::{Keeper, Replayed};
+use crate::log::{LogBackend, Replayed};
 
 /// The timeout of all waits.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -97,7 +97,7 @@ impl Slots {
     }
 }
 
-impl Keeper for Slots {
+impl LogBackend for Slots {
     fn append(&self, at: Peer, batch: &Batch) -> Option<u64> {
         let order = self.of(at);
         let end = self.wait("an append", async {

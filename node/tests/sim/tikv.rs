@@ -28,7 +28,7 @@ use cairn_tikv::{Client, Settings, Space, Write};
 
 use crate::{
     asked, first_failure,
-    log::Keeper,
+    log::LogBackend,
     plants::Planted,
     random::Random,
     servers::Servers,
@@ -102,7 +102,7 @@ impl Cluster {
         }
         // The log is there too, and the run in memory reads what was written.
         let slots = Rc::new(self.slots(seed, run));
-        let log = Rc::clone(&slots) as Rc<dyn Keeper>;
+        let log = Rc::clone(&slots) as Rc<dyn LogBackend>;
         let here = world::run_on(seed, Planted::Nothing, &mut volume, log);
         let log = Rc::new(slots.recorded());
         let again = world::run_on(seed, Planted::Nothing, &mut InMemory::volume, log);

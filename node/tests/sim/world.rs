@@ -13,7 +13,7 @@ use crate::{
     copies::Copies,
     federation::{Federation, corpus},
     invariants::Invariants,
-    log::Keeper,
+    log::LogBackend,
     network::{Event, Faults, Network},
     node::{Node, Scene},
     plants::Planted,
@@ -31,13 +31,13 @@ const VOTING_SEEN_MS: u64 = 60_000;
 
 /// The ordered log, and the content that it shows instead.
 pub(crate) struct Log {
-    pub(crate) keeper: Rc<dyn Keeper>,
+    pub(crate) backend: Rc<dyn LogBackend>,
     lies: BTreeMap<(Peer, u64), Batch>,
 }
 
 impl Log {
     pub(crate) fn read(&self, who: Peer, after: u64, end: u64) -> Vec<Ordered> {
-        let mut entries = self.keeper.read(who, after, end);
+        let mut entries = self.backend.read(who, after, end);
         for entry in &mut entries {
             if let Some(lie) = self.lies.get(&(who, entry.position.0)) {
                 entry.batch = lie.clone();
@@ -97,7 +97,7 @@ pub(crate) fn run(seed: u64, planted: Planted) -> Report {
 }
 
 /// The log of a seed, as Raft stores it.
-pub(crate) fn log_of(seed: u64, planted: Planted) -> Rc<dyn Keeper> {
+pub(crate) fn log_of(seed: u64, planted: Planted) -> Rc<dyn LogBackend> {
     let validators = Network::new(seed).faults.validators;
     Rc::new(Copies::new(seed, validators, planted))
 }
@@ -110,23 +110,23 @@ pub(crate) fn run_on(
     seed: u64,
     planted: Planted,
     volumes: &mut Volumes<'_>,
-    keeper: Rc<dyn Keeper>,
+    backend: Rc<dyn LogBackend>,
 ) -> Report {
-    run_in(Network::new(seed), planted, volumes, keeper)
+    run_in(Network::new(seed), planted, volumes, backend)
 }
 
 fn run_in(
     network: Network,
     planted: Planted,
     volumes: &mut Volumes<'_>,
-    keeper: Rc<dyn Keeper>,
+    backend: Rc<dyn LogBackend>,
 ) -> Report {
     planted.plant_in_ledger();
     let federation = federation(&network.faults);
     let count = network.faults.validators;
     let nodes = (0..count.into()).map(|me| Node::new(federation, me, count, volumes)).collect();
     let invariants = Invariants::new(&federation.genesis, network.faults.byzantine);
-    let (log, changes) = (Log { keeper, lies: BTreeMap::new() }, Changes::new(federation));
+    let (log, changes) = (Log { backend, lies: BTreeMap::new() }, Changes::new(federation));
     let mut world =
         World { federation, nodes, log, network, invariants, changes, planted, healed: false };
     world.prepare();
@@ -365,8 +365,8 @@ impl World {
                     node.wake(scene);
                 }
             }
-            Event::Message { to, from, message, era } => {
-                nodes[usize::from(to)].receive((from, era), message, scene);
+            Event::Message { to, from, message, epoch } => {
+                nodes[usize::from(to)].receive((from, epoch), message, scene);
             }
             Event::Signature { node, life, from, answer } => {
                 if let Some(node) = in_life(nodes, node, life) {
@@ -427,7 +427,7 @@ impl World {
             return false;
         }
         let at = self.network.random.pick(&up);
-        let Some(end) = self.log.keeper.append(at, batch) else { return false };
+        let Some(end) = self.log.backend.append(at, batch) else { return false };
         for me in 0..u16::try_from(self.nodes.len()).unwrap() {
             if !self.healed && self.network.random.permille(self.network.faults.lies) {
                 let other = self.network.random.below(corpus().transactions.len() as u64);

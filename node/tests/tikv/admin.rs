@@ -59,7 +59,7 @@ pub(crate) struct TikvAdmin {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Slot {
     pub(crate) first: u64,
-    pub(crate) epoch: u64,
+    pub(crate) term: u64,
     pub(crate) entry: [u8; 16],
     pub(crate) writer: u16,
     pub(crate) batches: u32,
@@ -139,7 +139,7 @@ impl TikvAdmin {
         for pair in slots.windows(2) {
             let after = pair[0].first + u64::from(pair[0].batches).max(1);
             assert_eq!(pair[1].first, after, "a hole in the log: {pair:?}");
-            assert!(pair[0].epoch <= pair[1].epoch, "a deposed writer wrote: {pair:?}");
+            assert!(pair[0].term <= pair[1].term, "a deposed writer wrote: {pair:?}");
         }
         eprintln!(
             "{} slots, {} batches",
@@ -176,11 +176,11 @@ impl TikvAdmin {
     }
 }
 
-/// Version, epoch, entry, first position, writer, count: the format in `order/tikv/slot.rs`.
+/// Version, term, entry, first position, writer, count: the format in `order/tikv/slot.rs`.
 fn slot(key: &[u8], value: &[u8]) -> Slot {
     let number = |at: usize| u64::from_be_bytes(value[at..at + 8].try_into().unwrap());
     let found = Slot {
-        epoch: number(1),
+        term: number(1),
         entry: value[9..25].try_into().unwrap(),
         first: number(25),
         writer: u16::from_be_bytes(value[33..35].try_into().unwrap()),

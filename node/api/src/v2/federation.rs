@@ -96,7 +96,7 @@ async fn open_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
 }
 
 /// Waits until the history of the federation has the last stored block, and returns its height. After a block
-/// that changes the validators, that takes until their era begins.
+/// that changes the validators, that takes until their epoch begins.
 pub(super) async fn followed(api: &Arc<Api>) -> Result<Height, ApiError> {
     let (height, changed) = api.query.last_change();
     let waited = Stopwatch::start();

@@ -66,7 +66,7 @@ pub(crate) fn answer(
     store: &dyn Store,
     history: &History,
 ) -> Bytes {
-    let asking = history.era().set.validators().get(usize::from(from));
+    let asking = history.epoch().set.validators().get(usize::from(from));
     let index_at = |height| history.at(height).index_of(&asking?.consensus_key);
     let message = newest.of(from, store, &index_at);
     message.map(|message| message.encode().into()).unwrap_or_default()

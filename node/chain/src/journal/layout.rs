@@ -2,13 +2,13 @@
 //!
 //! ```text
 //! 0      header: magic, format, chain, consensus key, checksum
-//! 4096   slot:   sequence, epoch, height, floor, attested, newest own signature of each kind, checksum
+//! 4096   slot:   sequence, generation, height, floor, attested, newest own signature of each kind, checksum
 //! 8192   slot:   the same, written in turn
-//! 12288  records of one height: length, checksum, epoch, height, synced, kind, payload
+//! 12288  records of one height: length, checksum, generation, height, synced, kind, payload
 //! ```
 //!
 //! Every checksum covers the chain and the key, so that a sector of another file, or one written under another
-//! key, is not accepted. A record's checksum covers its epoch, so that records of earlier heights behind the
+//! key, is not accepted. A record's checksum covers its generation, so that records of earlier heights behind the
 //! end are not accepted either.
 
 use cairn_ledger::{
@@ -100,9 +100,9 @@ impl Owner {
 
     /// A slot's page.
     pub(super) fn slot(&self, slot: &Slot) -> Vec<u8> {
-        let Slot { sequence, epoch, height, floor, attested, guard } = slot;
+        let Slot { sequence, generation, height, floor, attested, guard } = slot;
         let mut writer = Writer::default();
-        writer.u64(*sequence).u64(*epoch).u64(height.0).u64(floor.0).u64(*attested);
+        writer.u64(*sequence).u64(*generation).u64(height.0).u64(floor.0).u64(*attested);
         guard.encode(&mut writer);
         self.page(writer.finish())
     }
@@ -113,7 +113,7 @@ impl Owner {
         let read = |reader: &mut Reader<'_>| -> Result<Slot, DecodeError> {
             Ok(Slot {
                 sequence: reader.u64()?,
-                epoch: reader.u64()?,
+                generation: reader.u64()?,
                 height: Height(reader.u64()?),
                 floor: Height(reader.u64()?),
                 attested: reader.u64()?,
@@ -138,7 +138,7 @@ impl Owner {
         let length = u32::try_from(payload.len()).expect("limits keep a record below 4 GiB");
         let mut head = Writer::default();
         head.u32(length)
-            .u64(stamp.epoch)
+            .u64(stamp.generation)
             .u64(stamp.height.0)
             .u64(stamp.synced << 8 | u64::from(kind));
         let head = head.finish();
@@ -166,10 +166,10 @@ impl Owner {
             return None;
         }
         let mut fields = Reader::new("journal record", &head[4..]);
-        let (epoch, height) = (fields.u64().ok()?, Height(fields.u64().ok()?));
+        let (generation, height) = (fields.u64().ok()?, Height(fields.u64().ok()?));
         let last = fields.u64().ok()?;
         let end = (at + RECORD_HEADER + payload.len()).next_multiple_of(ALIGN);
-        let stamp = Stamp { epoch, height, synced: last >> 8 };
+        let stamp = Stamp { generation, height, synced: last >> 8 };
         Some(RawRecord { stamp, kind: u8::try_from(last & 0xff).ok()?, payload, end })
     }
 }
@@ -180,7 +180,7 @@ pub(super) struct Slot {
     /// Grows with each writing; the higher of two is the newer.
     pub(super) sequence: u64,
     /// Counts how often the records area was begun anew.
-    pub(super) epoch: u64,
+    pub(super) generation: u64,
     /// The height of the records.
     pub(super) height: Height,
     /// Nothing is signed below this height.
@@ -195,7 +195,7 @@ pub(super) struct Slot {
 /// When a record was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stamp {
-    pub(super) epoch: u64,
+    pub(super) generation: u64,
     pub(super) height: Height,
     /// How far the area was synced when this record was written.
     pub(super) synced: u64,

@@ -47,17 +47,17 @@ pub(super) fn scan(
     let mut slot = newest.ok_or(JournalError::Corrupt { what: "both slots" })?;
     let area = image.get(AREA as usize..).unwrap_or_default();
     if let Some(first) = owner.read_record(area, 0)
-        && first.stamp.epoch > slot.epoch
+        && first.stamp.generation > slot.generation
     {
         // The slot that began these records is lost: it was torn with the rest of an unsynced
         // batch, or damaged later. The records know all that it knew.
-        slot.epoch = first.stamp.epoch;
+        slot.generation = first.stamp.generation;
         slot.height = first.stamp.height;
         slot.attested = 0;
     }
     let (mut records, mut end) = (Vec::new(), 0);
     while let Some(raw) = owner.read_record(area, end)
-        && raw.stamp.epoch == slot.epoch
+        && raw.stamp.generation == slot.generation
     {
         let (record, signature) =
             layout::interpret(&raw).map_err(|_| JournalError::Corrupt { what: "a record" })?;
@@ -71,10 +71,11 @@ pub(super) fn scan(
     let mut synced = slot.attested;
     let mut at = end;
     while at + layout::RECORD_HEADER <= area.len() {
-        let step = owner.read_record(area, at).filter(|raw| raw.stamp.epoch >= slot.epoch);
+        let step =
+            owner.read_record(area, at).filter(|raw| raw.stamp.generation >= slot.generation);
         if let Some(raw) = step {
-            if raw.stamp.epoch > slot.epoch && raw.stamp.synced > 0 {
-                slot.epoch = raw.stamp.epoch;
+            if raw.stamp.generation > slot.generation && raw.stamp.synced > 0 {
+                slot.generation = raw.stamp.generation;
                 slot.height = raw.stamp.height;
             }
             synced = synced.max(raw.stamp.synced);

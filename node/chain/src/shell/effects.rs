@@ -329,8 +329,8 @@ impl<H: Host> Chain<H> {
         let height = tip.height;
         let signers = stored.block.certificate.signatures.iter().map(|(signer, _)| *signer);
         self.reports.signed(height, signers);
-        let is_level = self.best_height() <= height;
-        self.missed.stored(height, decided_here, is_level, self.timers.now());
+        let is_caught_up = self.best_height() <= height;
+        self.missed.stored(height, decided_here, is_caught_up, self.timers.now());
         if let Some(journal) = &mut self.signing.journal {
             journal.reset(height.next())?;
         }

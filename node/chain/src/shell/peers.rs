@@ -233,7 +233,7 @@ impl Service for Blocks {
             }
             _ if from == FORMER_MEMBER => Err("a former member gets only headers".to_owned()),
             Request::BlocksFrom(height) => {
-                let (store, founders) = (self.store.clone(), self.history.era().set.founders());
+                let (store, founders) = (self.store.clone(), self.history.epoch().set.founders());
                 let read = move || blocks_from(store.as_ref(), height, founders, READ_WITHIN);
                 tokio::task::spawn_blocking(read)
                     .await

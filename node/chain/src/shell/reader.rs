@@ -85,7 +85,7 @@ impl Reader {
                     }
                 }
             } else {
-                let patience = if has_room { LOOK_AGAIN * 20 } else { LOOK_AGAIN };
+                let pause = if has_room { LOOK_AGAIN * 20 } else { LOOK_AGAIN };
                 tokio::select! {
                     slice = first(&mut running) => {
                         let Ok(slice) = slice else { return };
@@ -94,7 +94,7 @@ impl Reader {
                     _ = end.changed(), if wants_more => {}
                     // A decided block frees space.
                     _ = self.tip.changed(), if !has_room => {}
-                    () = tokio::time::sleep(patience) => {}
+                    () = tokio::time::sleep(pause) => {}
                 }
             }
         }

@@ -118,7 +118,7 @@ fn answer(
     let snapshots =
         snapshots.ok_or_else(|| StoreError::Foreign("its store has no snapshots".to_owned()))?;
     let chunk = |height, range| snapshots.chunk(height, range).map(Option::unwrap_or_default);
-    let (changed, founders) = (history.tip().changed(), history.era().set.founders());
+    let (changed, founders) = (history.tip().changed(), history.epoch().set.founders());
     let block = |height| -> Result<_, StoreError> {
         Ok(store.block(height)?.map(|block| block.encode(founders)).unwrap_or_default())
     };

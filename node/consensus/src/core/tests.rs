@@ -67,7 +67,7 @@ fn rounds_far_ahead_are_not_counted_not_even_after_a_replay() {
 /// stored with an invalid certificate.
 #[test]
 #[should_panic(expected = "certificate is not valid")]
-fn precommits_that_passed_no_edge_decide_nothing() {
+fn precommits_that_were_not_validated_decide_nothing() {
     let mut core = core();
     core.step(RulesInput::StartHeight(Height(1))).unwrap();
     let header = Header {

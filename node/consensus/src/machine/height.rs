@@ -47,7 +47,7 @@ impl Machine {
     }
 
     /// The timeout of a step. Only liveness depends on it.
-    fn patience(&self, height: Height, round: u32, step: RoundStep) -> Duration {
+    fn timeout(&self, height: Height, round: u32, step: RoundStep) -> Duration {
         let after = self.timeouts.of(round, step);
         match step {
             RoundStep::Propose if round == 0 && self.first_proposer_is_absent(height) => {
@@ -298,7 +298,7 @@ impl Machine {
                 RulesOutput::Schedule(round, step) => {
                     let timer = Timer::Round { height, round, step };
                     self.timers.insert(timer);
-                    let after = self.patience(height, round, step);
+                    let after = self.timeout(height, round, step);
                     effects.push(Effect::Schedule { timer, after });
                 }
                 RulesOutput::Cancel(round, step) => {

@@ -58,11 +58,11 @@ impl Machine {
 
     /// Schedules the next status: soon while any height is in progress, otherwise much later.
     pub(super) fn schedule_status(&mut self, effects: &mut Vec<Effect>) {
-        let level = |view: &super::PeerView| {
+        let is_caught_up = |view: &super::PeerView| {
             !view.deciding && view.height.is_none_or(|height| height == self.tip.height)
         };
         let idle = matches!(self.phase, Phase::Idle | Phase::New);
-        let quick = !(idle && self.peers.values().all(level));
+        let quick = !(idle && self.peers.values().all(is_caught_up));
         // An active timer with the short interval is kept, because restarting it at each height
         // could delay it indefinitely.
         if self.quick == Some(true) || self.quick == Some(quick) {

@@ -1,3 +1,5 @@
+mod loss;
+
 use std::collections::VecDeque;
 
 use cairn_ledger::{
@@ -11,13 +13,13 @@ use super::*;
 use crate::message::{self, Evidence, Message, SignedProposal, SignedVote, Status};
 
 /// The consensus key of a validator.
-pub(super) fn key(index: u16) -> SigningKey {
+fn key(index: u16) -> SigningKey {
     let mut seed = [7; 32];
     seed[..2].copy_from_slice(&index.to_be_bytes());
     SigningKey::from_seed(seed)
 }
 
-pub(super) fn set(count: u16) -> Arc<ValidatorSet> {
+fn set(count: u16) -> Arc<ValidatorSet> {
     let member = |index: u16| key(index + 1000).public();
     let validators = (0..count)
         .map(|index| Validator {
@@ -31,7 +33,7 @@ pub(super) fn set(count: u16) -> Arc<ValidatorSet> {
 }
 
 /// A block with one transaction, whose content is irrelevant.
-pub(super) fn header_on(tip: &Tip, proposer: u16, salt: u8) -> Header {
+fn header_on(tip: &Tip, proposer: u16, salt: u8) -> Header {
     Header {
         chain: tip.chain,
         height: tip.height.next(),

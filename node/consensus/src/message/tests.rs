@@ -287,7 +287,7 @@ fn said(message: Message) -> &'static str {
 }
 
 #[test]
-fn the_edge_lets_votes_pass_that_a_validator_signed_for_this_slot() {
+fn validation_lets_votes_pass_that_a_validator_signed_for_this_slot() {
     use VoteKind::{Precommit, Prevote};
     let good = cast(Prevote, 1, 2, Some(BlockId([8; 32])));
     let bad = "the vote's signature does not hold";
@@ -318,7 +318,7 @@ fn the_edge_lets_votes_pass_that_a_validator_signed_for_this_slot() {
 }
 
 #[test]
-fn the_edge_lets_proposals_pass_of_the_rounds_proposer() {
+fn validation_lets_proposals_pass_of_the_rounds_proposer() {
     // At height 5 and round 2, validator 0 of seven is the proposer.
     let good = proposed(0, 2, Some(1));
     let with = |change: &dyn Fn(&mut SignedProposal)| {
@@ -358,7 +358,7 @@ fn the_edge_lets_proposals_pass_of_the_rounds_proposer() {
 }
 
 #[test]
-fn the_edge_lets_certificates_pass_that_prove_something() {
+fn validation_lets_certificates_pass_that_prove_something() {
     use RoundCertificateKind::{Precommit as Ends, Skip};
     use VoteKind::{Precommit, Prevote};
     let weak = "the signers hold too little power for a certificate";

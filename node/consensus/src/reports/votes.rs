@@ -86,13 +86,13 @@ impl MissedBlocks {
     }
 
     /// Records a stored block. `decided_here` is whether this validator saw it decided by votes,
-    /// rather than receiving it from a peer; `level` is whether no peer is known to be ahead.
-    pub fn stored(&mut self, height: Height, decided_here: bool, level: bool, now: Duration) {
+    /// rather than receiving it from a peer; `caught_up` is whether no peer is known to be ahead.
+    pub fn stored(&mut self, height: Height, decided_here: bool, caught_up: bool, now: Duration) {
         let apart = self.stored.is_none_or(|before| now.saturating_sub(before) >= APART);
         self.stored = Some(now);
         if decided_here || self.voted >= height {
             self.missed = 0;
-        } else if level && apart {
+        } else if caught_up && apart {
             self.missed = self.missed.saturating_add(1);
         }
     }
@@ -147,28 +147,28 @@ mod tests {
 
     #[test]
     fn blocks_that_others_decide_alone_are_counted() {
-        let (here, level) = (true, true);
+        let (here, caught_up) = (true, true);
         #[rustfmt::skip]
         let table = [
-            // for each block: seconds since the previous one, decided here, level, voted for it;
+            // for each block: seconds since the previous one, decided here, caught up, voted for it;
             // takes part
-            (vec![(5, here, level, true); 4],    true,  "it votes"),
-            (vec![(5, here, level, false); 4],   true,  "it is overtaken by others' votes"),
-            (vec![(5, !here, level, true); 4],   true,  "it voted, and a peer was faster with the block"),
-            (vec![(5, !here, level, false); 2],  true,  "too early to say"),
-            (vec![(5, !here, level, false); 3],  false, "it signs nothing"),
-            (vec![(5, !here, !level, false); 4], true,  "it catches up"),
-            (vec![(0, !here, level, false); 40], true,  "it is far away from a busy federation"),
-            ([vec![(5, !here, level, false); 4], vec![(5, here, level, true)]].concat(), true, "it takes part again"),
+            (vec![(5, here, caught_up, true); 4],    true,  "it votes"),
+            (vec![(5, here, caught_up, false); 4],   true,  "it is overtaken by others' votes"),
+            (vec![(5, !here, caught_up, true); 4],   true,  "it voted, and a peer was faster with the block"),
+            (vec![(5, !here, caught_up, false); 2],  true,  "too early to say"),
+            (vec![(5, !here, caught_up, false); 3],  false, "it signs nothing"),
+            (vec![(5, !here, !caught_up, false); 4], true,  "it catches up"),
+            (vec![(0, !here, caught_up, false); 40], true,  "it is far away from a busy federation"),
+            ([vec![(5, !here, caught_up, false); 4], vec![(5, here, caught_up, true)]].concat(), true, "it takes part again"),
         ];
         for (blocks, takes_part, why) in table {
             let (mut record, mut now) = (MissedBlocks::default(), 0);
-            for (height, (seconds, decided_here, level, voted)) in (1..).zip(blocks) {
+            for (height, (seconds, decided_here, caught_up, voted)) in (1..).zip(blocks) {
                 now += seconds;
                 if voted {
                     record.voted(Height(height));
                 }
-                record.stored(Height(height), decided_here, level, Duration::from_secs(now));
+                record.stored(Height(height), decided_here, caught_up, Duration::from_secs(now));
             }
             assert_eq!(record.takes_part(), takes_part, "{why}");
         }

@@ -71,7 +71,7 @@ struct Follower<'a> {
     placed: bool,
     /// The last position in this validator's blocks, if the log in TiKV ends before it.
     lost: Option<u64>,
-    /// The epoch whose first slot showed that the log was rolled back.
+    /// The term whose first slot showed that the log was rolled back.
     rolled_back: u64,
 }
 
@@ -95,7 +95,7 @@ impl Follower<'_> {
             self.catch_up().await?;
         }
         let hint = self.hint();
-        let another = hint.epoch > self.inner.known.lock().epoch;
+        let another = hint.term > self.inner.known.lock().term;
         if another
             || self.looked.is_none_or(|looked| looked.elapsed() >= self.inner.tuning.poll.look)
         {
@@ -125,7 +125,7 @@ impl Follower<'_> {
         self.observed.observe(found.remove(lease::KEY), now);
         self.looked = Some(now);
         if let Some(lease) = self.observed.lease() {
-            self.inner.set_writer(lease.holder, lease.epoch, false);
+            self.inner.set_writer(lease.holder, lease.term, false);
             self.check_first_slot(&lease).await?;
         }
         // If there is one, more may follow.
@@ -137,11 +137,11 @@ impl Follower<'_> {
     /// seen here, TiKV was rolled back, and the entries that are not in blocks are read again.
     async fn check_first_slot(&mut self, lease: &Lease) -> Result<(), CallError> {
         let view = &self.inner.view;
-        let seen = view.epoch().max(self.rolled_back);
-        if (1..lease.epoch).contains(&seen) && (1..view.next()).contains(&lease.began) {
-            let (end, began, epoch) = (view.next() - 1, lease.began, lease.epoch);
-            tracing::error!(target: "cairn_node::order::tikv::follow", end, began, epoch, "the log in TiKV was rolled back below its end");
-            self.rolled_back = lease.epoch;
+        let seen = view.term().max(self.rolled_back);
+        if (1..lease.term).contains(&seen) && (1..view.next()).contains(&lease.began) {
+            let (end, began, term) = (view.next() - 1, lease.began, lease.term);
+            tracing::error!(target: "cairn_node::order::tikv::follow", end, began, epoch = term, "the log in TiKV was rolled back below its end");
+            self.rolled_back = lease.term;
             self.placed = self.locate(view.released()).await?;
         }
         Ok(())
@@ -158,8 +158,8 @@ impl Follower<'_> {
             return Ok(None);
         }
         let there = self.observed.value();
-        let lease = Lease::after(self.observed.lease().as_ref(), view.epoch(), self.inner.me());
-        if lease.epoch > NUMBER_MAX {
+        let lease = Lease::after(self.observed.lease().as_ref(), view.term(), self.inner.me());
+        if lease.term > NUMBER_MAX {
             return Ok(None);
         }
         let begun = Instant::now();
@@ -239,7 +239,7 @@ impl Follower<'_> {
         self.lost = None;
         let floor = retention::floor(&**keys).await?;
         let last = keys.last(slot::key(floor + 1), slot::key(after + 2)).await?;
-        let (mut end, mut epoch) = (floor, 0);
+        let (mut end, mut term) = (floor, 0);
         if let Some((key, value)) = last {
             let first = slot::position(&key).unwrap_or(0);
             match Slot::decode(self.inner.chain(), first, value) {
@@ -248,7 +248,7 @@ impl Follower<'_> {
                     view.restart_at(slot.first, 0);
                     return Ok(true);
                 }
-                Ok(slot) => (end, epoch) = (slot.last(), slot.epoch),
+                Ok(slot) => (end, term) = (slot.last(), slot.term),
                 Err(error) => {
                     // Its last position is unknown until blocks contain it.
                     self.inner.alarm(damaged(first, &error));
@@ -256,7 +256,7 @@ impl Follower<'_> {
                 }
             }
         }
-        view.restart_at(end.max(after) + 1, epoch);
+        view.restart_at(end.max(after) + 1, term);
         let later = async || keys.names(slot::key(after + 1), slot::key(NUMBER_MAX), 1).await;
         if end < after && later().await?.is_empty() {
             self.lost = Some(after);

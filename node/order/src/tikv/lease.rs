@@ -1,4 +1,4 @@
-//! The lease of the writer: a record with an epoch that grows with each holder, changed only by
+//! The lease of the writer: a record with a term that grows with each holder, changed only by
 //! compare-and-set.
 //!
 //! The lease is for liveness: it keeps validators from writing at the same time. It is free when
@@ -24,7 +24,7 @@ const VERSION: u8 = 1;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lease {
     /// Increases with each holder.
-    pub(super) epoch: u64,
+    pub(super) term: u64,
     /// `None` after it was released.
     pub(super) holder: Option<Peer>,
     /// A random id of the process that holds it.
@@ -36,15 +36,15 @@ pub(super) struct Lease {
 }
 
 impl Lease {
-    /// The next lease, with an epoch above that of the current one and above all epochs in the log.
-    pub(super) fn after(there: Option<&Self>, epoch: u64, me: Peer) -> Self {
-        let epoch = there.map_or(0, |lease| lease.epoch).max(epoch) + 1;
-        Self { epoch, holder: Some(me), process: clock::random(), renewals: 0, began: 0 }
+    /// The next lease, with a term above that of the current one and above all terms in the log.
+    pub(super) fn after(there: Option<&Self>, term: u64, me: Peer) -> Self {
+        let term = there.map_or(0, |lease| lease.term).max(term) + 1;
+        Self { term, holder: Some(me), process: clock::random(), renewals: 0, began: 0 }
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
-        writer.u8(VERSION).u64(self.epoch).u16(self.holder.map_or(0, |it| it.saturating_add(1)));
+        writer.u8(VERSION).u64(self.term).u16(self.holder.map_or(0, |it| it.saturating_add(1)));
         writer.raw(&self.process).u64(self.renewals).u64(self.began);
         writer.finish()
     }
@@ -55,13 +55,13 @@ impl Lease {
             return Err(reader.malformed());
         }
         let lease = Self {
-            epoch: reader.u64()?,
+            term: reader.u64()?,
             holder: reader.u16()?.checked_sub(1),
             process: reader.array()?,
             renewals: reader.u64()?,
             began: reader.u64()?,
         };
-        if [lease.epoch, lease.renewals, lease.began].iter().any(|number| *number > NUMBER_MAX) {
+        if [lease.term, lease.renewals, lease.began].iter().any(|number| *number > NUMBER_MAX) {
             return Err(reader.malformed());
         }
         reader.finish()?;
@@ -89,7 +89,7 @@ impl ObservedLease {
         self.value.clone()
     }
 
-    /// The record; `None` if it is damaged. The epochs in the log are still known then.
+    /// The record; `None` if it is damaged. The terms in the log are still known then.
     pub(super) fn lease(&self) -> Option<Lease> {
         self.value.as_deref().and_then(|value| Lease::decode(value).ok())
     }
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn only_valid_records_are_decoded() {
-        let lease = Lease { epoch: 7, holder: Some(3), process: [5; 16], renewals: 9, began: 70 };
+        let lease = Lease { term: 7, holder: Some(3), process: [5; 16], renewals: 9, began: 70 };
         let value = lease.encode();
         assert_eq!(Lease::decode(&value), Ok(lease.clone()));
         let nobody = Lease { holder: None, ..lease };
@@ -123,14 +123,14 @@ mod tests {
         assert!(Lease::decode(&[&value[..], &[0]].concat()).is_err());
         let mut far = value;
         far[1] = 0xff;
-        assert!(Lease::decode(&far).is_err(), "an epoch above the limit");
+        assert!(Lease::decode(&far).is_err(), "a term above the limit");
     }
 
     #[test]
     fn a_lease_is_free_if_missing_released_own_or_expired() {
         let expires_after = Duration::from_secs(3);
         let held = |holder, renewals| {
-            let lease = Lease { epoch: 1, holder, process: [0; 16], renewals, began: 0 };
+            let lease = Lease { term: 1, holder, process: [0; 16], renewals, began: 0 };
             Some(lease.encode())
         };
         let mut now = Instant::now();
@@ -154,7 +154,7 @@ mod tests {
         }
         now += expires_after / 2;
         assert!(observed.is_free(0, expires_after, now));
-        assert_eq!(Lease::after(observed.lease().as_ref(), 0, 2).epoch, 2);
-        assert_eq!(Lease::after(observed.lease().as_ref(), 8, 2).epoch, 9, "the log has seen more");
+        assert_eq!(Lease::after(observed.lease().as_ref(), 0, 2).term, 2);
+        assert_eq!(Lease::after(observed.lease().as_ref(), 8, 2).term, 9, "the log has seen more");
     }
 }

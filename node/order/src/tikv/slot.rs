@@ -18,13 +18,13 @@ const VERSION: u8 = 2;
 pub(super) const SLOT_BYTES: usize = 256 << 10;
 /// The maximum number of batches in a slot.
 pub(super) const SLOT_BATCHES_MAX: usize = 1024;
-/// Version, epoch, entry, first position, writer, count.
+/// Version, term, entry, first position, writer, count.
 const HEAD_BYTES: usize = 1 + 8 + 16 + 8 + 2 + 4;
 /// The maximum size of all batches of a slot with their lengths.
 const BODY_BYTES_MAX: usize = BATCH_BYTES_MAX + 4 * SLOT_BATCHES_MAX;
 /// The maximum size of a slot: incompressible data needs one more byte, and there is a checksum.
 pub(super) const SLOT_BYTES_MAX: usize = HEAD_BYTES + 1 + BODY_BYTES_MAX + 4;
-/// The limit for positions and epochs. It excludes overflows, and no log reaches it.
+/// The limit for positions and terms. It excludes overflows, and no log reaches it.
 pub(super) const NUMBER_MAX: u64 = 1 << 56;
 
 // TiKV accepts entries of up to 8 MiB by default, and the client values of up to 6 MiB.
@@ -34,8 +34,8 @@ const _: () = assert!(SLOT_BYTES <= BATCH_BYTES_MAX);
 /// Batches that were written together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Slot {
-    /// The epoch of the lease under which it was written. It never decreases.
-    pub(super) epoch: u64,
+    /// The term of the lease under which it was written. It never decreases.
+    pub(super) term: u64,
     /// A random id, which distinguishes attempts to write the same position.
     pub(super) entry: [u8; 16],
     /// The position of the first batch.
@@ -79,7 +79,7 @@ impl Slot {
     /// invalid.
     pub(super) fn encode(&self, chain: &ChainId) -> Vec<u8> {
         let mut writer = Writer::default();
-        writer.u8(VERSION).u64(self.epoch).raw(&self.entry).u64(self.first).u16(self.writer);
+        writer.u8(VERSION).u64(self.term).raw(&self.entry).u64(self.first).u16(self.writer);
         writer.u32(u32::try_from(self.batches.len()).expect("SLOT_BATCHES_MAX is far below"));
         let mut body = Writer::default();
         for batch in &self.batches {
@@ -104,12 +104,12 @@ impl Slot {
         if version != VERSION {
             return Err(SlotError::Version(version));
         }
-        let (epoch, entry) = (reader.u64()?, reader.array()?);
+        let (term, entry) = (reader.u64()?, reader.array()?);
         let (found, writer) = (reader.u64()?, reader.u16()?);
         if found != first {
             return Err(SlotError::Elsewhere(found));
         }
-        if epoch > NUMBER_MAX || first > NUMBER_MAX {
+        if term > NUMBER_MAX || first > NUMBER_MAX {
             return Err(reader.malformed().into());
         }
         let count = reader.count(SLOT_BATCHES_MAX)?;
@@ -121,7 +121,7 @@ impl Slot {
             batches.push(body.slice_ref(reader.bytes(BATCH_BYTES_MAX)?));
         }
         reader.finish()?;
-        Ok(Self { epoch, entry, first, writer, batches })
+        Ok(Self { term, entry, first, writer, batches })
     }
 }
 
@@ -157,7 +157,7 @@ mod tests {
 
     fn slot(batches: &[&'static [u8]]) -> Slot {
         let batches = batches.iter().map(|batch| Bytes::from_static(batch)).collect();
-        Slot { epoch: 3, entry: [9; 16], first: 41, writer: 2, batches }
+        Slot { term: 3, entry: [9; 16], first: 41, writer: 2, batches }
     }
 
     #[test]

@@ -260,7 +260,7 @@ async fn released_slots_are_deleted() {
 #[tokio::test(start_paused = true)]
 async fn a_validator_that_is_down_does_not_block_deletion() {
     let mine = slot::Slot {
-        epoch: 1,
+        term: 1,
         entry: [0; 16],
         first: 1,
         writer: 0,

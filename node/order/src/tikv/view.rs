@@ -18,8 +18,8 @@ const SIZES_MAX: usize = 1 << 16;
 struct State {
     /// The first position of the next slot.
     next: u64,
-    /// The epoch of the last slot.
-    epoch: u64,
+    /// The term of the last slot.
+    term: u64,
     recent: VecDeque<Arc<Slot>>,
     recent_bytes: usize,
     /// The last position and the size of each known slot.
@@ -55,8 +55,8 @@ impl LogView {
         self.state.lock().next
     }
 
-    pub(super) fn epoch(&self) -> u64 {
-        self.state.lock().epoch
+    pub(super) fn term(&self) -> u64 {
+        self.state.lock().term
     }
 
     pub(super) fn released(&self) -> u64 {
@@ -74,7 +74,7 @@ impl LogView {
             return false;
         }
         state.next = slot.last() + 1;
-        state.epoch = state.epoch.max(slot.epoch);
+        state.term = state.term.max(slot.term);
         state.alarm = None;
         let bytes = slot.bytes();
         state.sizes.push_back((slot.last(), bytes));
@@ -92,11 +92,11 @@ impl LogView {
         true
     }
 
-    /// Continues at the beginning of another slot. `epoch` is that of the slot before it, if it is
+    /// Continues at the beginning of another slot. `term` is that of the slot before it, if it is
     /// known.
-    pub(super) fn restart_at(&self, next: u64, epoch: u64) {
+    pub(super) fn restart_at(&self, next: u64, term: u64) {
         let mut state = self.state.lock();
-        state.epoch = epoch;
+        state.term = term;
         state.recent.clear();
         state.recent_bytes = 0;
         state.reread.clear();

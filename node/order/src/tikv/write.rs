@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// The time between acquiring and losing the lease.
 struct Term {
     inner: Arc<Inner>,
-    epoch: u64,
+    number: u64,
     /// The time before the last successful renewal.
     renewed: Mutex<Instant>,
     began: watch::Sender<u64>,
@@ -42,7 +42,7 @@ impl Term {
     /// Ends the term. Batches in the queue are reported as not appended.
     fn end(&self, why: &str) {
         if !self.over.send_replace(true) {
-            tracing::info!(target: "cairn_node::order::tikv::write", epoch = self.epoch, why, "writes the log no more");
+            tracing::info!(target: "cairn_node::order::tikv::write", epoch = self.number, why, "writes the log no more");
         }
         self.inner.append_queue.close();
     }
@@ -52,19 +52,19 @@ impl Term {
 pub(super) async fn lead(inner: &Arc<Inner>, (lease, since): AcquiredLease) {
     let term = Arc::new(Term {
         inner: Arc::clone(inner),
-        epoch: lease.epoch,
+        number: lease.term,
         renewed: Mutex::new(since),
         began: watch::Sender::new(0),
         over: watch::Sender::new(false),
     });
-    tracing::info!(target: "cairn_node::order::tikv::write", epoch = lease.epoch, "writes the log");
-    inner.set_writer(lease.holder, lease.epoch, true);
+    tracing::info!(target: "cairn_node::order::tikv::write", epoch = lease.term, "writes the log");
+    inner.set_writer(lease.holder, lease.term, true);
     // The task is aborted when this function returns.
     let mut keeping = JoinSet::new();
     keeping.spawn(renew_lease(Arc::clone(&term), lease));
     write(&term).await;
     term.end("stopped or deposed");
-    inner.set_writer(None, term.epoch, false);
+    inner.set_writer(None, term.number, false);
     // A released lease is free immediately.
     if *inner.stopping.borrow() {
         while keeping.join_next().await.is_some() {}
@@ -111,7 +111,7 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
         if !term.holds() {
             return term.end("the lease could not be renewed");
         }
-        term.inner.broadcast_hint(term.epoch);
+        term.inner.broadcast_hint(term.number);
     }
 }
 
@@ -126,7 +126,7 @@ async fn write(term: &Term) {
     let mut stopping = inner.stopping.subscribe();
     let WriteOutcome::At(first) = write_slot(term, Vec::new()).await else { return };
     term.began.send_replace(first);
-    inner.broadcast_hint(term.epoch);
+    inner.broadcast_hint(term.number);
     inner.append_queue.open();
     loop {
         let group = tokio::select! {
@@ -176,7 +176,7 @@ async fn write_slot(term: &Term, batches: Vec<Bytes>) -> WriteOutcome {
     }
     loop {
         let slot = Slot {
-            epoch: term.epoch,
+            term: term.number,
             entry: clock::random(),
             first: inner.view.next(),
             writer: inner.me(),
@@ -197,7 +197,7 @@ async fn write_slot(term: &Term, batches: Vec<Bytes>) -> WriteOutcome {
         };
         match Slot::decode(inner.chain(), slot.first, there) {
             Ok(other) => {
-                let newer = other.epoch >= term.epoch;
+                let newer = other.term >= term.number;
                 inner.view.take(other);
                 if newer {
                     return WriteOutcome::NotWritten;

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use cairn_chain::shell::{Request, SnapshotRequest};
 
 /// How long a step of the join is repeated.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The pause before a chunk is requested again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
@@ -104,7 +104,7 @@ impl<'a, A: Ask> Sources<'a, A> {
                     }
                 }
             };
-            if begun.elapsed() >= PATIENCE {
+            if begun.elapsed() >= STEP_TIMEOUT {
                 return Err(format!(
                     "validators with more than a third of the voting power must confirm it: {why}"
                 ));

@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 use cairn_ledger::recovery::{Document, Terms};
 use cairn_mesh::Peer;
 
-use super::{ChainRecovery, RecoveryEra};
+use super::{ChainRecovery, RecoveryEpoch};
 use cairn_api::RecoveryRequest;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -21,20 +21,20 @@ const RETRY_AFTER: Duration = Duration::from_secs(3);
 /// Later rounds need a member, so that a liar cannot use them up.
 const ROUNDS: u32 = 100;
 
-/// Runs as long as an era lasts.
+/// Runs as long as an epoch lasts.
 pub(crate) async fn recover_when_due(recovery: Arc<ChainRecovery>) {
     let mut looks = 0;
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
-        let Ok(era) = recovery.era() else { continue };
-        looks = if recovery.is_stuck(&era) { LOOKS.min(looks + 1) } else { 0 };
+        let Ok(epoch) = recovery.epoch() else { continue };
+        looks = if recovery.is_stuck(&epoch) { LOOKS.min(looks + 1) } else { 0 };
         let expected = match looks == LOOKS {
-            true => recovery.expect(&era).await,
+            true => recovery.expect(&epoch).await,
             false => Ok(None),
         };
         *recovery.expected.lock() = expected.clone().ok().flatten();
         let problem = match expected {
-            Ok(Some((document, due))) => recovery.recover(&era, document, &due).await.err(),
+            Ok(Some((document, due))) => recovery.recover(&epoch, document, &due).await.err(),
             Ok(None) => None,
             Err(why) => Some(why),
         };
@@ -50,19 +50,19 @@ pub(crate) async fn recover_when_due(recovery: Arc<ChainRecovery>) {
 
 impl ChainRecovery {
     /// Whether all validators are connected, and those that vote are no quorum.
-    fn is_stuck(&self, era: &RecoveryEra) -> bool {
-        let connected = era.mesh.connected();
-        let mut all = (0..).zip(era.set.validators());
-        let are_all_here = all.all(|(peer, _)| peer == era.me || connected.contains(&peer));
-        era.own().is_ok() && are_all_here && self.status.borrow().quorum_margin < 0
+    fn is_stuck(&self, epoch: &RecoveryEpoch) -> bool {
+        let connected = epoch.mesh.connected();
+        let mut all = (0..).zip(epoch.set.validators());
+        let are_all_here = all.all(|(peer, _)| peer == epoch.me || connected.contains(&peer));
+        epoch.own().is_ok() && are_all_here && self.status.borrow().quorum_margin < 0
     }
 
     /// Whether this validator approves a document without its member.
     pub(super) fn check_automatic(&self, document: &Document) -> Result<(), String> {
-        let (era, expected) = (self.era()?, self.expected.lock().clone());
+        let (epoch, expected) = (self.epoch()?, self.expected.lock().clone());
         // Promises of fewer than a quorum would only keep the chain from going on.
-        let expected =
-            expected.filter(|(_, due)| self.is_stuck(&era) && era.is_quorum(due.iter().copied()));
+        let expected = expected
+            .filter(|(_, due)| self.is_stuck(&epoch) && epoch.is_quorum(due.iter().copied()));
         let (expected, _) = expected.ok_or("its member has not signed")?;
         let header = |it: &Document| it.block().map(|block| block.header).ok();
         let latest = expected.terms().map_or(0, |terms| terms.round);
@@ -77,13 +77,13 @@ impl ChainRecovery {
 
     /// The document that this validator would make, and the validators that have one too. `None` if no key
     /// is lost and no recovery was begun.
-    async fn expect(&self, era: &RecoveryEra) -> Result<Option<(Document, Vec<Peer>)>, String> {
+    async fn expect(&self, epoch: &RecoveryEpoch) -> Result<Option<(Document, Vec<Peer>)>, String> {
         let reports = self.survey(&[]).await?;
         if reports.iter().all(|(_, report)| report.can_sign && report.round.is_none()) {
             return Ok(None);
         }
         if let Some((peer, _)) = reports.iter().find(|(_, report)| report.is_retired) {
-            let name = &era.set.validators()[usize::from(*peer)].name;
+            let name = &epoch.set.validators()[usize::from(*peer)].name;
             return Err(format!(
                 "{name} runs with a key that was replaced: start its replacement, or restart it if it has none"
             ));
@@ -92,24 +92,24 @@ impl ChainRecovery {
         if document.terms().is_none_or(|terms| terms.round >= ROUNDS) {
             return Err(format!("{ROUNDS} rounds have failed: recover by command"));
         }
-        let due = reports.iter().filter(|(peer, report)| report.is_due || *peer == era.me);
+        let due = reports.iter().filter(|(peer, report)| report.is_due || *peer == epoch.me);
         Ok(Some((document, due.map(|(peer, _)| *peer).collect())))
     }
 
     /// Every validator looks, so that its status says what is missing. Only the first one acts.
     async fn recover(
         &self,
-        era: &RecoveryEra,
+        epoch: &RecoveryEpoch,
         document: Document,
         due: &[Peer],
     ) -> Result<(), String> {
-        if !due.contains(&0) || !era.is_quorum(due.iter().copied()) {
-            let first = &era.set.validators()[0].name;
+        if !due.contains(&0) || !epoch.is_quorum(due.iter().copied()) {
+            let first = &epoch.set.validators()[0].name;
             return Err(format!(
                 "{first} and validators with more than two thirds of the voting power must recover automatically, and have had no quorum for {LOOKS} s"
             ));
         }
-        if era.me == 0 {
+        if epoch.me == 0 {
             self.complete(document).await?;
         }
         Ok(())

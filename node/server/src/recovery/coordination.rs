@@ -17,7 +17,7 @@ use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use tokio::task::block_in_place;
 
 use super::{
-    ChainRecovery, RecoveryEra,
+    ChainRecovery, RecoveryEpoch,
     peers::{Report, Request},
 };
 use cairn_api::RecoveryRequest;
@@ -26,7 +26,7 @@ use cairn_api::RecoveryRequest;
 const STORED_WITHIN: Duration = Duration::from_secs(10);
 
 /// How long validators that have just started get to connect and to copy the last blocks.
-const LEVEL_WITHIN: Duration = Duration::from_secs(8);
+const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(8);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 /// The most blocks that one validator's report adds to a document.
@@ -38,7 +38,7 @@ const LEAVE_OUT: &str = "Every validator is asked, because it may have a later b
 /// The reports of the validators that are not left out.
 pub(super) type Reports = Vec<(Peer, Report)>;
 
-impl RecoveryEra {
+impl RecoveryEpoch {
     fn name(&self, peer: Peer) -> &str {
         &self.set.validators()[usize::from(peer)].name
     }
@@ -77,20 +77,21 @@ impl RecoveryEra {
 impl ChainRecovery {
     /// Asks every validator that is not left out. All must have the last block of this one.
     pub(super) async fn survey(&self, without: &[String]) -> Result<Reports, String> {
-        let era = self.era()?;
-        let own = &era.own()?.name;
+        let epoch = self.epoch()?;
+        let own = &epoch.own()?.name;
         if !self.query.history().rules().changes_validators() {
             return Err(cairn_ledger::recovery::RecoveryError::Protocol.to_string());
         }
-        let (asked, since) = (era.asked(without)?, Stopwatch::start());
+        let (asked, since) = (epoch.asked(without)?, Stopwatch::start());
         let request = Request::Report { without: without.to_vec() };
         loop {
             self.check_no_quorum(without).map_err(|why| format!("{own}: {why}"))?;
-            let answers = join_all(asked.iter().map(|peer| self.ask(&era, *peer, &request))).await;
+            let answers =
+                join_all(asked.iter().map(|peer| self.ask(&epoch, *peer, &request))).await;
             let (tip, _) = self.store.tip();
             let (mut reports, mut missing) = (Reports::new(), Vec::new());
             for (peer, answer) in asked.iter().zip(answers) {
-                let name = era.name(*peer);
+                let name = epoch.name(*peer);
                 match answer {
                     Ok(Report { height, .. }) if height != tip.height => {
                         missing
@@ -106,7 +107,7 @@ impl ChainRecovery {
             if missing.is_empty() {
                 return Ok(reports);
             }
-            if since.elapsed() > LEVEL_WITHIN {
+            if since.elapsed() > CAUGHT_UP_WITHIN {
                 return Err(format!("{}. {LEAVE_OUT}", missing.join("; ")));
             }
             tokio::time::sleep(ASK_AGAIN_AFTER).await;
@@ -119,12 +120,12 @@ impl ChainRecovery {
         reports: &Reports,
         RecoveryRequest { mut without, discard_undecided }: RecoveryRequest,
     ) -> Result<Document, String> {
-        let era = self.era()?;
+        let epoch = self.epoch()?;
         let names = |is_meant: fn(&Report) -> bool| {
             let meant = reports.iter().filter(|(_, report)| is_meant(report));
-            meant.map(|(peer, _)| era.name(*peer)).collect::<Vec<_>>().join(", ")
+            meant.map(|(peer, _)| epoch.name(*peer)).collect::<Vec<_>>().join(", ")
         };
-        if !era.is_quorum(reports.iter().filter(|(_, it)| !it.quorum).map(|(peer, _)| *peer)) {
+        if !epoch.is_quorum(reports.iter().filter(|(_, it)| !it.quorum).map(|(peer, _)| *peer)) {
             let names = names(|report| report.quorum);
             return Err(format!(
                 "{names}: it sees a quorum: the federation goes on without a recovery"
@@ -151,7 +152,7 @@ impl ChainRecovery {
         let newest = locks.filter(|lock| lock.is_approved()).max_by_key(|lock| lock.proven_round());
         let document = match newest {
             Some(lock) => lock.clone(),
-            None => self.new_block(&era, reports).await?,
+            None => self.new_block(&epoch, reports).await?,
         };
         without.sort();
         without.dedup();
@@ -165,13 +166,17 @@ impl ChainRecovery {
 
     /// A block with new keys for all that cannot sign. If the rules need more new keys, intact validators
     /// register spare ones. The same reports give the same block, whoever asks and however often.
-    async fn new_block(&self, era: &RecoveryEra, reports: &Reports) -> Result<Document, String> {
+    async fn new_block(
+        &self,
+        epoch: &RecoveryEpoch,
+        reports: &Reports,
+    ) -> Result<Document, String> {
         let (mut registrations, mut intact) = (Body::new(), Vec::new());
         for (peer, report) in reports {
             match &report.registration {
-                Some(text) => registrations.push(self.registration_of(era, *peer, text)?),
+                Some(text) => registrations.push(self.registration_of(epoch, *peer, text)?),
                 None if report.can_sign => intact.push(*peer),
-                None => registrations.push(self.spare_of(era, *peer).await?),
+                None => registrations.push(self.spare_of(epoch, *peer).await?),
             }
         }
         let mut intact = intact.into_iter();
@@ -181,23 +186,23 @@ impl ChainRecovery {
                 Ok((block, after)) => return Ok(Document::new(&block, after.set())),
                 Err(why) => why,
             };
-            registrations.push(self.spare_of(era, intact.next().ok_or(why)?).await?);
+            registrations.push(self.spare_of(epoch, intact.next().ok_or(why)?).await?);
         }
     }
 
-    async fn spare_of(&self, era: &RecoveryEra, peer: Peer) -> Result<Arc<[u8]>, String> {
-        let spare: String = self.ask(era, peer, &Request::Spare).await?;
-        self.registration_of(era, peer, &spare)
+    async fn spare_of(&self, epoch: &RecoveryEpoch, peer: Peer) -> Result<Arc<[u8]>, String> {
+        let spare: String = self.ask(epoch, peer, &Request::Spare).await?;
+        self.registration_of(epoch, peer, &spare)
     }
 
     /// The transaction, if it gives that validator a new key.
     fn registration_of(
         &self,
-        era: &RecoveryEra,
+        epoch: &RecoveryEpoch,
         peer: Peer,
         text: &str,
     ) -> Result<Arc<[u8]>, String> {
-        let (name, federation) = (era.name(peer), self.query.history().tip());
+        let (name, federation) = (epoch.name(peer), self.query.history().tip());
         let read = || {
             let parsed =
                 transaction::parse(hex::decode(text).ok()?.into(), Strictness::Strict).ok()?;
@@ -210,7 +215,7 @@ impl ChainRecovery {
 
     /// Gets the promises of all validators and the signatures of a quorum, and stores the block.
     pub(super) async fn complete(&self, mut document: Document) -> Result<Height, String> {
-        let era = self.era()?;
+        let epoch = self.epoch()?;
         let header = document.block().map_err(|error| error.to_string())?.header;
         let height = header.height;
         let stored = block_in_place(|| self.store.header(height)).map_err(|it| it.to_string())?;
@@ -219,12 +224,12 @@ impl ChainRecovery {
         }
         if !document.is_certified() {
             let without = block_in_place(|| self.examine(&document))?.without.clone();
-            self.collect_approvals(&era, &mut document).await?;
-            self.collect_signatures(&era, &era.asked(&without)?, &mut document).await?;
+            self.collect_approvals(&epoch, &mut document).await?;
+            self.collect_signatures(&epoch, &epoch.asked(&without)?, &mut document).await?;
         }
         let block = document.block().map_err(|error| error.to_string())?;
         block_in_place(|| self.executor().check_recovery(&block))?;
-        era.chain.put(block);
+        epoch.chain.put(block);
         if self.query.reaches(height, STORED_WITHIN).await
             && block_in_place(|| self.store.header(height)).is_ok_and(|it| it == Some(header))
         {
@@ -238,15 +243,16 @@ impl ChainRecovery {
     /// asked again when the others have made one.
     async fn collect_approvals(
         &self,
-        era: &RecoveryEra,
+        epoch: &RecoveryEpoch,
         document: &mut Document,
     ) -> Result<(), String> {
         let mut refusals = Vec::new();
         loop {
             let (awaited, had_quorum) = (document.awaited(), document.is_approved());
-            let awaited = era.peers(|name| awaited.contains(&name.as_str()));
+            let awaited = epoch.peers(|name| awaited.contains(&name.as_str()));
             let request = Request::Approve(document.clone());
-            let answers = join_all(awaited.iter().map(|peer| self.ask(era, *peer, &request))).await;
+            let answers =
+                join_all(awaited.iter().map(|peer| self.ask(epoch, *peer, &request))).await;
             refusals.clear();
             for answer in answers {
                 match answer {
@@ -271,13 +277,13 @@ impl ChainRecovery {
 
     async fn collect_signatures(
         &self,
-        era: &RecoveryEra,
+        epoch: &RecoveryEpoch,
         signers: &[Peer],
         document: &mut Document,
     ) -> Result<(), String> {
         let request = Request::Sign(document.clone());
         let mut answers: FuturesUnordered<_> =
-            signers.iter().map(|peer| self.ask(era, *peer, &request)).collect();
+            signers.iter().map(|peer| self.ask(epoch, *peer, &request)).collect();
         let mut refusals = Vec::new();
         while let Some(answer) = answers.next().await {
             match answer {

@@ -21,7 +21,7 @@ use cairn_mesh::{AskError, Channel, Peer, Service};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::task::block_in_place;
 
-use super::{ChainRecovery, RecoveryEra, record::Approver};
+use super::{ChainRecovery, RecoveryEpoch, record::Approver};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(12);
 
@@ -71,16 +71,16 @@ impl ChainRecovery {
     /// Asks a validator, which may be this one. The error begins with its name.
     pub(super) async fn ask<T: DeserializeOwned>(
         &self,
-        era: &RecoveryEra,
+        epoch: &RecoveryEpoch,
         peer: Peer,
         request: &Request,
     ) -> Result<T, String> {
-        let name = &era.set.validators()[usize::from(peer)].name;
+        let name = &epoch.set.validators()[usize::from(peer)].name;
         let request = Bytes::from(serde_json::to_vec(request).expect("plain fields serialise"));
-        let answer = if peer == era.me {
+        let answer = if peer == epoch.me {
             self.answer(peer, request).await
         } else {
-            let answer = era.mesh.ask(peer, Channel::Recovery, request, ANSWER_WITHIN).await;
+            let answer = epoch.mesh.ask(peer, Channel::Recovery, request, ANSWER_WITHIN).await;
             answer.map_err(|error| match error {
                 AskError::Declined { reason, .. } => {
                     reason.chars().filter(|it| !it.is_control()).take(REASON_CHARS_MAX).collect()
@@ -116,7 +116,7 @@ impl Service for ChainRecovery {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
-        if usize::from(from) >= self.era()?.set.validators().len() {
+        if usize::from(from) >= self.epoch()?.set.validators().len() {
             return Err("only validators take part in a recovery".to_owned());
         }
         let request = serde_json::from_slice(&request)

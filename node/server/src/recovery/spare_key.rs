@@ -35,7 +35,7 @@ pub(super) fn read(data: &Path) -> Option<PublicKey> {
 
 /// Replaces the consensus key by the spare one, if the chain names that.
 pub(crate) fn adopt_spare_key(data: &Path, history: &History, me: Peer) -> Result<(), Failure> {
-    let own = history.era().set.validators().get(usize::from(me));
+    let own = history.epoch().set.validators().get(usize::from(me));
     if own.is_none_or(|own| read(data) != Some(own.consensus_key)) {
         return Ok(());
     }

@@ -204,8 +204,8 @@ fn the_callers_decision_takes_precedence_over_the_sample_rate() {
     assert!(begin(&traces, Some(&asks)).is_none(), "contexts of callers may be ignored");
     assert!(begin(&Traces::off(), Some(&asks)).is_none(), "without a collector");
     let half = Sampler::of(0.5);
-    let fallen = (0..10_000).filter(|_| half.samples()).count();
-    assert!((4000..6000).contains(&fallen), "{fallen} of 10000");
+    let sampled = (0..10_000).filter(|_| half.samples()).count();
+    assert!((4000..6000).contains(&sampled), "{sampled} of 10000");
 }
 
 #[test]

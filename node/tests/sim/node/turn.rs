@@ -43,7 +43,7 @@ impl Node {
             panic!("validator {} life {} halts: {fatal}{}", self.me, self.life, self.last_words());
         }
         if is_over {
-            // The era ends, and the next one begins like a new process.
+            // The epoch ends, and the next one begins like a new process.
             self.crash(scene);
             let delay = scene.network.log_delay();
             scene.network.at(delay, Event::Restart(self.me));
@@ -92,7 +92,7 @@ impl Node {
     }
 
     fn send(&mut self, to: Peer, message: Message, scene: &mut Scene<'_>) {
-        let (from, era) = (self.me, self.process.as_ref().unwrap().history.era().made);
+        let (from, epoch) = (self.me, self.process.as_ref().unwrap().history.epoch().made);
         if self.is(Silence::Lost, scene) && !matches!(message, Message::Status(_)) {
             return;
         }
@@ -100,7 +100,7 @@ impl Node {
             && let Some(key) = self.key()
         {
             for message in byzantine::twist(message, self.index(), key, scene.network) {
-                scene.network.send(from, to, Event::Message { to, from, message, era });
+                scene.network.send(from, to, Event::Message { to, from, message, epoch });
             }
             return;
         }
@@ -113,6 +113,6 @@ impl Node {
                 assert!(self.examined.contains(&block), "validator {from} voted before the body");
             }
         }
-        scene.network.send(from, to, Event::Message { to, from, message, era });
+        scene.network.send(from, to, Event::Message { to, from, message, epoch });
     }
 }

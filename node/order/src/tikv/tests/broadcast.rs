@@ -52,10 +52,10 @@ async fn only_the_next_slot_of_the_writer_is_accepted() {
     let (follower, third) = ((writer + 1) % 3, (writer + 2) % 3);
     let view = nodes.view(follower);
     reach(&view, last).await;
-    let epoch = nodes.nodes[&writer].inner.known.lock().epoch;
+    let term = nodes.nodes[&writer].inner.known.lock().term;
     until("it knows the writer", || {
         let known = *nodes.nodes[&follower].inner.known.lock();
-        (known.holder, known.epoch) == (Some(writer), epoch)
+        (known.holder, known.term) == (Some(writer), term)
     })
     .await;
     let service = nodes.router.services.lock()[&follower].clone();
@@ -66,7 +66,7 @@ async fn only_the_next_slot_of_the_writer_is_accepted() {
         view.end().borrow().0
     };
     let batches = vec![Bytes::from(batch(2, 1, 100).encode())];
-    let next = Slot { epoch, entry: [3; 16], first: last.0 + 1, writer, batches };
+    let next = Slot { term, entry: [3; 16], first: last.0 + 1, writer, batches };
     for (from, slot, why) in [
         (third, Slot { writer: third, ..next.clone() }, "of another validator"),
         (third, next.clone(), "of the writer, sent by another validator"),
@@ -75,12 +75,8 @@ async fn only_the_next_slot_of_the_writer_is_accepted() {
             Slot { writer: third, ..next.clone() },
             "of another validator, sent by the writer",
         ),
-        (writer, Slot { epoch: epoch - 1, ..next.clone() }, "of an epoch that is over"),
-        (
-            writer,
-            Slot { epoch: epoch + 1, ..next.clone() },
-            "of an epoch without a known beginning",
-        ),
+        (writer, Slot { term: term - 1, ..next.clone() }, "of a term that is over"),
+        (writer, Slot { term: term + 1, ..next.clone() }, "of a term without a known beginning"),
         (writer, Slot { first: last.0 + 2, ..next.clone() }, "not the next"),
         (writer, Slot { first: last.0, ..next.clone() }, "there already"),
     ] {

@@ -196,7 +196,7 @@ async fn two_writers_never_write_the_same_key() {
     }
     let slots = fake_keys.history().into_iter();
     let slots = slots.map(|(first, value)| slot::Slot::decode(&CHAIN, first, value).unwrap());
-    let turns: Vec<_> = slots.map(|slot| (slot.epoch, slot.writer)).collect();
+    let turns: Vec<_> = slots.map(|slot| (slot.term, slot.writer)).collect();
     let changes = turns.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
     assert!(changes > 4, "they did fight: {turns:?}");
     assert_eq!(fake_keys.overwritten(), 0);
@@ -206,7 +206,7 @@ async fn two_writers_never_write_the_same_key() {
 fn the_excess_is_counted_in_bytes_and_positions() {
     let view = LogView::after(0);
     let slot = |first: u64| slot::Slot {
-        epoch: 1,
+        term: 1,
         entry: [0; 16],
         first,
         writer: 0,

@@ -53,7 +53,7 @@ fn no_schedule_loses_doubles_or_reorders() {
     });
     println!("{worlds} worlds: {all:?}");
     // The runs must contain faults.
-    assert!(all.unknown > 0 && all.epochs > worlds, "{all:?}");
+    assert!(all.unknown > 0 && all.terms > worlds, "{all:?}");
 }
 
 #[test]
@@ -70,7 +70,7 @@ struct RunResult {
     refused: usize,
     unknown: usize,
     /// The number of changes of the lease's holder.
-    epochs: u64,
+    terms: u64,
     /// A hash of all calls with their times, in order.
     transcript: u64,
 }
@@ -80,7 +80,7 @@ impl RunResult {
         self.acknowledged += other.acknowledged;
         self.refused += other.refused;
         self.unknown += other.unknown;
-        self.epochs += other.epochs;
+        self.terms += other.terms;
     }
 }
 
@@ -285,7 +285,7 @@ async fn check(world: &World) -> RunResult {
     assert!(acknowledged as u64 * 2 > all, "seed {}: hardly anything came through", world.seed);
     let slots = world.fake_keys.history();
     let last = slots.last_key_value().expect("there is one");
-    let epochs = slot::Slot::decode(&CHAIN, *last.0, last.1.clone()).unwrap().epoch;
+    let terms = slot::Slot::decode(&CHAIN, *last.0, last.1.clone()).unwrap().term;
     let (refused, unknown) = (record_result.refused.len(), record_result.unknown);
-    RunResult { acknowledged, refused, unknown, epochs, transcript: world.fake_keys.transcript() }
+    RunResult { acknowledged, refused, unknown, terms, transcript: world.fake_keys.transcript() }
 }

@@ -56,7 +56,7 @@ impl Repair {
             let Some(height) = damaged else { return };
             next = height.next();
             // The response contains the following blocks as well, which are often damaged, too.
-            let set = Arc::clone(&self.history.era().set);
+            let set = Arc::clone(&self.history.epoch().set);
             let blocks = peers::ask_blocks(&self.mesh, set, height, peer).await;
             if blocks.is_empty() {
                 unanswered += 1;
@@ -98,7 +98,7 @@ impl Repair {
         let (watch, first) = (Stopwatch::start(), first_absent(&*self.store));
         let mut next = first;
         while let Some(height) = next.filter(|_| watch.elapsed() < LOOK_EVERY) {
-            let set = Arc::clone(&self.history.era().set);
+            let set = Arc::clone(&self.history.epoch().set);
             let blocks = peers::ask_blocks(&self.mesh, set, height, peer).await;
             let (store, history) = (Arc::clone(&self.store), Arc::clone(&self.history));
             let stored = tokio::task::spawn_blocking(move || {

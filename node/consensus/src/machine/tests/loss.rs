@@ -4,17 +4,7 @@
 
 use std::collections::{BTreeMap, BinaryHeap};
 
-use cairn_ledger::{
-    block::Header,
-    ids::{Hash, Position},
-    vote::Certificate,
-};
-
-use super::{
-    tests::{header_on, key, set},
-    *,
-};
-use crate::message::{self, Message, SignedVote};
+use super::*;
 
 const VALIDATORS: u16 = 4;
 /// All that are validators at some height, when they change.

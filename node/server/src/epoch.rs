@@ -1,9 +1,9 @@
-//! An era: the time in which one set of validators votes. Connections, ordered log and chain live as
+//! An epoch: the time in which one set of validators votes. Connections, ordered log and chain live as
 //! long as it.
 //!
 //! When a block changes the validators or the protocol, these three end, and begin anew with the new ones. Store,
-//! mempool and API go on meanwhile. So no part of an era has to handle another set of validators,
-//! and no message, vote or log entry of one era counts in another.
+//! mempool and API go on meanwhile. So no part of an epoch has to handle another set of validators,
+//! and no message, vote or log entry of one epoch counts in another.
 
 use std::sync::{Arc, OnceLock, atomic::AtomicBool};
 
@@ -31,9 +31,9 @@ use super::{
     governance::{self, ElectionProblem},
     join::JoinAttempts,
     known_height::KnownHeight,
-    listeners::{missing_address, twin_of},
+    listeners::{clone_listener, missing_address},
     log::{LogEnd, LogOpener},
-    recovery::{ChainRecovery, RecoveryEra, adopt_spare_key, recover_when_due},
+    recovery::{ChainRecovery, RecoveryEpoch, adopt_spare_key, recover_when_due},
     registration::Registration,
     signing::{Signing, open_signing},
     status_reporter::StatusReporter,
@@ -54,8 +54,8 @@ use cairn_mempool::Mempool;
 use cairn_query::Query;
 use cairn_telemetry::metrics::{Metrics, value_of};
 
-/// Begins eras, with what outlives them.
-pub(super) struct EraOpener {
+/// Begins epochs, with what outlives them.
+pub(super) struct EpochOpener {
     pub(super) config: Config,
     pub(super) genesis: Arc<Genesis>,
     pub(super) member_key: SigningKey,
@@ -77,14 +77,14 @@ pub(super) struct EraOpener {
     pub(super) unconnected_because: watch::Sender<Option<&'static str>>,
 }
 
-/// A running era.
-pub(super) struct Era {
+/// A running epoch.
+pub(super) struct EpochRuntime {
     pub(super) shell: Shell,
     pub(super) order: Arc<dyn Order>,
     pub(super) log_ended: watch::Receiver<Option<LogEnd>>,
     /// Set when a snapshot should replace the blocks that this validator lacks.
     pub(super) wants_snapshot: Arc<AtomicBool>,
-    /// See [`EraOpener::fork`].
+    /// See [`EpochOpener::fork`].
     pub(super) fork: Arc<OnceLock<Failure>>,
     mesh: Arc<Mesh>,
     tasks: Vec<AbortHandle>,
@@ -134,18 +134,18 @@ impl Peers {
     }
 }
 
-impl EraOpener {
-    /// Begins the era of the next block. `signing` is the signing state, if it is open already.
-    #[expect(clippy::too_many_lines, reason = "the order in which an era begins, in one place")]
+impl EpochOpener {
+    /// Begins the epoch of the next block. `signing` is the signing state, if it is open already.
+    #[expect(clippy::too_many_lines, reason = "the order in which an epoch begins, in one place")]
     pub(super) async fn begin(
         &self,
         history: Arc<History>,
         signing: Option<Signing>,
-    ) -> Result<Era, Failure> {
+    ) -> Result<EpochRuntime, Failure> {
         let Self { config, genesis, store, metrics, mempool, .. } = self;
         let protocol = history.rules();
         if !protocol.is_supported() {
-            let (from, newest) = (history.era().made.next(), Protocol::NEWEST);
+            let (from, newest) = (history.epoch().made.next(), Protocol::NEWEST);
             let why = format!(
                 "the chain has protocol {protocol} from block {from} on, and this program supports up to {newest}: install a later version"
             );
@@ -153,7 +153,7 @@ impl EraOpener {
         }
         block_in_place(|| store.require(protocol)).map_err(store_failure)?;
         let peers = Peers::of(config, genesis, &history, &self.member_key)?;
-        let (set, me) = (Arc::clone(&history.era().set), peers.me);
+        let (set, me) = (Arc::clone(&history.epoch().set), peers.me);
         let tip = store.tip().0;
         metrics.height.set(value_of(tip.height.0));
         let signing = match signing {
@@ -216,13 +216,13 @@ impl EraOpener {
         if usize::from(me) >= set.validators().len() {
             shell.reports().set_key(shown);
         }
-        mesh.start(twin_of(&self.listener)?);
+        mesh.start(clone_listener(&self.listener)?);
         mempool.set_order(Some(Arc::clone(&order)));
         let reader =
             QuorumHeightReader::new(Arc::clone(&mesh), Arc::clone(&set), me, shell.status());
         self.quorum_height.set(reader);
         let (chain, consensus_key) = (shell.block_inbox(), shown);
-        let era = RecoveryEra {
+        let epoch = RecoveryEpoch {
             chain,
             mesh: Arc::clone(&mesh),
             set: Arc::clone(&set),
@@ -231,7 +231,7 @@ impl EraOpener {
             signs_from,
             highest_stored_height,
         };
-        self.recovery.begin(era, mempool);
+        self.recovery.begin(epoch, mempool);
         let mut reporter = StatusReporter {
             set: Arc::clone(&set),
             history: Arc::clone(&history),
@@ -306,7 +306,7 @@ impl EraOpener {
             });
             tasks.push(tokio::spawn(governance::run(elections, upgrader, problem)).abort_handle());
         }
-        Ok(Era {
+        Ok(EpochRuntime {
             shell,
             order,
             log_ended,
@@ -366,42 +366,42 @@ impl EraOpener {
             chain: shell.block_inbox(),
             status: self.status.subscribe(),
             configured: self.config.peers.values().cloned().collect(),
-            has_registered_key: history.era().set.index_of(&consensus_key) == Some(me),
+            has_registered_key: history.epoch().set.index_of(&consensus_key) == Some(me),
             not_ready_because: self.unconnected_because.clone(),
         };
         let branches = tokio::spawn(branches.run(Arc::clone(&self.fork)));
         [branches.abort_handle(), tokio::spawn(catch_up.run()).abort_handle()]
     }
 
-    /// Begins the next era, after the last one has ended.
-    pub(super) async fn next(&self) -> Result<Era, Failure> {
+    /// Begins the next epoch, after the last one has ended.
+    pub(super) async fn next(&self) -> Result<EpochRuntime, Failure> {
         let history = block_in_place(|| self.query.history().followed(&*self.store));
         let history = Arc::new(history.map_err(store_failure)?);
         let names: Vec<_> =
-            history.era().set.validators().iter().map(|it| it.name.as_str()).collect();
+            history.epoch().set.validators().iter().map(|it| it.name.as_str()).collect();
         let Height(from) = self.store.tip().0.height.next();
         tracing::info!(target: "cairn_node::node", from, protocol = history.protocol(), validators = names.join(", "), "the federation has changed");
         self.begin(history, None).await
     }
 
-    /// Begins the same era again, after another process of this validator has ended.
-    pub(super) async fn without_duplicate(&self) -> Result<Era, Failure> {
+    /// Begins the same epoch again, after another process of this validator has ended.
+    pub(super) async fn without_duplicate(&self) -> Result<EpochRuntime, Failure> {
         tracing::info!(target: "cairn_node::node", "no other process runs as this validator any more: it signs again once its peers have said what it signed last");
         self.begin(self.query.history(), None).await
     }
 
-    /// Begins the same era again, after a file of its log was damaged.
-    pub(super) async fn again(&self) -> Result<Era, Failure> {
+    /// Begins the same epoch again, after a file of its log was damaged.
+    pub(super) async fn again(&self) -> Result<EpochRuntime, Failure> {
         let recoveries = &self.metrics.log_recoveries;
         let before = recoveries.get();
-        let era = self.begin(self.query.history(), None).await?;
+        let epoch = self.begin(self.query.history(), None).await?;
         // A log that lost no entry is not counted when it is opened.
         recoveries.inc_by(u64::from(recoveries.get() == before));
-        Ok(era)
+        Ok(epoch)
     }
 }
 
-impl Era {
+impl EpochRuntime {
     /// Stops everything that belongs to it.
     pub(super) async fn end(self) -> Result<End, Fatal> {
         let shell = self.shell;
@@ -413,7 +413,7 @@ impl Era {
     }
 }
 
-/// Asks the quorum of the current era.
+/// Asks the quorum of the current epoch.
 #[derive(Default)]
 pub(super) struct CurrentQuorumHeight(RwLock<Option<Arc<QuorumHeightReader>>>);
 
