@@ -22,8 +22,7 @@ use cairn_ledger::{
 
 mod recovery;
 
-use cairn_consensus::machine::Verdict;
-use cairn_mesh::Peer;
+use cairn_consensus::{ValidatorIndex, machine::Verdict};
 use cairn_order::Ordered;
 use cairn_store::{Store, StoreError};
 
@@ -141,7 +140,6 @@ pub struct Executor {
     store: Arc<dyn Store>,
     federation: FederationTip,
     electorate: Electorate,
-    me: Peer,
     log: VecDeque<Prepared>,
     /// Blocks executed on the tip, oldest first.
     executed: VecDeque<(BlockId, Executed)>,
@@ -170,14 +168,12 @@ impl std::fmt::Debug for Executor {
 }
 
 impl Executor {
-    /// An executor for the store of a chain. `federation` is that after the last block, `me` the
-    /// proposer in the headers that it creates.
-    pub fn new(store: Arc<dyn Store>, federation: FederationTip, me: Peer) -> Self {
+    /// An executor for the store of a chain. `federation` is that after the last block.
+    pub fn new(store: Arc<dyn Store>, federation: FederationTip) -> Self {
         Self {
             store,
             electorate: federation.electorate(),
             federation,
-            me,
             log: VecDeque::new(),
             executed: VecDeque::new(),
             fetched: VecDeque::new(),
@@ -224,7 +220,11 @@ impl Executor {
 
     /// Creates the header for the next slice of the log: as many complete entries as fit in a block.
     /// `None` without transactions. `now_ms` is the time for the block.
-    pub fn build_block(&mut self, now_ms: u64) -> Result<Option<Header>, StoreError> {
+    pub fn build_block(
+        &mut self,
+        proposer: ValidatorIndex,
+        now_ms: u64,
+    ) -> Result<Option<Header>, StoreError> {
         if !self.has_work() {
             return Ok(None);
         }
@@ -243,7 +243,7 @@ impl Executor {
         let executed = self.execute(candidates, None)?;
         let executed_here = (&*executed.candidates, &executed.execution);
         let link = executed.link.clone();
-        let header = block::seal_with(link, (&tip, to), executed_here, self.me, now_ms);
+        let header = block::seal_with(link, (&tip, to), executed_here, proposer.peer(), now_ms);
         self.keep(header.id(), executed);
         Ok(Some(header))
     }

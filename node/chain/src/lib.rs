@@ -1,8 +1,8 @@
 //! Runs [`cairn_consensus`] on a network, a clock and a disk.
 //!
-//! Read in this order: [`executor`] builds, checks and commits blocks; [`journal`], signing state
-//! and write-ahead log; [`identity`] prevents two signers with one key; [`shell`] runs the effects
-//! of the machine.
+//! Read in this order: [`role`], whether a process votes or follows; [`executor`] builds, checks and
+//! commits blocks; [`journal`], signing state and write-ahead log; [`identity`] prevents two signers
+//! with one key; [`shell`] runs the effects of the machine.
 //!
 //! A vote is on disk before it is sent: the machine returns the record of a signature before the
 //! message that contains it, and [`shell`] syncs the journal before it sends anything.
@@ -10,4 +10,5 @@
 pub mod executor;
 pub mod identity;
 pub mod journal;
+pub mod role;
 pub mod shell;

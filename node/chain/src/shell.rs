@@ -36,9 +36,11 @@ use super::{
     executor::{CommitError, Executor, Prepared},
     identity::NewestSignatures,
     journal::{self, Journal, JournalError, OwnSignature, SignRefused},
+    role::{Role, Signer},
 };
 use cairn_base::clock::Stopwatch;
 use cairn_consensus::{
+    ValidatorIndex,
     machine::{Effect, Input, Machine, Record, Timeouts, Verdict},
     message::Message,
     reports::MissedBlocks,
@@ -173,16 +175,8 @@ impl BlockInbox {
 pub struct Parts {
     /// Who votes on the next block, and who voted before. The chain runs until its validators change.
     pub history: Arc<History>,
-    /// The index of this validator among them; a greater number if it only follows the chain.
+    /// The address of this process in the mesh.
     pub me: Peer,
-    /// The signing key, if this validator may sign.
-    pub signer: Option<SigningKey>,
-    /// The first height at which it may sign.
-    pub sign_from: Height,
-    /// The journal; `None` if this validator never signs.
-    pub journal: Option<Journal>,
-    /// The records of the journal for the height after the tip.
-    pub replay: Vec<journal::Record>,
     /// The store of decided blocks.
     pub store: Arc<dyn Store>,
     /// The ordered log.
@@ -243,8 +237,9 @@ impl Parts {
     }
 
     /// Makes the chain, which takes the key and the journal.
-    fn take_chain(
-        &mut self,
+    fn chain(
+        &self,
+        role: Role<Signer>,
         store: Arc<RetryingStore>,
         inbox: &Inbox,
         runtime: &Handle,
@@ -266,17 +261,12 @@ impl Parts {
         let start = ChainStart {
             history: self.history.clone(),
             set: self.set().clone(),
-            me: self.me,
             tip,
-            executor: Executor::new(store, self.history.tip(), self.me),
-            signer: self.signer.take(),
-            sign_from: self.sign_from,
-            journal: self.journal.take(),
-            replay: std::mem::take(&mut self.replay),
+            executor: Executor::new(store, self.history.tip()),
             clock: Arc::new(SystemClock(Stopwatch::start())),
             metrics: self.metrics.clone(),
         };
-        Chain::new(start, host)
+        Chain::new(start, role, host)
     }
 }
 
@@ -367,12 +357,12 @@ impl From<CommitError> for Fatal {
 impl Shell {
     /// Starts the chain's thread and its tasks, and registers its services at the mesh, which must
     /// not have been started yet.
-    pub fn start(mut parts: Parts, runtime: &Handle) -> Self {
+    pub fn start(parts: Parts, role: Role<Signer>, runtime: &Handle) -> Self {
         let (sender, receiver) = channel();
         let inbox = Inbox { sender, closed: Arc::default() };
         let store = Arc::new(RetryingStore::new(parts.store.clone()));
-        let has_key = parts.signer.is_some();
-        let chain = parts.take_chain(store.clone(), &inbox, runtime);
+        let plain_role = role.plain();
+        let chain = parts.chain(role, store.clone(), &inbox, runtime);
         let reports = chain.reports().clone();
         let (status_sender, status) = watch::channel(chain.status());
         let newest_signatures = NewestSignatures::default();
@@ -418,8 +408,12 @@ impl Shell {
                 parts.history.clone(),
             )),
         ];
-        if has_key {
-            tasks.extend(signing::watch_peers(&parts, chain.awaits_signatures(), &inbox, runtime));
+        match plain_role {
+            Role::Voter(me, ()) => {
+                let voter = (me, chain.awaits_signatures());
+                tasks.extend(signing::watch_peers(&parts, voter, &inbox, runtime));
+            }
+            Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {}
         }
         let thread = ChainThread { chain, waiting, status: status_sender };
         let thread = thread.spawn(receiver, inbox.closed.clone());
@@ -486,20 +480,10 @@ pub struct ChainStart {
     pub history: Arc<History>,
     /// The validators that vote.
     pub set: Arc<ValidatorSet>,
-    /// The index of this validator.
-    pub me: Peer,
     /// The last block in the executor's store.
     pub tip: Tip,
     /// Executes and stores blocks.
     pub executor: Executor,
-    /// The signing key.
-    pub signer: Option<SigningKey>,
-    /// The first height at which it may sign.
-    pub sign_from: Height,
-    /// The journal.
-    pub journal: Option<Journal>,
-    /// The records of the journal for the height after the tip.
-    pub replay: Vec<journal::Record>,
     /// The clocks.
     pub clock: Arc<dyn Clock>,
     /// The metrics.
@@ -512,7 +496,7 @@ pub struct Chain<H> {
     host: H,
     history: Arc<History>,
     set: Arc<ValidatorSet>,
-    me: Peer,
+    me: Option<ValidatorIndex>,
     machine: Machine,
     /// Inputs that the machine has not handled yet.
     inputs: VecDeque<Input>,
@@ -544,12 +528,13 @@ struct BlockTimes {
 
 impl<H: Host> Chain<H> {
     /// A chain that has not started.
-    pub fn new(mut start: ChainStart, host: H) -> Self {
-        let (signing, signer) = SigningState::take_from(&mut start);
-        let ChainStart { history, set, me, tip, executor, clock, metrics, .. } = start;
+    pub fn new(mut start: ChainStart, role: Role<Signer>, host: H) -> Self {
+        let me = role.index();
+        let (signing, signer) = SigningState::new(role, &mut start);
+        let ChainStart { history, set, tip, executor, clock, metrics } = start;
         metrics.duplicate_identity.set(0);
         Self {
-            machine: effects::new_machine(&set, me, signer, tip),
+            machine: Machine::new(set.clone(), me, signer, tip, Timeouts::default()),
             reports: Arc::new(PeerReports::new(&set, me, signing.is_active(), clock.clone())),
             host,
             history,

@@ -30,6 +30,7 @@ use malachite_types::{
 };
 
 use super::{
+    ValidatorIndex,
     message::{Message, PolkaCertificate, RoundCertificate, SignedProposal, SignedVote},
     record::{Record, RoundStep},
 };
@@ -119,16 +120,16 @@ impl Core {
     /// the node has no address in the validator set, so the library requests no signature.
     pub(crate) fn new(
         validators: Arc<validator_set::ValidatorSet>,
-        me: Option<u16>,
+        me: Option<ValidatorIndex>,
         signer: Option<SigningKey>,
         next: ids::Height,
     ) -> Self {
         let set = ValidatorSet::of(&validators);
         let (address, signer) = match (me, signer) {
             (Some(me), Some(signer)) => {
-                let key = validators.validators().get(usize::from(me)).map(|v| v.consensus_key);
-                assert_eq!(key, Some(signer.public()), "the signer is that validator's own");
-                (Address(me), Some(signer))
+                let key = me.validator(&validators).consensus_key;
+                assert_eq!(key, signer.public(), "the signer is that validator's own");
+                (Address(me.peer()), Some(signer))
             }
             _ => (Address::NOBODY, None),
         };

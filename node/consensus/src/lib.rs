@@ -11,3 +11,6 @@ pub mod message;
 mod plant;
 pub mod record;
 pub mod reports;
+mod validator_index;
+
+pub use validator_index::ValidatorIndex;

@@ -33,8 +33,8 @@ use self::{
     catch_up::Fetch, height_messages::HeightMessages, proposed_blocks::ProposedBlocks,
     repair::PeerView,
 };
-use super::core::Core;
 pub use super::record::{Record, RoundStep, Signed, SignedKind};
+use super::{ValidatorIndex, core::Core};
 use cairn_ledger::ids::Peer;
 
 /// The phase of the machine.
@@ -55,7 +55,7 @@ enum Phase {
 /// The state machine of one validator.
 pub struct Machine {
     set: Arc<ValidatorSet>,
-    me: Option<Peer>,
+    me: Option<ValidatorIndex>,
     tip: Tip,
     timeouts: Timeouts,
     core: Core,
@@ -96,7 +96,7 @@ impl Machine {
     /// When `signer` is not the key of validator `me`.
     pub fn new(
         set: Arc<ValidatorSet>,
-        me: Option<Peer>,
+        me: Option<ValidatorIndex>,
         signer: Option<SigningKey>,
         tip: Tip,
         timeouts: Timeouts,
@@ -203,6 +203,10 @@ impl Machine {
     pub fn plant(&mut self, plant: Plant) {
         self.plant = Some(plant);
         self.core.plant(plant);
+    }
+
+    fn is_me(&self, validator: Peer) -> bool {
+        self.me.is_some_and(|me| me.peer() == validator)
     }
 
     fn halt(&mut self, why: String, effects: &mut Vec<Effect>) {

@@ -109,10 +109,10 @@ impl Record {
         }
     }
 
-    /// The signature of validator `me` in this record, if there is one.
-    pub fn signed_by(&self, me: Peer) -> Option<Signed> {
+    /// The signature of a validator in this record, if there is one.
+    pub fn signed_by(&self, signer: Peer) -> Option<Signed> {
         match self {
-            Self::Vote(vote) if vote.validator == me => Some(Signed {
+            Self::Vote(vote) if vote.validator == signer => Some(Signed {
                 kind: vote.kind.into(),
                 height: vote.height,
                 round: vote.round,
@@ -120,7 +120,7 @@ impl Record {
                 valid_round: None,
                 signature: vote.signature,
             }),
-            Self::Proposal(proposal) if proposal.validator == me => Some(Signed {
+            Self::Proposal(proposal) if proposal.validator == signer => Some(Signed {
                 kind: SignedKind::Proposal,
                 height: proposal.header.height,
                 round: proposal.round,

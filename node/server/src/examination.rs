@@ -8,8 +8,12 @@ use cairn_order::raft;
 use cairn_search::{IndexProblem, Search};
 use cairn_store::{Finding, Findings, Snapshots, StoreError};
 
-use super::{OpenedNode, founding, log::raft_of, store_failure};
-use crate::config::{Config, OrderKind};
+use crate::{
+    config::{Config, OrderKind},
+    epoch::raft_of,
+    start::{OpenedNode, founding},
+    store_failure,
+};
 use cairn_base::exit::{ExitCode, Failure};
 
 /// The result of [`examine`].

@@ -1,15 +1,23 @@
 //! Works towards the validators and the protocol that this validator's member wants, and reports what
 //! holds that up.
 
+mod desired;
+mod elections;
+mod registration;
+mod upgrade;
+
 use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::{ids::Height, json::Strictness, transaction};
 use parking_lot::Mutex;
 use tokio::{task::block_in_place, time::sleep};
 
-use super::{
-    elections::{Elections, Progress},
-    upgrade::Upgrader,
+use self::elections::Progress;
+pub use self::elections::{RunningMembers, power_advice};
+pub(crate) use self::{
+    elections::Elections,
+    registration::Registration,
+    upgrade::{ConsentSigner, Upgrader},
 };
 use cairn_mempool::Mempool;
 
@@ -52,7 +60,7 @@ pub(super) async fn run(
 }
 
 /// Submits a transaction of this validator. If the mempool is full, the next attempt may find room.
-pub(super) fn submit(bytes: impl Into<Arc<[u8]>>, mempool: &Mempool) {
+fn submit(bytes: impl Into<Arc<[u8]>>, mempool: &Mempool) {
     let parsed = transaction::parse(bytes.into(), Strictness::Strict);
     let admitted = transaction::admit(vec![parsed.expect("this validator built it")]);
     let _ = mempool.submit_all(admitted.into_iter().flatten().map(Arc::new).collect(), None);

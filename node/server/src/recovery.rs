@@ -3,10 +3,13 @@
 //!
 //! This file has what the validator does itself: it reports, approves and signs. `coordination` asks all
 //! validators for these, to make a document and to complete it; `peers` has their requests, `record`
-//! the durable promise, and `automatic` the recovery without commands.
+//! the durable promise, and `automatic` the recovery without commands. `branch_check` and `fork` stop a
+//! validator whose blocks a recovery has abandoned.
 
 mod automatic;
+mod branch_check;
 mod coordination;
+pub(crate) mod fork;
 mod peers;
 mod record;
 mod spare_key;
@@ -28,13 +31,16 @@ use parking_lot::{Mutex, RwLock};
 use tokio::{sync::watch, task::block_in_place};
 
 pub use self::record::signed_by_earlier_version;
-pub(super) use self::{automatic::recover_when_due, spare_key::adopt_spare_key};
+pub(super) use self::{
+    automatic::recover_when_due, branch_check::BranchCheck, spare_key::adopt_spare_key,
+};
 use self::{
     peers::Report,
     record::{Approver, PromiseFile},
 };
 use cairn_api::{ApprovalRequest, NodeStatus, Recovery, RecoveryRequest};
 use cairn_chain::{executor::Executor, shell::BlockInbox};
+use cairn_consensus::ValidatorIndex;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
 
@@ -46,7 +52,8 @@ pub(super) struct RecoveryEpoch {
     pub(super) chain: BlockInbox,
     pub(super) mesh: Arc<Mesh>,
     pub(super) set: Arc<ValidatorSet>,
-    pub(super) me: Peer,
+    /// `None` if this process is no validator.
+    pub(super) me: Option<ValidatorIndex>,
     /// The consensus key on this validator's volume.
     pub(super) consensus_key: PublicKey,
     /// The first height at which it may sign with that key; `None` if there is none.
@@ -56,8 +63,12 @@ pub(super) struct RecoveryEpoch {
 }
 
 impl RecoveryEpoch {
+    fn is_me(&self, peer: Peer) -> bool {
+        self.me.is_some_and(|me| me.peer() == peer)
+    }
+
     fn own(&self) -> Result<&Validator, String> {
-        let own = self.set.validators().get(usize::from(self.me));
+        let own = self.me.map(|me| me.validator(&self.set));
         own.ok_or_else(|| "this node is no validator of the chain: ask one that is".to_owned())
     }
 }
@@ -132,7 +143,7 @@ impl ChainRecovery {
     }
 
     fn executor(&self) -> Executor {
-        Executor::new(Arc::clone(&self.store), self.query.history().tip(), 0)
+        Executor::new(Arc::clone(&self.store), self.query.history().tip())
     }
 
     /// Whether the chain goes on, as seen from here, whatever the validators do that are left out.

@@ -11,6 +11,7 @@ use cairn_ledger::{
 };
 use cairn_mesh::Peer;
 use cairn_node::chain::{
+    ValidatorIndex,
     machine::{Effect, Input, Machine, Record, Signed, SignedKind, Timeouts, Timer},
     message::{
         self, Evidence, Message, RoundCertificateKind, SeenVotes, SignedProposal, SignedVote,
@@ -63,7 +64,7 @@ impl World {
 
     pub(crate) fn restart(&mut self) -> String {
         let signer = (!self.observer).then(|| key(self.me));
-        let me = (!self.observer).then_some(self.me);
+        let me = ValidatorIndex::of_peer(self.genesis().set(), self.me).filter(|_| !self.observer);
         let (genesis, tip) = (Arc::clone(self.genesis()), self.tip().clone());
         self.machine =
             Some(Machine::new(Arc::clone(genesis.set()), me, signer, tip, Timeouts::default()));

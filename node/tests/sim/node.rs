@@ -21,11 +21,13 @@ use cairn_ledger::{
 use cairn_mesh::{Peer, PeerEvent};
 use cairn_node::{
     chain::{
+        ValidatorIndex,
         executor::{Executor, prepare},
         identity::{NewestSignatures, SignatureCheck},
         journal::{Journal, OwnSignature, SignKind, SimulatedDisk},
         message::{self, Message},
         reports::ReportResponse,
+        role::{Role, Signer},
         shell::{AbstentionRequest, Chain, ChainStart, Event as ChainEvent, Fatal, ProposedBodies},
     },
     history::History,
@@ -269,8 +271,9 @@ impl Node {
         let newest_signatures = NewestSignatures::default();
         newest_signatures.remember_journal(chain.replay());
         let set = Arc::clone(&self.roster.set);
+        let asking = ValidatorIndex::of_peer(&set, me).filter(|_| chain.awaits_signatures());
         self.process = Some(Process {
-            check: chain.awaits_signatures().then(|| SignatureCheck::new(set, me)),
+            check: asking.map(|me| SignatureCheck::new(set, me)),
             bodies: chain.host().bodies.clone(),
             chain,
             clock,
@@ -306,24 +309,28 @@ impl Node {
         assert!(is_whole || self.was_put_back, "{:?}", recovered.warnings);
         let (store, volume) = (Arc::clone(store), Arc::clone(&self.volume));
         let store = Arc::new(PoweredStore { store, volume, power: Arc::clone(&power) });
-        let mut executor = Executor::new(store, history.tip(), me);
+        let mut executor = Executor::new(store, history.tip());
         scene.planted.plant_in_executor(&mut executor);
         let key = self.key().filter(|_| !self.is(Silence::NoKey, scene));
+        let role = match (ValidatorIndex::of_peer(&self.roster.set, me), key) {
+            (Some(index), Some(key)) => {
+                let key = SigningKey::from_seed(key.seed());
+                let (from, replay) = (recovered.may_sign_from, recovered.records);
+                Role::Voter(index, Signer { key, from, journal, replay })
+            }
+            (Some(index), None) => Role::WithoutKey(index),
+            (None, _) => Role::Guest,
+        };
         let start = ChainStart {
             history: Arc::clone(history),
             set: Arc::clone(&self.roster.set),
-            me,
             tip,
             executor,
-            signer: key.map(|key| SigningKey::from_seed(key.seed())),
-            sign_from: recovered.may_sign_from,
-            journal: key.map(|_| journal),
-            replay: key.map(|_| recovered.records).unwrap_or_default(),
             clock: clock.clone(),
             metrics: Arc::clone(&METRICS),
         };
         let (disk, bodies) = (self.disk.clone(), ProposedBodies::default());
-        Chain::new(start, SimulatedHost { me, power, disk, bodies, outputs: Vec::new() })
+        Chain::new(start, role, SimulatedHost { me, power, disk, bodies, outputs: Vec::new() })
     }
 
     /// Asks the peers that have not answered for this validator's newest signature.

@@ -12,9 +12,13 @@ fn entry(position: u64, transactions: &[&Signed]) -> Ordered {
     Ordered { position: Position(position), batch: Batch { transactions } }
 }
 
-fn executor(federation: &Federation, me: Peer) -> Executor {
+fn executor(federation: &Federation) -> Executor {
     let store = Arc::new(MemoryStore::new(&federation.genesis));
-    Executor::new(store, FederationTip::founded(&federation.genesis), me)
+    Executor::new(store, FederationTip::founded(&federation.genesis))
+}
+
+fn proposer(federation: &Federation) -> ValidatorIndex {
+    ValidatorIndex::of_peer(federation.genesis.set(), 0).unwrap()
 }
 
 fn asset(note: &str) -> Signed {
@@ -28,12 +32,12 @@ fn validators_accept_and_store_the_same_block() {
     let (one, two) = (asset("one"), asset("two"));
     let entries = [entry(3, &[&one]), entry(5, &[]), entry(7, &[&two, &one])];
     let mut tips = Vec::new();
-    let mut builder = executor(&federation, 0);
+    let mut builder = executor(&federation);
     builder.take(prepare(&entries, |_| None));
-    let header = builder.build_block(1000).unwrap().unwrap();
+    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
     assert_eq!((header.order_to, header.transactions, header.committed), (Position(7), 3, 2));
-    for me in 1..4 {
-        let mut examiner = executor(&federation, me);
+    for _ in 1..4 {
+        let mut examiner = executor(&federation);
         examiner.take(prepare(&entries, |_| None));
         assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Valid);
         let Stored { block, tip, .. } =
@@ -43,7 +47,7 @@ fn validators_accept_and_store_the_same_block() {
         assert_eq!(examiner.end(), Position(7));
         tips.push(tip);
         // A validator that is behind receives the complete block.
-        let mut synced = executor(&federation, me);
+        let mut synced = executor(&federation);
         assert_eq!(&synced.commit_synced(&block).unwrap().tip, tips.last().unwrap());
     }
     assert!(tips.iter().all(|tip| *tip == tips[0]));
@@ -55,17 +59,17 @@ fn validators_agree_on_votes_and_on_the_one_that_would_conclude() {
     let election = federation.election(2, "go on elsewhere");
     let votes = [0, 1, 3].map(|voter| federation.vote(&election, voter, None));
     let entries = [entry(1, &[&election, &votes[0]]), entry(2, &[&votes[1], &votes[2]])];
-    let mut builder = executor(&federation, 0);
+    let mut builder = executor(&federation);
     builder.take(prepare(&entries, |_| None));
-    let header = builder.build_block(1000).unwrap().unwrap();
+    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
     assert_eq!((header.transactions, header.committed), (4, 3));
-    let mut examiner = executor(&federation, 1);
+    let mut examiner = executor(&federation);
     examiner.take(prepare(&entries, |_| None));
     assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Valid);
     let stored = examiner.commit(&header, federation.certify(&header)).unwrap();
     let Outcome::Refused(why) = &stored.block.outcomes[3] else { panic!("it concludes") };
     assert_eq!(why.code(), "ELECTION_CONCLUSION_UNSUPPORTED");
-    let mut synced = executor(&federation, 2);
+    let mut synced = executor(&federation);
     assert_eq!(synced.commit_synced(&stored.block).unwrap().tip, stored.tip);
 }
 
@@ -73,10 +77,10 @@ fn validators_agree_on_votes_and_on_the_one_that_would_conclude() {
 fn a_lying_log_is_found_out_and_the_body_of_a_peer_is_taken() {
     let federation = Federation::new(4);
     let (one, two) = (asset("one"), asset("two"));
-    let mut builder = executor(&federation, 0);
+    let mut builder = executor(&federation);
     builder.take(prepare(&[entry(1, &[&one])], |_| None));
-    let header = builder.build_block(1000).unwrap().unwrap();
-    let mut examiner = executor(&federation, 1);
+    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
+    let mut examiner = executor(&federation);
     assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "no log yet");
     examiner.take(prepare(&[entry(1, &[&two])], |_| None));
     assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "another log");
@@ -90,9 +94,9 @@ fn a_lying_log_is_found_out_and_the_body_of_a_peer_is_taken() {
 fn headers_that_do_not_follow_are_not_voted_for() {
     let federation = Federation::new(4);
     let one = asset("one");
-    let mut builder = executor(&federation, 0);
+    let mut builder = executor(&federation);
     builder.take(prepare(&[entry(1, &[&one])], |_| None));
-    let header = builder.build_block(1000).unwrap().unwrap();
+    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
     let wrong = [
         Header { state_root: cairn_ledger::ids::Hash([1; 32]), ..header.clone() },
         Header { height: Height(2), ..header.clone() },
@@ -114,10 +118,10 @@ fn headers_that_do_not_follow_are_not_voted_for() {
 #[test]
 fn nothing_to_cut_without_a_transaction() {
     let federation = Federation::new(4);
-    let mut builder = executor(&federation, 0);
-    assert_eq!(builder.build_block(1).unwrap(), None);
+    let mut builder = executor(&federation);
+    assert_eq!(builder.build_block(proposer(&federation), 1).unwrap(), None);
     builder.take(prepare(&[entry(4, &[])], |_| None));
-    assert_eq!(builder.build_block(1).unwrap(), None);
+    assert_eq!(builder.build_block(proposer(&federation), 1).unwrap(), None);
     assert_eq!(builder.end(), Position(4));
 }
 
@@ -130,13 +134,13 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
     let body = vec![Upgrade { protocol: 2, consents }.transaction(Height(0), &member).into()];
     let entries = [Ordered { position: Position(1), batch: Batch { transactions: body.clone() } }];
     for protocol in [1, 2] {
-        let mut executor = executor(&federation, 0);
+        let mut executor = executor(&federation);
         executor.take(prepare(&entries, |_| None));
         let (tip, candidates) = (executor.store.tip().0, candidates(&body, |_| None));
         let execution = executor.run(&candidates).unwrap();
         let header = match protocol {
             1 => block::seal(&tip, Position(1), &candidates, &execution, 0, 1000),
-            _ => executor.build_block(1000).unwrap().unwrap(),
+            _ => executor.build_block(proposer(&federation), 1000).unwrap().unwrap(),
         };
         let stored = executor.commit(&header, federation.certify(&header)).unwrap();
         assert_eq!(stored.federation.protocol(), protocol);

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::{NewestSignatures, SignatureCheck};
 use crate::journal::OwnSignature;
+use cairn_consensus::ValidatorIndex;
 use cairn_history::History;
 use cairn_mesh::{AskError, Channel, Mesh, Peer};
 use cairn_store::Store;
@@ -25,7 +26,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 pub(crate) async fn ask_peers(
     mesh: &Mesh,
     set: Arc<ValidatorSet>,
-    me: Peer,
+    me: ValidatorIndex,
     request: Bytes,
 ) -> Vec<OwnSignature> {
     let mut check = SignatureCheck::new(set, me);

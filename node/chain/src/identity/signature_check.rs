@@ -12,6 +12,7 @@ use cairn_ledger::{
 
 use crate::journal::OwnSignature;
 use cairn_consensus::{
+    ValidatorIndex,
     machine::Record,
     message::{Message, SignedProposal, SignedVote},
 };
@@ -21,14 +22,14 @@ use cairn_mesh::Peer;
 #[derive(Debug)]
 pub struct SignatureCheck {
     set: Arc<ValidatorSet>,
-    me: Peer,
+    me: ValidatorIndex,
     answered: BTreeSet<Peer>,
     signatures: Vec<OwnSignature>,
 }
 
 impl SignatureCheck {
     /// No peer has answered yet.
-    pub fn new(set: Arc<ValidatorSet>, me: Peer) -> Self {
+    pub fn new(set: Arc<ValidatorSet>, me: ValidatorIndex) -> Self {
         Self { set, me, answered: BTreeSet::new(), signatures: Vec::new() }
     }
 
@@ -42,7 +43,7 @@ impl SignatureCheck {
     /// Only the key proves that a signature is this validator's: its index may be another one at the
     /// height of the message.
     fn own_signature(&self, answer: &[u8]) -> Option<OwnSignature> {
-        let (chain, me) = (self.set.chain(), self.me);
+        let (chain, me) = (self.set.chain(), self.me.peer());
         let (record, message) = match Message::decode(answer, VALIDATORS_MAX).ok()? {
             Message::Vote(vote) => {
                 let SignedVote { kind, height, round, block, .. } = vote;
@@ -59,7 +60,7 @@ impl SignatureCheck {
             _ => return None,
         };
         let signed = record.signed_by(me)?;
-        let key = self.set.validators().get(usize::from(me))?.consensus_key;
+        let key = self.me.validator(&self.set).consensus_key;
         let claim = Claim { key, message: &message, signature: signed.signature };
         signature::holds(&claim).then(|| signed.into())
     }
@@ -72,7 +73,8 @@ impl SignatureCheck {
     /// Whether those that answered are a quorum together with this validator.
     pub fn is_complete(&self) -> bool {
         let validators = (0..).zip(self.set.validators());
-        let counted = validators.filter(|(peer, _)| *peer == self.me || self.has_answer_of(*peer));
+        let counted =
+            validators.filter(|(peer, _)| *peer == self.me.peer() || self.has_answer_of(*peer));
         let power = counted.map(|(_, validator)| validator.power).sum();
         is_quorum(power, self.set.total_power())
     }

@@ -14,6 +14,7 @@ use cairn_ledger::{
 use super::*;
 use crate::journal::SignKind;
 use cairn_consensus::{
+    ValidatorIndex,
     machine::Record,
     message::{self, Message, PolkaCertificate, SignedVote},
 };
@@ -29,6 +30,11 @@ fn genesis(powers: &[u64]) -> Arc<ValidatorSet> {
         power: *power,
     });
     Arc::clone(Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap().set())
+}
+
+fn check_by_the_first(set: Arc<ValidatorSet>) -> SignatureCheck {
+    let me = ValidatorIndex::of_peer(&set, 0).unwrap();
+    SignatureCheck::new(set, me)
 }
 
 fn key(at: u8) -> SigningKey {
@@ -59,7 +65,7 @@ fn a_validator_signs_once_a_quorum_has_answered_with_it() {
         (&[1, 9, 1],    &[1],    true,  "power"),
     ];
     for (powers, answered, enough, why) in table {
-        let mut check = SignatureCheck::new(genesis(powers), 0);
+        let mut check = check_by_the_first(genesis(powers));
         for peer in answered {
             assert!(!check.has_answer_of(*peer), "{why}");
             check.answered(*peer, &[]);
@@ -94,7 +100,7 @@ fn answers_without_a_valid_signature_count_as_none() {
         (Message::PolkaCertificate(certificate).encode(),             false, "not what was asked for"),
     ];
     for (answer, proves, why) in table {
-        let mut check = SignatureCheck::new(Arc::clone(&set), 0);
+        let mut check = check_by_the_first(Arc::clone(&set));
         check.answered(1, &answer);
         assert!(check.has_answer_of(1), "{why}: it counts as an answer");
         let seen = check.into_signatures();

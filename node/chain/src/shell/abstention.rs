@@ -82,11 +82,11 @@ pub(super) struct OwnPrecommits(BTreeSet<(Height, BlockId)>);
 
 impl OwnPrecommits {
     /// Those in the records of a journal.
-    pub(super) fn of(records: &[Record], me: Peer) -> Self {
+    pub(super) fn of(records: &[Record], me: ValidatorIndex) -> Self {
         let mut own = Self::default();
         for record in records {
             match record {
-                Record::Vote(vote) if vote.validator == me => own.add(vote),
+                Record::Vote(vote) if vote.validator == me.peer() => own.add(vote),
                 _ => {}
             }
         }

@@ -155,7 +155,8 @@ impl<H: Host> Chain<H> {
     /// signing machine are replayed after a crash, so nothing is written without signing.
     fn append_to_journal(&mut self, record: &Record) -> Result<(), Fatal> {
         let Some(journal) = self.signing.active_journal() else { return Ok(()) };
-        let signature = record.signed_by(self.me).map(OwnSignature::from);
+        let me = self.me.expect("only a validator has a journal");
+        let signature = record.signed_by(me.peer()).map(OwnSignature::from);
         // If the journal refuses a signature, it must not be sent, and the machine must not
         // continue.
         let written = journal.append(&record.encode(), signature);
@@ -193,7 +194,8 @@ impl<H: Host> Chain<H> {
             self.pace.turn = Some((self.timers.now() + wait, height, round));
             return Ok(());
         }
-        let header = self.executor.build_block(self.reports.block_time())?;
+        let me = self.me.expect("only a validator proposes");
+        let header = self.executor.build_block(me, self.reports.block_time())?;
         if let Some(header) = &header {
             self.proposals.saw(header.id(), self.timers.now());
             self.examined(header)?;
@@ -516,14 +518,4 @@ impl<H: Host> Chain<H> {
     pub(super) fn best_height(&self) -> Height {
         self.reports.height().max(self.block_sync.certified())
     }
-}
-
-pub(super) fn new_machine(
-    set: &Arc<ValidatorSet>,
-    me: Peer,
-    signer: Option<SigningKey>,
-    tip: Tip,
-) -> Machine {
-    let me = (usize::from(me) < set.validators().len()).then_some(me);
-    Machine::new(set.clone(), me, signer, tip, Timeouts::default())
 }

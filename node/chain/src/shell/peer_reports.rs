@@ -25,6 +25,7 @@ use tokio::{
 
 use super::{ChainStatus, Clock, peers::Request};
 use cairn_consensus::{
+    ValidatorIndex,
     message::Message,
     reports::{ClockOffset, Report, ReportResponse, ReportedPeers},
 };
@@ -55,7 +56,12 @@ pub struct PeerReports {
 }
 
 impl PeerReports {
-    pub(super) fn new(set: &ValidatorSet, me: Peer, votes: bool, clock: Arc<dyn Clock>) -> Self {
+    pub(super) fn new(
+        set: &ValidatorSet,
+        me: Option<ValidatorIndex>,
+        votes: bool,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
         Self {
             clock,
             peers: Mutex::new(ReportedPeers::new(set, me)),

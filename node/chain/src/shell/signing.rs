@@ -2,7 +2,7 @@
 
 use cairn_ledger::vote::is_quorum;
 
-use super::{abstention::OwnPrecommits, effects::new_machine, *};
+use super::{abstention::OwnPrecommits, *};
 use crate::identity;
 
 const LOG_TARGET: &str = "cairn_node::chain::shell::signing";
@@ -11,8 +11,10 @@ const LOG_TARGET: &str = "cairn_node::chain::shell::signing";
 const NOT_CHECKED: &str = "it waits until a quorum of its peers has said what it signed last";
 
 /// What is known about other users of this validator's key.
+#[derive(Default)]
 enum Identity {
     /// Peers have not reported the signatures of this validator that they have seen.
+    #[default]
     Unchecked,
     /// They have, or this validator is a quorum by itself.
     Checked,
@@ -21,7 +23,8 @@ enum Identity {
     Duplicate(String),
 }
 
-/// Whether this validator signs, and what it has signed.
+/// Whether this validator signs, and what it has signed. The default is that of a follower.
+#[derive(Default)]
 pub(super) struct SigningState {
     /// Whether the machine has the key.
     is_active: bool,
@@ -39,12 +42,26 @@ pub(super) struct SigningState {
 }
 
 impl SigningState {
-    /// Takes key and journal, and gives the bodies in the journal to the executor. Also returns the
-    /// key if the first machine may sign.
-    pub(super) fn take_from(start: &mut ChainStart) -> (Self, Option<SigningKey>) {
-        let ChainStart { set, me, tip, executor, signer, sign_from, journal, replay, .. } = start;
+    /// The state of a chain that begins in a role. Also returns the key if the first machine may sign.
+    pub(super) fn new(role: Role<Signer>, start: &mut ChainStart) -> (Self, Option<SigningKey>) {
+        match role {
+            Role::Voter(me, signer) => Self::of_voter(me, signer, start),
+            Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {
+                (Self::default(), None)
+            }
+        }
+    }
+
+    /// Gives the bodies in the journal to the executor.
+    fn of_voter(
+        me: ValidatorIndex,
+        signer: Signer,
+        start: &mut ChainStart,
+    ) -> (Self, Option<SigningKey>) {
+        let (Signer { key, from, journal, replay }, ChainStart { set, tip, executor, .. }) =
+            (signer, start);
         let validators = set.validators().len();
-        let replay: Vec<_> = std::mem::take(replay)
+        let replay: Vec<_> = replay
             .into_iter()
             .filter_map(|record| match record {
                 journal::Record::Input(bytes) => Record::decode(&bytes, validators).ok(),
@@ -54,19 +71,18 @@ impl SigningState {
                 }
             })
             .collect();
-        let own = set.validators().get(usize::from(*me)).map_or(0, |it| it.power);
-        let is_alone_a_quorum = is_quorum(own, set.total_power());
-        let waited = *sign_from > tip.height.next();
-        let seed = signer.as_ref().map(SigningKey::seed);
-        let active = signer.take_if(|_| is_alone_a_quorum && !waited);
+        let is_alone_a_quorum = is_quorum(me.validator(set).power, set.total_power());
+        let waited = from > tip.height.next();
+        let (seed, mut key) = (Some(key.seed()), Some(key));
+        let active = key.take_if(|_| is_alone_a_quorum && !waited);
         let state = Self {
             is_active: active.is_some(),
-            waiting: signer.take().map(|signer| (signer, *sign_from)),
+            waiting: key.map(|key| (key, from)),
             seed,
             identity: if is_alone_a_quorum { Identity::Checked } else { Identity::Unchecked },
             waited,
-            journal: journal.take(),
-            precommits: OwnPrecommits::of(&replay, *me),
+            journal: Some(journal),
+            precommits: OwnPrecommits::of(&replay, me),
             replay,
         };
         (state, active)
@@ -116,11 +132,11 @@ impl SigningState {
 /// duplicate.
 pub(super) fn watch_peers(
     parts: &Parts,
-    awaits_signatures: bool,
+    (me, awaits_signatures): (ValidatorIndex, bool),
     inbox: &Inbox,
     runtime: &Handle,
 ) -> Vec<JoinHandle<()>> {
-    let (mesh, set, me) = (parts.mesh.clone(), parts.set().clone(), parts.me);
+    let (mesh, set) = (parts.mesh.clone(), parts.set().clone());
     let duplicate = {
         let (mesh, set, inbox) = (mesh.clone(), set.clone(), inbox.clone());
         async move {
@@ -224,7 +240,7 @@ impl<H: Host> Chain<H> {
         if self.signing.is_active && std::mem::take(&mut self.signing.waited) {
             tracing::info!(target: LOG_TARGET, height = next.0, "signing again");
         }
-        self.machine = new_machine(&self.set, self.me, signer, tip);
+        self.machine = Machine::new(self.set.clone(), self.me, signer, tip, Timeouts::default());
         #[cfg(feature = "planted-bugs")]
         if let Some(plant) = self.plant {
             self.machine.plant(plant);

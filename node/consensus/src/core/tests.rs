@@ -21,7 +21,8 @@ fn core() -> Core {
     };
     let validators = (0..4).map(validator).collect();
     let genesis = Genesis::new("core".to_owned(), [4; 16], validators).unwrap();
-    Core::new(Arc::clone(genesis.set()), Some(0), Some(key(0)), Height(1))
+    let me = ValidatorIndex::of_peer(genesis.set(), 0);
+    Core::new(Arc::clone(genesis.set()), me, Some(key(0)), Height(1))
 }
 
 fn prevote(height: u64, round: u32, validator: u16) -> RulesInput {

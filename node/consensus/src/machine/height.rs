@@ -35,7 +35,7 @@ impl Machine {
     /// Whether the first proposer of a height is another validator that is not connected.
     fn first_proposer_is_absent(&self, height: Height) -> bool {
         let turn = proposer(height.0, 0, self.set.validators().len());
-        self.me != Some(turn) && !self.peers.contains_key(&turn)
+        !self.is_me(turn) && !self.peers.contains_key(&turn)
     }
 
     /// Whether a round cannot decide any more, because two thirds of the power precommitted nil.
@@ -378,7 +378,7 @@ impl Machine {
         }
         self.turn = None;
         let me = self.me.expect("only a validator has a turn");
-        self.proposed_blocks.remember(&header, round, me, Some(true));
+        self.proposed_blocks.remember(&header, round, me.peer(), Some(true));
         self.feed(RulesInput::Propose { round, header }, effects);
     }
 

@@ -176,7 +176,7 @@ impl Machine {
     /// Whether it is this validator's turn to repeat the messages of another one.
     fn repeats(&self, validator: Peer) -> bool {
         let count = self.set.validators().len() as u64;
-        let turn = (u64::from(self.me.unwrap_or(0)) + self.ticks) % count.max(1);
-        self.me == Some(validator) || turn < RELAYS
+        let turn = (u64::from(self.me.map_or(0, |me| me.peer())) + self.ticks) % count.max(1);
+        self.is_me(validator) || turn < RELAYS
     }
 }

@@ -94,7 +94,8 @@ impl Town {
             .map(|index| {
                 let tip = Tip::genesis(set.chain());
                 let set = Arc::clone(&set);
-                Machine::new(set, Some(index), Some(key(index)), tip, Timeouts::default())
+                let me = ValidatorIndex::of_peer(&set, index);
+                Machine::new(set, me, Some(key(index)), tip, Timeouts::default())
             })
             .collect();
         for node in 0..usize::from(count) {
@@ -190,7 +191,8 @@ fn started(me: u16, journal: Vec<Record>) -> (Arc<ValidatorSet>, Machine, Vec<Ef
     let set = set(4);
     let tip = Tip::genesis(set.chain());
     let timeouts = Timeouts::default();
-    let mut machine = Machine::new(Arc::clone(&set), Some(me), Some(key(me)), tip, timeouts);
+    let index = ValidatorIndex::of_peer(&set, me);
+    let mut machine = Machine::new(Arc::clone(&set), index, Some(key(me)), tip, timeouts);
     let effects = machine.step(Input::Start { journal });
     (set, machine, effects)
 }

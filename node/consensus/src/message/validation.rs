@@ -10,7 +10,7 @@ use cairn_ledger::{
 use super::{
     Message, PolkaCertificate, RoundCertificate, RoundCertificateKind, SignedProposal, SignedVote,
 };
-use crate::core::proposer;
+use crate::{ValidatorIndex, core::proposer};
 use cairn_ledger::ids::Peer;
 
 /// Verifies that all signatures are valid and all signers are validators of the chain. It is called
@@ -22,7 +22,7 @@ use cairn_ledger::ids::Peer;
 /// # Errors
 /// With the reason, for the log. The sender is at fault.
 pub fn verify(set: &ValidatorSet, message: &Message, from: Peer) -> Result<(), &'static str> {
-    if usize::from(from) >= set.validators().len() {
+    if ValidatorIndex::of_peer(set, from).is_none() {
         return Err("the sender is not a validator");
     }
     match message {
@@ -46,7 +46,7 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     if valid_round.is_some_and(|valid_round| valid_round >= *round) {
         return Err("the proof-of-lock round is not before the round");
     }
-    if usize::from(header.proposer) >= set.validators().len() {
+    if ValidatorIndex::of_peer(set, header.proposer).is_none() {
         return Err("the header's proposer is not a validator");
     }
     let message =

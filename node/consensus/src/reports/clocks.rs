@@ -11,6 +11,8 @@ use std::{collections::BTreeMap, time::Duration};
 use cairn_ledger::ids::Peer;
 use cairn_ledger::validator_set::ValidatorSet;
 
+use crate::ValidatorIndex;
+
 /// The clock of a peer is ignored this long after its last response.
 const VALID_FOR: Duration = Duration::from_secs(30);
 
@@ -21,7 +23,7 @@ const KEPT_FOR: Duration = Duration::from_secs(60);
 /// The clocks of a federation, as seen by one validator.
 #[derive(Clone, Debug)]
 pub struct Clocks {
-    me: Peer,
+    own_power: u64,
     powers: Vec<u64>,
     peers: BTreeMap<Peer, PeerClock>,
 }
@@ -64,10 +66,11 @@ impl ClockOffset {
 }
 
 impl Clocks {
-    /// The clocks as seen by validator `me`. At first, only its own is known.
-    pub fn new(set: &ValidatorSet, me: Peer) -> Self {
+    /// The clocks as seen by validator `me`, or by a guest. At first, only its own is known.
+    pub fn new(set: &ValidatorSet, me: Option<ValidatorIndex>) -> Self {
         let powers = set.validators().iter().map(|validator| validator.power).collect();
-        Self { me, powers, peers: BTreeMap::new() }
+        let own_power = me.map_or(0, |me| me.validator(set).power);
+        Self { own_power, powers, peers: BTreeMap::new() }
     }
 
     /// Adds a reading: a peer reported `unix_ms` in a response received at `answered` to a request
@@ -119,7 +122,7 @@ impl Clocks {
         if self.valid(now).any(|(_, clock)| clock.reading.is_none()) {
             return None;
         }
-        let own = (whole(own_ms), self.power(self.me), 0);
+        let own = (whole(own_ms), self.own_power, 0);
         let (median, _) = median(self.readings(now).chain([own]))?;
         u64::try_from(median).ok()
     }
@@ -184,7 +187,7 @@ mod tests {
         });
         let genesis = Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap();
         let set = genesis.set();
-        Clocks::new(set, me)
+        Clocks::new(set, ValidatorIndex::of_peer(set, me))
     }
 
     fn at(seconds: u64) -> Duration {

@@ -10,7 +10,7 @@ use cairn_ledger::{
 };
 
 use super::{Clocks, Report, votes::PeerVotes};
-use crate::message::Message;
+use crate::{ValidatorIndex, message::Message};
 
 /// The response of a peer to a request for its report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,8 +35,8 @@ pub struct ReportedPeers {
 }
 
 impl ReportedPeers {
-    /// The peers of validator `me`, without any reports.
-    pub fn new(set: &ValidatorSet, me: Peer) -> Self {
+    /// The peers of validator `me`, or of a guest, without any reports.
+    pub fn new(set: &ValidatorSet, me: Option<ValidatorIndex>) -> Self {
         Self {
             powers: set.validators().iter().map(|validator| validator.power).collect(),
             clocks: Clocks::new(set, me),
@@ -156,7 +156,9 @@ mod tests {
     const NOW: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(1));
 
     fn peers(reports: &[(Peer, u64)]) -> ReportedPeers {
-        let mut peers = ReportedPeers::new(Federation::new(4).genesis.set(), 0);
+        let genesis = Federation::new(4).genesis;
+        let mut peers =
+            ReportedPeers::new(genesis.set(), ValidatorIndex::of_peer(genesis.set(), 0));
         for (peer, height) in reports {
             let report = Report { height: Height(*height), votes: true, ..Report::default() };
             peers.answered(*peer, ReportResponse::Report(report), NOW, Height(0));

@@ -53,7 +53,7 @@ impl ChainRecovery {
     fn is_stuck(&self, epoch: &RecoveryEpoch) -> bool {
         let connected = epoch.mesh.connected();
         let mut all = (0..).zip(epoch.set.validators());
-        let are_all_here = all.all(|(peer, _)| peer == epoch.me || connected.contains(&peer));
+        let are_all_here = all.all(|(peer, _)| epoch.is_me(peer) || connected.contains(&peer));
         epoch.own().is_ok() && are_all_here && self.status.borrow().quorum_margin < 0
     }
 
@@ -92,7 +92,7 @@ impl ChainRecovery {
         if document.terms().is_none_or(|terms| terms.round >= ROUNDS) {
             return Err(format!("{ROUNDS} rounds have failed: recover by command"));
         }
-        let due = reports.iter().filter(|(peer, report)| report.is_due || *peer == epoch.me);
+        let due = reports.iter().filter(|(peer, report)| report.is_due || epoch.is_me(*peer));
         Ok(Some((document, due.map(|(peer, _)| *peer).collect())))
     }
 
@@ -109,7 +109,7 @@ impl ChainRecovery {
                 "{first} and validators with more than two thirds of the voting power must recover automatically, and have had no quorum for {LOOKS} s"
             ));
         }
-        if epoch.me == 0 {
+        if epoch.is_me(0) {
             self.complete(document).await?;
         }
         Ok(())

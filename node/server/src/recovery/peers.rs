@@ -13,6 +13,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_consensus::ValidatorIndex;
 use cairn_ledger::{
     ids::{BlockId, Height},
     recovery::Document,
@@ -77,7 +78,7 @@ impl ChainRecovery {
     ) -> Result<T, String> {
         let name = &epoch.set.validators()[usize::from(peer)].name;
         let request = Bytes::from(serde_json::to_vec(request).expect("plain fields serialise"));
-        let answer = if peer == epoch.me {
+        let answer = if epoch.is_me(peer) {
             self.answer(peer, request).await
         } else {
             let answer = epoch.mesh.ask(peer, Channel::Recovery, request, ANSWER_WITHIN).await;
@@ -116,7 +117,7 @@ impl Service for ChainRecovery {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
-        if usize::from(from) >= self.epoch()?.set.validators().len() {
+        if ValidatorIndex::of_peer(&self.epoch()?.set, from).is_none() {
             return Err("only validators take part in a recovery".to_owned());
         }
         let request = serde_json::from_slice(&request)

@@ -5,10 +5,10 @@ use std::path::Path;
 
 use cairn_base::files::sync_directory_of;
 use cairn_ledger::{federation::Federation, ids::PublicKey};
-use cairn_mesh::Peer;
 use parking_lot::Mutex;
 
 use cairn_base::exit::Failure;
+use cairn_chain::role::Role;
 use cairn_history::History;
 use cairn_keys as keys;
 
@@ -34,8 +34,8 @@ pub(super) fn read(data: &Path) -> Option<PublicKey> {
 }
 
 /// Replaces the consensus key by the spare one, if the chain names that.
-pub(crate) fn adopt_spare_key(data: &Path, history: &History, me: Peer) -> Result<(), Failure> {
-    let own = history.epoch().set.validators().get(usize::from(me));
+pub(crate) fn adopt_spare_key(data: &Path, history: &History, role: Role) -> Result<(), Failure> {
+    let own = role.index().map(|me| me.validator(&history.epoch().set));
     if own.is_none_or(|own| read(data) != Some(own.consensus_key)) {
         return Ok(());
     }

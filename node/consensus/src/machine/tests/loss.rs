@@ -150,8 +150,8 @@ impl Run {
         let validators =
             voters.iter().map(|node| self.all.validators()[usize::from(*node)].clone()).collect();
         let votes = voters.contains(&node);
-        let me = votes.then(|| self.peer(node, tip.height));
         let set = Arc::new(self.all.with(validators).unwrap());
+        let me = ValidatorIndex::of_peer(&set, self.peer(node, tip.height));
         Machine::new(set, me, votes.then(|| key(node)), tip, Timeouts::default())
     }
 

@@ -9,16 +9,18 @@ use cairn_ledger::{
 use tokio::sync::watch;
 
 use super::{
-    governance::ElectionProblem,
     known_height::KnownHeight,
     quorum::{self, QuorumView},
-    recovery::ChainRecovery,
     volume,
     voting::VotingFacts,
 };
+use crate::{governance::ElectionProblem, recovery::ChainRecovery};
 use cairn_api::{NodeStatus, OpenElection, Phase};
 use cairn_base::clock::Stopwatch;
-use cairn_chain::shell::{ChainStatus, PeerReports};
+use cairn_chain::{
+    role::Role,
+    shell::{ChainStatus, PeerReports},
+};
 use cairn_consensus::reports::ClockOffset;
 use cairn_history::History;
 use cairn_mempool::{AdmissionMode, Mempool};
@@ -52,7 +54,7 @@ const CLOCK_OFF_MS: u64 = 1000;
 const CLOCK_RIGHT_MS: u64 = 500;
 
 /// How often the status is looked at when nothing changes.
-pub(super) const LOOK: Duration = Duration::from_millis(200);
+pub(crate) const LOOK: Duration = Duration::from_millis(200);
 
 /// Keeps the status that the API shows.
 pub(super) struct StatusReporter {
@@ -62,6 +64,7 @@ pub(super) struct StatusReporter {
     /// The name of this validator.
     pub(super) name: String,
     pub(super) me: Peer,
+    pub(super) role: Role,
     /// Why it has no key to sign with.
     pub(super) has_no_key: watch::Receiver<Option<String>>,
     /// Why it cannot follow the chain through connections.
@@ -403,7 +406,10 @@ impl StatusReporter {
 
     /// Whether it is no validator, and none of them has connected to it.
     fn is_unknown_to_all(&self) -> bool {
-        usize::from(self.me) >= self.set.validators().len() && self.mesh.connected().is_empty()
+        match self.role {
+            Role::Voter(..) | Role::WithoutJournal(_) | Role::WithoutKey(_) => false,
+            Role::Removed | Role::Guest => self.mesh.connected().is_empty(),
+        }
     }
 
     fn measure(&self, chain: &ChainStatus, view: &QuorumView<'_>) {

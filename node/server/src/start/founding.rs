@@ -16,28 +16,24 @@ use std::{
 };
 
 use cairn_ledger::genesis::Genesis;
-use tokio::{
-    net::TcpListener,
-    signal::unix::{Signal, SignalKind, signal},
-    sync::watch,
-    time::{Instant, sleep, sleep_until},
-};
+use tokio::{net::TcpListener, sync::watch, time::sleep};
 
 use super::{
-    HttpServices,
-    failures::create_dir_failure,
+    genesis::read_genesis,
+    http::HttpServices,
     listeners::{clone_listener, listen},
-    read_genesis, store_failure,
+    shutdown::ShutdownSignal,
 };
-use crate::config::Config;
+use crate::{config::Config, failures::create_dir_failure, store_failure};
 use cairn_api::{Admin, Identity, NodeStatus, Phase, serve};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_base::{files::in_file, text::without_mark};
+use cairn_consensus::ValidatorIndex;
+use cairn_history::History;
 use cairn_keys as keys;
-use cairn_mesh::Peer;
 use cairn_store::{Directory, replace};
 
-const LOG_TARGET: &str = "cairn_node::node::founding";
+pub(super) const LOG_TARGET: &str = "cairn_node::node::founding";
 
 /// Interval at which the genesis file is checked.
 const LOOK: Duration = Duration::from_millis(500);
@@ -51,59 +47,11 @@ const TRACES: [&str; 4] = ["store.json", "blocks", "journal", "raft"];
 /// The genesis that a data directory was founded with.
 const PINNED: &str = "genesis.json";
 
-/// The file that marks a data directory as the replacement of a lost one.
-const FOLLOWER: &str = "follower";
-const FOLLOWER_TEXT: &[u8] = b"# The volume with this validator's consensus key was lost. The key beside this file is another one:\n\
+/// The file that marks a data directory as the replacement of a lost one. It lets a validator start
+/// with a consensus key that the genesis does not name. Its role follows from that key.
+const KEY_LOST: &str = "follower";
+const KEY_LOST_TEXT: &[u8] = b"# The volume with this validator's consensus key was lost. The key beside this file is another one:\n\
     # the validator follows its chain with it and signs nothing.\n";
-
-/// Kubernetes tells the validator to end before it takes it out of its Services. Until then clients connect, and
-/// are served.
-const ENDPOINTS_PAUSE: Duration = Duration::from_secs(3);
-
-/// SIGTERM and Ctrl-C.
-pub(super) struct ShutdownSignal {
-    terminate: Signal,
-    interrupt: Signal,
-    /// Set by the first signal.
-    ends_at: Option<Instant>,
-}
-
-impl ShutdownSignal {
-    pub(super) fn listen() -> Result<Self, Failure> {
-        let listen = |kind| {
-            signal(kind).map_err(|error| {
-                Failure::general(format!("no handler for signals could be installed: {error}"))
-            })
-        };
-        Ok(Self {
-            terminate: listen(SignalKind::terminate())?,
-            interrupt: listen(SignalKind::interrupt())?,
-            ends_at: None,
-        })
-    }
-
-    /// Returns when it is time to end. Callers drop this future and ask again, so what was heard is kept.
-    pub(super) async fn requested(&mut self) {
-        let ends_at = match self.ends_at {
-            Some(ends_at) => ends_at,
-            None => {
-                let pause = tokio::select! {
-                    _ = self.terminate.recv() => {
-                        tracing::info!(target: LOG_TARGET, "SIGTERM: ends");
-                        let in_kubernetes = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
-                        if in_kubernetes { ENDPOINTS_PAUSE } else { Duration::ZERO }
-                    }
-                    _ = self.interrupt.recv() => {
-                        tracing::info!(target: LOG_TARGET, "SIGINT: ends");
-                        Duration::ZERO
-                    }
-                };
-                *self.ends_at.insert(Instant::now() + pause)
-            }
-        };
-        sleep_until(ends_at).await;
-    }
-}
 
 /// What a validator keeps from founding when it starts.
 pub(super) struct FoundedNode {
@@ -305,10 +253,10 @@ pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Fail
         return make_keys(config).map(drop);
     }
     let consensus = config.data.join("consensus.key");
-    let follows =
-        config.member_key.exists() && (is_follower(config) || is_empty_volume(&config.data));
+    let is_key_lost = config.member_key.exists()
+        && (is_key_loss_recorded(config) || is_empty_volume(&config.data));
     for key in [&consensus, &config.member_key] {
-        let may_lack = (follows || may_have_changed(config, genesis)) && key == &consensus;
+        let may_lack = (is_key_lost || may_have_changed(config, genesis)) && key == &consensus;
         if !key.exists() && !may_lack {
             return Err(Failure::new(
                 ExitCode::Key,
@@ -333,14 +281,14 @@ fn is_new(config: &Config, genesis: &Genesis) -> bool {
 
 /// Whether the validators may be others than those of the genesis. A genesis of protocol 1 does not say
 /// whether its chain was upgraded, so a file of desired members stands for that on an empty volume.
-pub(super) fn may_have_changed(config: &Config, genesis: &Genesis) -> bool {
+pub(crate) fn may_have_changed(config: &Config, genesis: &Genesis) -> bool {
     genesis.rules().changes_validators()
         || config.desired_members.is_some()
-        || super::History::was_changed(&config.data)
+        || History::was_changed(&config.data)
 }
 
-fn is_follower(config: &Config) -> bool {
-    config.data.join(FOLLOWER).exists()
+fn is_key_loss_recorded(config: &Config) -> bool {
+    config.data.join(KEY_LOST).exists()
 }
 
 fn is_empty_volume(data: &Path) -> bool {
@@ -348,21 +296,25 @@ fn is_empty_volume(data: &Path) -> bool {
 }
 
 /// Whether there are files of a chain in a data directory.
-pub(super) fn has_chain(data: &Path) -> bool {
+pub(crate) fn has_chain(data: &Path) -> bool {
     TRACES.iter().any(|name| data.join(name).exists())
 }
 
 /// Whether the genesis names the consensus key that was made here. A follower's it does not name.
-pub(super) fn check_named(config: &Config, genesis: &Genesis, me: Peer) -> Result<(), Failure> {
-    if is_follower(config) {
+pub(super) fn check_named(
+    config: &Config,
+    genesis: &Genesis,
+    me: ValidatorIndex,
+) -> Result<(), Failure> {
+    if is_key_loss_recorded(config) {
         return Ok(());
     }
     let path = config.data.join("consensus.key");
     if !path.exists() {
-        return follow(config, genesis);
+        return record_key_loss(config, genesis);
     }
     let own = keys::read(&path)?.public();
-    let named = genesis.validators()[usize::from(me)].consensus_key;
+    let named = me.validator(genesis.set()).consensus_key;
     if own == named {
         return Ok(());
     }
@@ -378,15 +330,15 @@ pub(super) fn check_named(config: &Config, genesis: &Genesis, me: Peer) -> Resul
 
 /// Writes down that the key which the chain knows is lost, before another one is made: without that,
 /// the other one would be taken for a wrong one at the next start.
-fn follow(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
+fn record_key_loss(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
     tracing::warn!(
         target: LOG_TARGET,
         chain = %genesis.chain(),
         "the volume is empty and the chain is founded: the consensus key is lost, and this validator follows"
     );
     keys::make_directory(&config.data).map_err(|error| create_dir_failure(&config.data, error))?;
-    let mark = config.data.join(FOLLOWER);
-    replace(&mark, |file| file.write_all(FOLLOWER_TEXT)).map_err(store_failure)
+    let mark = config.data.join(KEY_LOST);
+    replace(&mark, |file| file.write_all(KEY_LOST_TEXT)).map_err(store_failure)
 }
 
 /// Keeps the genesis, so that the validator can start without the file. When the store was

@@ -44,10 +44,10 @@ use tokio::{
 
 use self::sources::{Ask, STEP_TIMEOUT, Sources, has_a_correct_one};
 use super::{
-    epoch::{EpochOpener, Peers},
-    listeners::clone_listener,
-    store_failure, trust,
+    Node, OpenedEpoch,
+    mesh::{MeshOpener, Peers},
 };
+use crate::{start::read_history, status::StatusPublisher, store_failure};
 use cairn_base::exit::Failure;
 use cairn_chain::shell::{Offer, SnapshotRequest, ask_blocks};
 use cairn_history::History;
@@ -91,27 +91,35 @@ struct KnownValidators {
     mesh: Arc<Mesh>,
 }
 
-impl EpochOpener {
+/// Finds out whether a snapshot is worthwhile, and fetches it.
+pub(super) struct Joiner<'a> {
+    pub(super) node: &'a Node,
+    pub(super) mesh: &'a MeshOpener,
+    pub(super) status: &'a StatusPublisher,
+    pub(super) attempts: &'a Arc<JoinAttempts>,
+}
+
+impl Joiner<'_> {
     /// Starts the task that sets `wanted` if a snapshot is worthwhile. The chain fetches no blocks
     /// while that is likely. There is no task if this validator takes no snapshot.
     pub(super) fn compare_with_peers(
         &self,
-        mesh: &Arc<Mesh>,
-        set: &Arc<ValidatorSet>,
+        epoch: &OpenedEpoch,
         may_fetch: watch::Sender<bool>,
         wanted: &Arc<AtomicBool>,
     ) -> Option<AbortHandle> {
-        let least = self.config.snapshot_min_outputs?;
-        let attempts = Arc::clone(&self.join_attempts);
-        self.store.snapshots().filter(|_| !attempts.has_joined.load(Ordering::Relaxed))?;
+        let least = self.node.config.snapshot_min_outputs?;
+        let attempts = Arc::clone(self.attempts);
+        self.node.store.snapshots().filter(|_| !attempts.has_joined.load(Ordering::Relaxed))?;
         may_fetch.send_replace(attempts.has_waited.load(Ordering::Relaxed));
-        let store = Arc::clone(&self.store);
+        let store = Arc::clone(&self.node.store);
         let is_worthwhile = move |offer: &Offer| {
             let own = store.snapshots().map_or(u64::MAX, Snapshots::output_count);
             let is_ahead = offer.height > store.tip().0.height.next();
             is_ahead && offer.outputs >= least && offer.outputs / LARGER_BY > own
         };
-        let (mesh, set, wanted) = (Arc::clone(mesh), Arc::clone(set), Arc::clone(wanted));
+        let (mesh, set, wanted) =
+            (Arc::clone(&epoch.mesh), Arc::clone(&epoch.history.epoch().set), Arc::clone(wanted));
         let compare = async move {
             if are_far_ahead(&mesh, &set, is_worthwhile, &may_fetch).await {
                 wanted.store(true, Ordering::Relaxed);
@@ -127,10 +135,10 @@ impl EpochOpener {
 
     /// Fetches and installs a snapshot, between two epochs. Returns the history for the next one.
     pub(super) async fn join(&self) -> Result<Arc<History>, Failure> {
-        self.join_attempts.has_joined.store(true, Ordering::Relaxed);
+        self.attempts.has_joined.store(true, Ordering::Relaxed);
         self.report_joining("looks for one");
         let watch = Stopwatch::start();
-        let mut known = self.connect(self.query.history())?;
+        let mut known = self.connect(self.node.query.history())?;
         let joined = self.fetch_snapshot(&mut known).await;
         known.mesh.stop().await;
         match joined {
@@ -142,13 +150,7 @@ impl EpochOpener {
             }
             Err(NotJoined::Failed(failure)) => return Err(failure),
         }
-        block_in_place(|| {
-            let history = History::read(&*self.store, &self.genesis, &self.config.data);
-            let history = history.map_err(store_failure)?;
-            let history = trust::apply(&self.config, history, &*self.store)?;
-            history.keep_missing(&*self.store);
-            Ok(Arc::new(history))
-        })
+        block_in_place(|| read_history(&self.node.config, &self.node.genesis, &*self.node.store))
     }
 
     async fn fetch_snapshot(&self, known: &mut KnownValidators) -> Result<Height, NotJoined> {
@@ -165,7 +167,7 @@ impl EpochOpener {
         let height = last.header.height;
         tracing::info!(target: "cairn_node::node", height = height.0, "fetches a snapshot");
         let (sender, mut receiver) = mpsc::channel(SHARDS_AT_ONCE);
-        let store = Arc::clone(&self.store);
+        let store = Arc::clone(&self.node.store);
         let installed = spawn_blocking(move || {
             let store = store.snapshots().expect("no other store asks for a snapshot");
             store.install(&last, next.state_root, &mut iter::from_fn(|| receiver.blocking_recv()))
@@ -225,7 +227,7 @@ impl EpochOpener {
             heights.filter(|it| has_a_correct_one(&history.epoch().set, having(*it))).max();
         let too_few = || NotJoined::Yet(TOO_FEW.to_owned());
         let height = height.filter(|it| *it >= history.tip().changed()).ok_or_else(too_few)?;
-        if height <= self.store.tip().0.height.next() {
+        if height <= self.node.store.tip().0.height.next() {
             return Err(NotJoined::Because("the other validators are not ahead".to_owned()));
         }
         if let Some(why) = history.unconfirmed_because(height) {
@@ -247,20 +249,16 @@ impl EpochOpener {
 
     /// Connects to the validators of a history, and serves them nothing.
     fn connect(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
-        let peers = Peers::of(&self.config, &self.genesis, &history, &self.member_key)?;
-        let mesh = self.connections(peers, &history);
-        mesh.start(clone_listener(&self.listener)?);
+        let peers =
+            Peers::of(&self.node.config, &self.node.genesis, &history, &self.node.member_key)?;
+        let mesh = self.mesh.open(self.node, peers, &history);
+        self.mesh.start(&mesh)?;
         Ok(KnownValidators { history, mesh })
     }
 
     fn report_joining(&self, progress: &str) {
-        let why = Some(format!("it joins from a snapshot, and {progress}"));
-        self.metrics.ready.set(0);
-        self.metrics.voting.set(0);
-        self.status.send_modify(|status| {
-            (status.ready, status.not_ready_because) = (false, why.clone());
-            (status.voting, status.not_voting_because) = (false, why);
-        });
+        let why = format!("it joins from a snapshot, and {progress}");
+        self.status.report_pause(why, &self.node.metrics);
     }
 }
 

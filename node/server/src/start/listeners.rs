@@ -53,14 +53,14 @@ pub(super) fn listen(address: std::net::SocketAddr, what: &str) -> Result<TcpLis
 
 /// The same socket once more: who serves next takes over without a moment in which no process
 /// listens.
-pub(super) fn clone_listener(listener: &TcpListener) -> Result<TcpListener, Failure> {
+pub(crate) fn clone_listener(listener: &TcpListener) -> Result<TcpListener, Failure> {
     let clone = listener.as_fd().try_clone_to_owned();
     let clone = clone.and_then(|clone| TcpListener::from_std(std::net::TcpListener::from(clone)));
     clone.map_err(|error| Failure::general(format!("a port cannot be shared: {error}")))
 }
 
 /// A validator cannot reach another one.
-pub(super) fn missing_address(validator: &str) -> Failure {
+pub(crate) fn missing_address(validator: &str) -> Failure {
     Failure::new(
         ExitCode::Config,
         format!(

@@ -15,25 +15,23 @@ use tokio::sync::watch;
 
 use sha2::{Digest, Sha256};
 
-use super::{signing::Signing, tikv::Tikv};
-use crate::config::{Config, OrderKind};
+use super::{Node, signing::Signing};
+use crate::config::OrderKind;
 use cairn_base::exit::{ExitCode, Failure};
+use cairn_chain::role::Role;
 use cairn_history::{Epoch, History};
-use cairn_telemetry::metrics::Metrics;
 
 /// What opening the log needs.
 pub(super) struct LogOpener<'a> {
-    pub(super) config: &'a Config,
+    pub(super) node: &'a Node,
     pub(super) history: &'a History,
     pub(super) me: Peer,
     pub(super) mesh: &'a Arc<Mesh>,
-    pub(super) metrics: &'a Metrics,
-    pub(super) tikv: Option<&'a Tikv>,
 }
 
 /// Why a log cannot go on.
 #[derive(Clone, Debug)]
-pub(super) enum LogEnd {
+pub(crate) enum LogEnd {
     /// Its files are damaged. Opening it again repairs them.
     Damaged(String),
     /// The process has to end.
@@ -44,7 +42,7 @@ pub(super) enum LogEnd {
 pub(super) type OpenedOrder = (Arc<dyn Order>, watch::Receiver<Option<LogEnd>>);
 
 /// The directory of the Raft log of the validators that vote now, and its chain.
-pub(super) fn raft_of(history: &History) -> (String, ChainId) {
+pub(crate) fn raft_of(history: &History) -> (String, ChainId) {
     let Epoch { made, set, .. } = history.epoch();
     if *made == Height(0) {
         return ("raft".to_owned(), set.chain());
@@ -62,9 +60,9 @@ impl LogOpener<'_> {
     ) -> Result<OpenedOrder, Failure> {
         let set = &self.history.epoch().set;
         let validators = set.validators().len();
-        match self.config.order {
+        match self.node.config.order {
             OrderKind::Tikv => {
-                let tikv = self.tikv.expect("the configuration was checked");
+                let tikv = self.node.tikv.as_ref().expect("the configuration was checked");
                 let order = tikv.order(set, self.me, tip, self.mesh);
                 Ok((order, watch::channel(None).1))
             }
@@ -78,17 +76,24 @@ impl LogOpener<'_> {
             OrderKind::Raft => {
                 let Epoch { made, order_to: before, .. } = *self.history.epoch();
                 let (name, chain) = raft_of(self.history);
+                // A validator that lost its volume is no member of the log either, because it lost
+                // entries that it had acknowledged.
+                let (member, has_journal) = match signing.role {
+                    Role::Voter(..) => (true, true),
+                    Role::WithoutJournal(_) => (true, false),
+                    Role::WithoutKey(_) | Role::Removed | Role::Guest => (false, false),
+                };
                 if made == Height(0) {
                     let expected = tip > Position(0)
                         || signing.highest_stored_height > Height(0)
-                        || signing.journal.is_none();
-                    return self.raft(&name, chain, signing.member, expected, tip).await;
+                        || !has_journal;
+                    return self.raft(&name, chain, member, expected, tip).await;
                 }
                 // Each set of validators has a log of its own, which begins after the last block of
                 // the set before it.
                 let blocks = Position(tip.0.saturating_sub(before.0));
                 let expected = blocks > Position(0) || signing.highest_stored_height > made;
-                let opened = self.raft(&name, chain, signing.member, expected, blocks).await?;
+                let opened = self.raft(&name, chain, member, expected, blocks).await?;
                 self.remove_logs_before(made);
                 Ok((Arc::new(Continued::after(before, opened.0)), opened.1))
             }
@@ -97,7 +102,7 @@ impl LogOpener<'_> {
 
     /// Removes the logs of earlier sets of validators.
     fn remove_logs_before(&self, made: Height) {
-        let Ok(entries) = std::fs::read_dir(&self.config.data) else { return };
+        let Ok(entries) = std::fs::read_dir(&self.node.config.data) else { return };
         for entry in entries.flatten() {
             let name = entry.file_name();
             let name = name.to_string_lossy();
@@ -123,7 +128,7 @@ impl LogOpener<'_> {
         blocks: Position,
     ) -> Result<OpenedOrder, Failure> {
         let config = RaftConfig {
-            directory: self.config.data.join(directory),
+            directory: self.node.config.data.join(directory),
             chain,
             me: self.me,
             validators: u16::try_from(self.history.epoch().set.validators().len())
@@ -132,7 +137,7 @@ impl LogOpener<'_> {
             expected,
             blocks,
             transport: Arc::clone(self.mesh) as Arc<dyn Transport>,
-            recoveries: self.metrics.log_recoveries.clone(),
+            recoveries: self.node.metrics.log_recoveries.clone(),
         };
         let (raft, service) = Raft::open(config).await.map_err(|error| match &error {
             OrderOpenError::Io(cause) => {
@@ -140,10 +145,10 @@ impl LogOpener<'_> {
             }
             OrderOpenError::Raft(_) => Failure::new(ExitCode::StorageFailed, &error),
         })?;
-        raft.count_syncs(self.metrics.fsync.with_label_values(&["raft"]));
+        raft.count_syncs(self.node.metrics.fsync.with_label_values(&["raft"]));
         self.mesh.serve(Channel::Order, service);
         let (ended, has_ended) = watch::channel(None);
-        let (watched, period) = (Arc::clone(&raft), self.config.scrub_every);
+        let (watched, period) = (Arc::clone(&raft), self.node.config.scrub_every);
         tokio::spawn(async move {
             let end = tokio::select! {
                 damage = watched.damaged(period) => LogEnd::Damaged(damage),

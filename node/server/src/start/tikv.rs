@@ -10,8 +10,7 @@ use cairn_ledger::{
 };
 use cairn_tikv::{CallError, Called, ClaimError, Client, Settings, Space, TlsFiles};
 
-use super::CannotStart;
-use crate::config::TikvConfig;
+use crate::{CannotStart, config::TikvConfig};
 use cairn_base::clock::Stopwatch;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_mesh::{Channel, Mesh, Peer};
@@ -37,13 +36,13 @@ const COLLECT_AFTER: Duration = Duration::from_secs(600);
 
 /// The keys of this federation's chain in a TiKV cluster.
 #[derive(Clone, Debug)]
-pub(super) struct Tikv {
+pub(crate) struct Tikv {
     space: Space,
 }
 
 impl Tikv {
     /// Connects, and takes the prefix for the chain.
-    pub(super) fn open(
+    pub(crate) fn open(
         config: &TikvConfig,
         chain: ChainId,
         metrics: &Arc<Metrics>,
@@ -83,7 +82,7 @@ impl Tikv {
     }
 
     /// The store of one validator.
-    pub(super) fn store(
+    pub(crate) fn store(
         &self,
         directory: &Path,
         genesis: &Arc<Genesis>,
@@ -114,7 +113,7 @@ impl Tikv {
     }
 
     /// The log, served on the mesh. Up to `after` this validator's blocks have it already.
-    pub(super) fn order(
+    pub(crate) fn order(
         &self,
         set: &ValidatorSet,
         me: Peer,
@@ -135,7 +134,7 @@ impl Tikv {
     }
 
     /// Has old versions collected now and then, for as long as the node runs.
-    pub(super) async fn collect_garbage(self) {
+    pub(crate) async fn collect_garbage(self) {
         let mut has_failed = false;
         loop {
             tokio::time::sleep(COLLECT_EVERY / 10).await;

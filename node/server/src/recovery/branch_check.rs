@@ -33,18 +33,18 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
-pub(super) struct BranchCheck {
-    pub(super) history: Arc<History>,
-    pub(super) store: Arc<dyn Store>,
-    pub(super) mesh: Arc<Mesh>,
-    pub(super) reports: Arc<PeerReports>,
-    pub(super) me: Peer,
-    pub(super) data: PathBuf,
+pub(crate) struct BranchCheck {
+    pub(crate) history: Arc<History>,
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) mesh: Arc<Mesh>,
+    pub(crate) reports: Arc<PeerReports>,
+    pub(crate) me: Peer,
+    pub(crate) data: PathBuf,
 }
 
 impl BranchCheck {
     /// Sets `found` when this validator must stop.
-    pub(super) async fn run(self, found: Arc<OnceLock<Failure>>) {
+    pub(crate) async fn run(self, found: Arc<OnceLock<Failure>>) {
         let validators = (0..).zip(self.history.epoch().set.validators()).map(|(peer, _)| peer);
         let others = validators.filter(|peer| *peer != self.me);
         let mut watched: FuturesUnordered<_> = others.map(|peer| self.watch(peer)).collect();

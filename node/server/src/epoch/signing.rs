@@ -1,58 +1,47 @@
-//! Opens the signing state: the consensus key and the journal of what it has signed.
+//! Opens the signing state: the consensus key and the journal of what it has signed. What is found
+//! decides the role of a validator in the epoch.
 
 use std::path::Path;
 
 use cairn_ledger::{
     federation::Federation,
-    genesis::Validator,
     ids::{Height, PublicKey},
-    signature::SigningKey,
 };
-use cairn_mesh::Peer;
 
-use super::failures::journal_failure;
-use crate::config::Config;
+use crate::{config::Config, failures::journal_failure};
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_chain::journal::{self, Journal};
+use cairn_chain::{
+    journal::{self, Journal},
+    role::{Role, Signer},
+};
+use cairn_consensus::ValidatorIndex;
 use cairn_history::History;
 use cairn_keys as keys;
 
 /// The signing state: whether this validator may sign, and with what.
-pub(super) struct Signing {
-    /// Whether the genesis has its consensus key. A validator that lost its volume is no member of the
-    /// log either, because it lost entries that it had acknowledged.
-    pub(super) member: bool,
+pub(crate) struct Signing {
+    pub(crate) role: Role<Signer>,
     /// The public half of the consensus key on the volume, whether it signs or not.
-    pub(super) shown: PublicKey,
-    pub(super) key: Option<SigningKey>,
-    pub(super) from: Height,
+    pub(crate) consensus_key: PublicKey,
     /// The highest block that was ever stored here, as far as the journal knows.
-    pub(super) highest_stored_height: Height,
-    pub(super) journal: Option<Journal>,
-    pub(super) replay: Vec<journal::Record>,
-    /// Why not, in one sentence.
-    pub(super) not_because: Option<String>,
+    pub(crate) highest_stored_height: Height,
+    /// Why it does not sign, in one sentence.
+    pub(crate) not_because: Option<String>,
 }
 
 impl Signing {
-    fn never(member: bool, shown: PublicKey, why: String) -> Self {
+    fn never(role: Role<Signer>, consensus_key: PublicKey, why: String) -> Self {
         tracing::warn!(target: "cairn_node::node", why, "follows without signing");
-        Self {
-            member,
-            shown,
-            key: None,
-            from: Height(0),
-            highest_stored_height: Height(0),
-            journal: None,
-            replay: Vec::new(),
-            not_because: Some(why),
-        }
+        Self { role, consensus_key, highest_stored_height: Height(0), not_because: Some(why) }
     }
 }
 
+const NO_VALIDATOR: &str =
+    "it is not a validator of this chain; an election can admit it, see `cairn federation`";
+
 /// Sets the consensus key aside if the chain has replaced it, or has removed its validator. It never
 /// counts again, so a new one is made. Only when the process starts, because it shows its keys.
-pub(super) fn set_aside_replaced_key(data: &Path, record: &Federation) -> Result<(), Failure> {
+pub(crate) fn set_aside_replaced_key(data: &Path, record: &Federation) -> Result<(), Failure> {
     let path = data.join("consensus.key");
     if !path.exists() || !record.is_retired(&keys::read(&path)?.public()) {
         return Ok(());
@@ -62,12 +51,13 @@ pub(super) fn set_aside_replaced_key(data: &Path, record: &Federation) -> Result
 }
 
 /// Sets an unused consensus key aside if another member has registered it, so that this one cannot.
-fn set_aside_taken_key(data: &Path, history: &History, me: Peer) -> Result<(), Failure> {
+fn set_aside_taken_key(data: &Path, history: &History, role: Role) -> Result<(), Failure> {
     let (path, epoch) = (data.join("consensus.key"), history.epoch());
     if epoch.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
         return Ok(());
     }
-    if epoch.set.index_of(&keys::read(&path)?.public()).is_none_or(|holder| holder == me) {
+    let holder = ValidatorIndex::of_consensus_key(&epoch.set, &keys::read(&path)?.public());
+    if holder.is_none() || holder == role.index() {
         return Ok(());
     }
     tracing::warn!(target: "cairn_node::node", "another validator has registered the unused consensus key of this one: makes a new one");
@@ -81,7 +71,7 @@ fn set_aside_key(data: &Path) -> Result<(), Failure> {
 
 /// Fails if the consensus key lies beside the configuration instead of in the data directory. Without
 /// this, the validator would make another one, and not vote.
-pub(super) fn check_not_misplaced(config: &Config) -> Result<(), Failure> {
+pub(crate) fn check_not_misplaced(config: &Config) -> Result<(), Failure> {
     let (right, member) = (config.data.join("consensus.key"), config.member_key.parent());
     let beside = [Some(&*config.home), member, config.data.parent()];
     let found = beside.into_iter().flatten().map(|directory| directory.join("consensus.key"));
@@ -100,25 +90,28 @@ pub(super) fn check_not_misplaced(config: &Config) -> Result<(), Failure> {
 }
 
 /// Opens the consensus key and its signing state. If one of them is lost, the validator never signs with
-/// that key again, and follows the chain.
-pub(super) fn open_signing(
+/// that key again, and follows the chain. `role` is the one that the federation gives to this member.
+pub(crate) fn open_signing(
     data: &Path,
     history: &History,
-    me: Peer,
+    role: Role,
     tip: Height,
 ) -> Result<Signing, Failure> {
     let (path, set) = (data.join("consensus.key"), &history.epoch().set);
-    set_aside_taken_key(data, history, me)?;
+    set_aside_taken_key(data, history, role)?;
     if !path.exists() {
         keys::write_new(&path, &keys::generate())?;
     }
     let key = keys::read(&path)?;
-    let Some(Validator { consensus_key: named, .. }) = set.validators().get(usize::from(me)) else {
-        let why =
-            "it is not a validator of this chain; an election can admit it, see `cairn federation`";
-        return Ok(Signing::never(false, key.public(), why.to_owned()));
+    let me = match role {
+        Role::Voter(me, ()) | Role::WithoutJournal(me) | Role::WithoutKey(me) => me,
+        Role::Removed => {
+            return Ok(Signing::never(Role::Removed, key.public(), NO_VALIDATOR.into()));
+        }
+        Role::Guest => return Ok(Signing::never(Role::Guest, key.public(), NO_VALIDATOR.into())),
     };
-    if key.public() != *named {
+    let named = me.validator(set).consensus_key;
+    if key.public() != named {
         let own = key.public();
         let why = match history.tip().record().is_retired(&own) {
             true => format!(
@@ -128,7 +121,7 @@ pub(super) fn open_signing(
                 "its consensus key is {own}, the chain knows {named}; the old key is gone with its volume, and a new one must be registered"
             ),
         };
-        return Ok(Signing::never(false, key.public(), why));
+        return Ok(Signing::never(Role::WithoutKey(me), key.public(), why));
     }
     let journal_path = data.join("journal");
     // A key that was registered later begins with a journal of its own.
@@ -152,7 +145,7 @@ pub(super) fn open_signing(
     let (journal, recovered) = match opened {
         Ok(opened) => opened,
         Err(error) if error.may_observe() => {
-            return Ok(Signing::never(true, key.public(), error.to_string()));
+            return Ok(Signing::never(Role::WithoutJournal(me), key.public(), error.to_string()));
         }
         Err(error) => return Err(journal_failure(error)),
     };
@@ -162,14 +155,7 @@ pub(super) fn open_signing(
     }
     let journal::Recovered { may_sign_from: from, highest_stored_height, records: replay, .. } =
         recovered;
-    Ok(Signing {
-        member: true,
-        shown: key.public(),
-        key: Some(key),
-        from,
-        highest_stored_height,
-        journal: Some(journal),
-        replay,
-        not_because: None,
-    })
+    let consensus_key = key.public();
+    let role = Role::Voter(me, Signer { key, from, journal, replay });
+    Ok(Signing { role, consensus_key, highest_stored_height, not_because: None })
 }

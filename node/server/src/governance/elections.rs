@@ -24,9 +24,10 @@ use cairn_ledger::{
 use cairn_mesh::{Mesh, Peer};
 use tokio::sync::watch;
 
-use super::{desired::DesiredMembers, governance::submit};
+use super::{desired::DesiredMembers, submit};
 use cairn_api::NodeStatus;
 use cairn_chain::shell::PeerReports;
+use cairn_consensus::ValidatorIndex;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
 
@@ -37,17 +38,17 @@ const CAUGHT_UP_WITHIN_BLOCKS: u64 = 100;
 const DECIDED_WITHIN: i32 = 20;
 
 /// Votes and proposes for one member, as long as an epoch lasts.
-pub(super) struct Elections {
-    pub(super) desired: PathBuf,
+pub(crate) struct Elections {
+    pub(crate) desired: PathBuf,
     /// Whether it votes; otherwise it only proposes.
-    pub(super) approves: bool,
-    pub(super) me: Peer,
-    pub(super) member: SigningKey,
-    pub(super) query: Arc<Query>,
-    pub(super) mempool: Arc<Mempool>,
-    pub(super) mesh: Arc<Mesh>,
-    pub(super) reports: Arc<PeerReports>,
-    pub(super) status: watch::Receiver<NodeStatus>,
+    pub(crate) approves: bool,
+    pub(crate) me: ValidatorIndex,
+    pub(crate) member: SigningKey,
+    pub(crate) query: Arc<Query>,
+    pub(crate) mempool: Arc<Mempool>,
+    pub(crate) mesh: Arc<Mesh>,
+    pub(crate) reports: Arc<PeerReports>,
+    pub(crate) status: watch::Receiver<NodeStatus>,
 }
 
 /// What one comparison leaves to the next.
@@ -180,7 +181,7 @@ impl Elections {
         // Validators that want the same wait for each other, so that one of them proposes it. Another
         // one proposes a second change while the first does not conclude.
         let is_held_up = !progress.open.is_empty() && progress.withdrawn.is_empty();
-        let turn = i32::from(self.me) + if is_held_up { DECIDED_WITHIN } else { 0 };
+        let turn = i32::from(self.me.peer()) + if is_held_up { DECIDED_WITHIN } else { 0 };
         progress.waited += 1;
         if progress.waited <= turn {
             return withheld;

@@ -10,24 +10,25 @@ use cairn_ledger::{
     transaction::claimed_id,
     upgrade::{Consent, Upgrade, approval},
 };
-use cairn_mesh::{AskError, Mesh, Peer};
+use cairn_mesh::{AskError, Mesh};
 use tokio::task::block_in_place;
 
-use super::{desired::DesiredMembers, governance::submit};
+use super::{desired::DesiredMembers, submit};
 use cairn_chain::shell::ask_consent;
+use cairn_consensus::ValidatorIndex;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
 
 /// Signs the consents of one validator.
-pub(super) struct ConsentSigner {
-    pub(super) member: SigningKey,
-    pub(super) query: Arc<Query>,
+pub(crate) struct ConsentSigner {
+    pub(crate) member: SigningKey,
+    pub(crate) query: Arc<Query>,
 }
 
 impl ConsentSigner {
     /// # Errors
     /// When this program does not support the protocol, or the store fails.
-    pub(super) fn sign(&self, protocol: u16) -> Result<Consent, String> {
+    pub(crate) fn sign(&self, protocol: u16) -> Result<Consent, String> {
         if !Protocol::of(protocol).is_supported() {
             return Err(format!("this program does not support protocol {protocol}"));
         }
@@ -46,20 +47,20 @@ impl ConsentSigner {
 }
 
 /// Works towards one upgrade, as long as an epoch lasts.
-pub(super) struct Upgrader {
+pub(crate) struct Upgrader {
     /// The next protocol.
-    pub(super) protocol: Protocol,
+    pub(crate) protocol: Protocol,
     /// The file of desired members, if this validator votes by it.
-    pub(super) desired: Option<PathBuf>,
-    pub(super) me: Peer,
-    pub(super) signer: Arc<ConsentSigner>,
-    pub(super) mempool: Arc<Mempool>,
-    pub(super) mesh: Arc<Mesh>,
+    pub(crate) desired: Option<PathBuf>,
+    pub(crate) me: ValidatorIndex,
+    pub(crate) signer: ConsentSigner,
+    pub(crate) mempool: Arc<Mempool>,
+    pub(crate) mesh: Arc<Mesh>,
 }
 
 impl Upgrader {
     /// `unapproved_at` is a height at which the ledger had no approval of this member.
-    pub(super) async fn attempt(&self, unapproved_at: &mut Height) -> Result<(), String> {
+    pub(crate) async fn attempt(&self, unapproved_at: &mut Height) -> Result<(), String> {
         let (protocol, height) = (self.protocol.number(), self.signer.query.height());
         if height > *unapproved_at && block_in_place(|| self.signer.has_approved(protocol))? {
             let upgrade = self.collect().await;
@@ -92,7 +93,7 @@ impl Upgrader {
         let mut consents = Vec::new();
         for (peer, validator) in (0..).zip(set.validators()) {
             let name = &validator.name;
-            if peer == self.me {
+            if peer == self.me.peer() {
                 consents.push(block_in_place(|| self.signer.sign(protocol))?);
                 continue;
             }

@@ -9,12 +9,14 @@ use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{ids::PublicKey, signature::SigningKey};
-use cairn_mesh::{Mesh, Peer};
+use cairn_mesh::Mesh;
 use tokio::{sync::watch, time::sleep};
 
-use super::{governance::submit, status_reporter::LOOK};
+use super::submit;
+use crate::status::LOOK;
 use cairn_api::NodeStatus;
 use cairn_chain::identity::is_more_than_a_third;
+use cairn_consensus::ValidatorIndex;
 use cairn_history::History;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
@@ -32,23 +34,23 @@ const QUORUM_AFTER_OUTAGE_FOR: Duration = Duration::from_secs(20);
 /// Without a quorum for this long there is an outage. Electing a leader takes less.
 const OUTAGE_AFTER: Duration = Duration::from_secs(6);
 
-pub(super) struct Registration {
-    pub(super) history: Arc<History>,
-    pub(super) me: Peer,
+pub(crate) struct Registration {
+    pub(crate) history: Arc<History>,
+    pub(crate) me: ValidatorIndex,
     /// The new consensus key.
-    pub(super) key: PublicKey,
-    pub(super) member: SigningKey,
-    pub(super) query: Arc<Query>,
-    pub(super) mempool: Arc<Mempool>,
-    pub(super) mesh: Arc<Mesh>,
-    pub(super) status: watch::Receiver<NodeStatus>,
+    pub(crate) key: PublicKey,
+    pub(crate) member: SigningKey,
+    pub(crate) query: Arc<Query>,
+    pub(crate) mempool: Arc<Mempool>,
+    pub(crate) mesh: Arc<Mesh>,
+    pub(crate) status: watch::Receiver<NodeStatus>,
     /// Why the validator does not vote. What the registration waits for is appended.
-    pub(super) not_voting_because: watch::Sender<Option<String>>,
+    pub(crate) not_voting_because: watch::Sender<Option<String>>,
 }
 
 impl Registration {
     /// Runs until the epoch ends: then the chain knows the key.
-    pub(super) async fn run(self) {
+    pub(crate) async fn run(self) {
         let lacks_key = self.not_voting_because.borrow().clone().unwrap_or_default();
         let (mut since, mut was_clear) = (Stopwatch::start(), false);
         let (mut needed, mut submitted) = (QUORUM_FOR, None::<Stopwatch>);
@@ -84,7 +86,7 @@ impl Registration {
     }
 
     fn backoff(&self) -> Option<String> {
-        let from = self.history.tip().record().registers_from(self.me.into());
+        let from = self.history.tip().record().registers_from(self.me.peer().into());
         (from > self.query.height().next()).then(|| format!("has to wait until block {from}"))
     }
 

@@ -80,7 +80,7 @@ pub(super) fn record(data: &Path, why: &str, evidence: &CertifiedHeader) -> Fail
 }
 
 /// Fails if a fork was recorded in this data directory.
-pub(super) fn check_none_recorded(data: &Path) -> Result<(), Failure> {
+pub(crate) fn check_none_recorded(data: &Path) -> Result<(), Failure> {
     let path = data.join(FILE);
     if !path.exists() {
         return Ok(());

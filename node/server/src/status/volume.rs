@@ -25,12 +25,12 @@ const LOOK_AT_SPACE: Duration = Duration::from_millis(250);
 const ENOUGH_BYTES: u64 = RESERVE_BYTES + RESERVE_BYTES / 4;
 
 /// Why a validator takes no transactions.
-pub(super) const NO_ROOM: &str =
+pub(crate) const NO_ROOM: &str =
     "the disk with its data is almost full; it takes them again with 80 MiB free";
 const _: () = assert!(ENOUGH_BYTES == 80 << 20);
 
 /// Keeps the size in the metrics true.
-pub(super) async fn keep_measuring(data: PathBuf, metrics: Arc<Metrics>) {
+pub(crate) async fn keep_measuring(data: PathBuf, metrics: Arc<Metrics>) {
     let mut look = tokio::time::interval(LOOK);
     loop {
         look.tick().await;
@@ -41,7 +41,7 @@ pub(super) async fn keep_measuring(data: PathBuf, metrics: Arc<Metrics>) {
 }
 
 /// Keeps the free space in the metrics true, and the mempool closed while there is too little.
-pub(super) async fn keep_room(data: PathBuf, mempool: Arc<Mempool>, metrics: Arc<Metrics>) {
+pub(crate) async fn keep_room(data: PathBuf, mempool: Arc<Mempool>, metrics: Arc<Metrics>) {
     let mut look = tokio::time::interval(LOOK_AT_SPACE);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

@@ -1,0 +1,76 @@
+//! Runs a validator: opens its files, starts mesh, log, chain and API in this order, and stops them in
+//! the opposite order.
+
+pub(crate) mod founding;
+mod genesis;
+mod http;
+pub(crate) mod listeners;
+mod opened;
+mod pid_file;
+mod running;
+mod shutdown;
+mod store;
+mod tikv;
+mod trust;
+
+use cairn_base::exit::Failure;
+use cairn_store::Findings;
+
+use self::{
+    founding::FoundedNode, listeners::Listeners, pid_file::PidFile, running::Running,
+    shutdown::ShutdownSignal,
+};
+pub use self::{genesis::genesis_of, store::open_store};
+pub(crate) use self::{opened::OpenedNode, store::read_history, tikv::Tikv};
+use crate::{LOG_TARGET, config::Config};
+
+/// Runs one validator until SIGTERM, SIGINT, or an error after which it must not continue.
+///
+/// # Errors
+/// One sentence, and the exit code for it.
+pub fn run(config: Config) -> Result<(), Failure> {
+    tracing::info!(
+        target: LOG_TARGET,
+        validator = config.name,
+        version = env!("CARGO_PKG_VERSION"),
+        data = %config.data.display(),
+        order = %config.order,
+        store = %config.store,
+        "starts"
+    );
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .map_err(|error| Failure::general(format!("the runtime does not start: {error}")))?;
+    runtime.block_on(async {
+        if !config.create_keys || !founding::is_due(&config)? {
+            return live(config, None).await;
+        }
+        match founding::wait(&config).await? {
+            Some(founded) => live(config, Some(founded)).await,
+            None => Ok(()),
+        }
+    })
+}
+
+/// Opens, starts, and runs until a signal ends it.
+async fn live(config: Config, founded: Option<FoundedNode>) -> Result<(), Failure> {
+    let (http, admin, shutdown, answering) = match founded {
+        Some(FoundedNode { http, admin, shutdown, answering }) => {
+            (Some(http), Some(admin), Some(shutdown), Some(answering))
+        }
+        None => (None, None, None, None),
+    };
+    let opened =
+        tokio::task::block_in_place(|| OpenedNode::open(&config, http, &Findings::ignored()))?;
+    // Before the signing state, which opening changes: a busy port must change no file. After the
+    // store: a second process on one directory should report that, and not its ports.
+    let listeners = Listeners::take(&config, admin)?;
+    let _pid = PidFile::write(&config.home);
+    let signing = tokio::task::block_in_place(|| opened.signing(&config))?;
+    // From the first answer on, a signal ends it in order.
+    let shutdown = shutdown.map_or_else(ShutdownSignal::listen, Ok)?;
+    let running = Running::start(config, opened, signing, listeners).await?;
+    drop(answering);
+    running.run_until_shutdown(shutdown).await
+}

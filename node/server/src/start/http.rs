@@ -1,0 +1,56 @@
+//! Turns the section `[api]` into the settings and limits of the HTTP servers.
+
+use std::sync::Arc;
+
+use cairn_api::{
+    ApiSettings, Serving,
+    access::Access,
+    server::{ConnectionSlots, Tls, descriptors},
+};
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_query::streams::StreamLimits;
+use cairn_telemetry::metrics::Metrics;
+
+use crate::config::Config;
+
+/// Maximum number of connections of the admin port.
+const ADMIN_CONNECTIONS: usize = 256;
+
+/// Settings and limits of the HTTP servers.
+pub(crate) struct HttpServices {
+    pub(crate) access: Arc<Access>,
+    /// For the API and its streams, which share one limit of connections.
+    pub(crate) api: Serving,
+    pub(crate) admin: Serving,
+}
+
+impl HttpServices {
+    pub(super) fn open(config: &Config) -> Result<Self, Failure> {
+        let failed = |why: String| Failure::new(ExitCode::Config, format!("[api]: {why}"));
+        let metrics = Arc::new(Metrics::new());
+        let access = Access::open(config.api.access.clone()).map_err(failed)?;
+        let mut limits = config.api.limits;
+        limits.connections = descriptors::make_room(limits.connections);
+        let tls = config.api.tls.clone();
+        let tls = tls.map(|files| Tls::open(files, Arc::clone(&metrics))).transpose();
+        let tls = tls.map_err(failed)?;
+        let slots = ConnectionSlots::new(limits.connections, Arc::clone(&metrics));
+        let api = Serving { limits, slots, tls: tls.clone(), metrics };
+        // The admin port has a limit of its own: it stays reachable when the API is overloaded.
+        let slots = ConnectionSlots::new(ADMIN_CONNECTIONS, Arc::clone(&api.metrics));
+        let tls = tls.filter(|_| config.api.admin_tls);
+        let admin = Serving { slots, tls, ..api.clone() };
+        Ok(Self { access, api, admin })
+    }
+}
+
+pub(super) fn settings(config: &Config, access: Arc<Access>) -> ApiSettings {
+    ApiSettings {
+        advertised_streams_url: config.api.advertised_streams_url.clone(),
+        streams_port: config.listen.api_events.port(),
+        tls: config.api.tls.is_some(),
+        access,
+        streams: StreamLimits { streams: config.streams, ..StreamLimits::default() },
+        ..ApiSettings::default()
+    }
+}

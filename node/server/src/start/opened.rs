@@ -1,0 +1,86 @@
+//! Opens genesis, member key, store and signing state, before anything is started.
+
+use std::sync::Arc;
+
+use cairn_base::exit::Failure;
+use cairn_chain::role::Role;
+use cairn_history::History;
+use cairn_keys as keys;
+use cairn_ledger::{genesis::Genesis, signature::SigningKey};
+use cairn_store::{DamagedBlocks, Findings, Store};
+
+use super::{
+    Tikv, founding, genesis::find_me, genesis_of, http::HttpServices, read_history, store::store,
+};
+use crate::{
+    CannotStart,
+    config::{Config, OrderKind, StoreKind},
+    epoch::{
+        Peers,
+        signing::{Signing, check_not_misplaced, open_signing, set_aside_replaced_key},
+    },
+    failures::create_dir_failure,
+    recovery::{adopt_spare_key, fork},
+};
+
+/// What was opened before anything was started.
+pub(crate) struct OpenedNode {
+    pub(crate) genesis: Arc<Genesis>,
+    pub(crate) history: Arc<History>,
+    /// Its role before the signing state is opened.
+    role: Role,
+    pub(crate) member_key: SigningKey,
+    pub(crate) store: Arc<dyn Store>,
+    /// Set if the log or the store is in TiKV.
+    pub(crate) tikv: Option<Tikv>,
+    pub(crate) http: HttpServices,
+}
+
+impl OpenedNode {
+    pub(crate) fn open(
+        config: &Config,
+        http: Option<HttpServices>,
+        findings: &Findings,
+    ) -> Result<Self, CannotStart> {
+        fork::check_none_recorded(&config.data)?;
+        let genesis = Arc::new(genesis_of(config)?);
+        if config.create_keys {
+            founding::check_there(config, &genesis)?;
+        }
+        let member_key = keys::read(&config.member_key)?;
+        if !founding::may_have_changed(config, &genesis) {
+            let me = find_me(&genesis, config, &member_key)?;
+            if config.create_keys {
+                founding::check_named(config, &genesis, me)?;
+            }
+        }
+        let http = http.map_or_else(|| HttpServices::open(config), Ok)?;
+        std::fs::create_dir_all(&config.data)
+            .map_err(|error| create_dir_failure(&config.data, error))?;
+        let wanted = config.order == OrderKind::Tikv || config.store == StoreKind::Tikv;
+        let tikv = match config.tikv.as_ref().filter(|_| wanted) {
+            Some(cluster) => Some(Tikv::open(cluster, genesis.chain(), &http.api.metrics)?),
+            None => None,
+        };
+        // A peer has every decided block. The founder of a chain may have got peers later.
+        let was_changed = History::was_changed(&config.data);
+        let damaged = match genesis.validators().len() {
+            1 if !was_changed => DamagedBlocks::Refuse,
+            _ => DamagedBlocks::Fetch,
+        };
+        let store = store(config, &genesis, tikv.as_ref(), &http.api.metrics, damaged, findings)?;
+        if config.create_keys {
+            founding::pin(config, &genesis)?;
+        }
+        let history = read_history(config, &genesis, &*store)?;
+        let role = Peers::of(config, &genesis, &history, &member_key)?.role;
+        Ok(Self { genesis, history, role, member_key, store, tikv, http })
+    }
+
+    pub(crate) fn signing(&self, config: &Config) -> Result<Signing, Failure> {
+        check_not_misplaced(config)?;
+        adopt_spare_key(&config.data, &self.history, self.role)?;
+        set_aside_replaced_key(&config.data, self.history.tip().record())?;
+        open_signing(&config.data, &self.history, self.role, self.store.tip().0.height)
+    }
+}

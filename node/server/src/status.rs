@@ -1,0 +1,89 @@
+//! The status of a validator, for its ports and its metrics.
+//!
+//! [`reporter`] gathers it while an epoch runs. [`quorum`] and [`voting`] judge the facts,
+//! [`known_height`] remembers the chain's height across a restart, and [`volume`] measures the disk.
+
+mod known_height;
+mod quorum;
+mod reporter;
+pub(crate) mod volume;
+mod voting;
+
+use std::sync::Arc;
+
+use cairn_api::NodeStatus;
+use cairn_base::clock::Stopwatch;
+use cairn_chain::shell::Shell;
+use cairn_telemetry::metrics::Metrics;
+use tokio::{sync::watch, task::AbortHandle};
+
+pub(crate) use self::reporter::LOOK;
+use self::{known_height::KnownHeight, reporter::StatusReporter};
+use crate::{
+    epoch::{Node, OpenedEpoch},
+    governance::ElectionProblem,
+    recovery::ChainRecovery,
+};
+
+/// The published status, and those of its sources that outlive an epoch.
+pub(crate) struct StatusPublisher {
+    sender: Arc<watch::Sender<NodeStatus>>,
+    recovery: Arc<ChainRecovery>,
+    pub(crate) election_problem: ElectionProblem,
+    /// Why the validator cannot follow the chain through connections.
+    pub(crate) unconnected_because: watch::Sender<Option<&'static str>>,
+}
+
+impl StatusPublisher {
+    pub(crate) fn new(sender: watch::Sender<NodeStatus>, recovery: Arc<ChainRecovery>) -> Self {
+        let (election_problem, unconnected_because) = Default::default();
+        Self { sender: Arc::new(sender), recovery, election_problem, unconnected_because }
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<NodeStatus> {
+        self.sender.subscribe()
+    }
+
+    /// Publishes the first status of an epoch, and starts the task that keeps it up to date.
+    pub(crate) fn start_reporter(
+        &self,
+        node: &Node,
+        epoch: &OpenedEpoch,
+        shell: &Shell,
+    ) -> AbortHandle {
+        let mut reporter = StatusReporter {
+            set: Arc::clone(&epoch.history.epoch().set),
+            history: Arc::clone(&epoch.history),
+            election_problem: Arc::clone(&self.election_problem),
+            name: node.config.name.clone(),
+            me: epoch.me,
+            role: epoch.role,
+            has_no_key: epoch.not_voting_because.subscribe(),
+            unconnected_because: self.unconnected_because.subscribe(),
+            highest_stored_height: epoch.highest_stored_height,
+            known_height: KnownHeight::open(&node.config.data),
+            reports: shell.reports(),
+            mesh: Arc::clone(&epoch.mesh),
+            order: Arc::clone(&epoch.order),
+            store: Arc::clone(&node.store),
+            mempool: Arc::clone(&node.mempool),
+            metrics: Arc::clone(&node.metrics),
+            since: Stopwatch::start(),
+            log_behind: None,
+            undecided: None,
+            recovery: Arc::clone(&self.recovery),
+        };
+        self.sender.send_replace(reporter.status(&shell.status().borrow()));
+        tokio::spawn(reporter.run(shell.status(), Arc::clone(&self.sender))).abort_handle()
+    }
+
+    /// Reports between two epochs that the validator is not ready and does not vote.
+    pub(crate) fn report_pause(&self, why: String, metrics: &Metrics) {
+        metrics.ready.set(0);
+        metrics.voting.set(0);
+        self.sender.send_modify(|status| {
+            (status.ready, status.not_ready_because) = (false, Some(why.clone()));
+            (status.voting, status.not_voting_because) = (false, Some(why));
+        });
+    }
+}
