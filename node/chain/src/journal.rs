@@ -174,6 +174,8 @@ pub struct Journal {
     /// How far the area is written, and synced: the same outside of [`Journal::sync`].
     synced: u64,
     grow: u64,
+    /// The tip of the store when the journal was opened. A crash may have lost signatures up to it.
+    opened_at: Height,
 }
 
 impl std::fmt::Debug for Journal {
@@ -231,7 +233,9 @@ impl Journal {
         };
         let owner = Owner { chain, key };
         let (page, page_is_dirty, pending, synced) = (0, true, Vec::new(), 0);
-        let mut journal = Self { disk, owner, slot, page, page_is_dirty, pending, synced, grow };
+        let opened_at = Height(0);
+        let mut journal =
+            Self { disk, owner, slot, page, page_is_dirty, pending, synced, grow, opened_at };
         journal.write(0, &journal.owner.header())?;
         journal.write(PAGE_BYTES, &journal.owner.slot(&journal.slot))?;
         journal.write(2 * PAGE_BYTES, &journal.owner.slot(&journal.slot))?;
@@ -300,6 +304,7 @@ impl Journal {
             pending: Vec::new(),
             synced: end,
             grow: 0,
+            opened_at: tip,
         };
         // The bytes may be in the page cache only. They must be durable before anything depends on them, and
         // before the other slot is written.
@@ -351,6 +356,9 @@ impl Journal {
     /// it: then the journal is a copy or was restored, and what else was signed at that height is not
     /// known. Nothing is signed there or below any more, which is durable on return; if that is the height
     /// in progress, its records are given up.
+    ///
+    /// A missing signature at or below the tip of the start proves nothing, and gives false: a crash can
+    /// keep the first records of a height, which overwrite it, and lose the slot that holds it.
     pub fn learn(&mut self, seen: OwnSignature) -> Result<bool, JournalError> {
         if self.slot.guard.covers(&seen) {
             return Ok(false);
@@ -363,7 +371,7 @@ impl Journal {
             self.write_slot()?;
         }
         self.sync_disk()?;
-        Ok(true)
+        Ok(seen.height > self.opened_at)
     }
 
     /// Signs nothing more at a height or below it, which is durable on return.

@@ -118,13 +118,20 @@ fn a_crash_anywhere_forgets_no_signature_that_was_sent() {
         let next = Height(tip).next();
         for image in images(&history[..crash]) {
             opened += 1;
-            let (journal, recovered) = open(&SimulatedDisk::holding(image), tip);
+            let (mut journal, recovered) = open(&SimulatedDisk::holding(image), tip);
             assert_eq!(recovered.may_sign_from, next, "crash after {crash}: {recovered:?}");
             assert_eq!(journal.height(), next, "crash after {crash}");
             for (_, signature) in sent.iter().filter(|(at, _)| *at <= crash) {
                 let other = sign(signature.kind, signature.height.0, signature.round, 99);
                 assert!(journal.check(&other).is_err(), "crash after {crash}: {signature:?}");
+                let seems_old = journal.learn(*signature).unwrap();
+                assert!(!seems_old, "crash after {crash}: a peer shows {signature:?}");
             }
+            let unknown = sign(SignKind::Precommit, next.0, 9, 99);
+            assert!(
+                journal.learn(unknown).unwrap(),
+                "crash after {crash}: a copy is still noticed"
+            );
             // The records are a prefix of what was appended, at least as long as what was synced.
             let expected: Vec<_> =
                 appended.iter().filter(|(height, _)| *height == next.0).collect();
