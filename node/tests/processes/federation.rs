@@ -49,7 +49,7 @@ pub(crate) fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// Consecutive free ports outside the range that the operating system uses for outgoing connections, so that a
+/// Consecutive free ports below the range that the operating system uses for outgoing connections, so that a
 /// validator finds its ports free after a restart.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
     static NEXT: AtomicU16 = AtomicU16::new(0);
@@ -75,13 +75,13 @@ const PORTS: u16 = 1750;
 fn range_of_ports() -> (u16, File) {
     // TiKV's servers choose any ports from 10,000 to 32,000 on which nothing listens at the moment,
     // also those of a stopped validator.
-    let ranges = [8_200, 6_450, 4_700, 2_950, 1_200, 61_000, 62_750];
+    let ranges = [8_200, 6_450, 4_700, 2_950, 1_200];
     let mut free = ranges.into_iter().filter_map(|first| {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("ports-{first}"));
         let file = File::create(path).unwrap();
         file.try_lock().ok().map(|()| (first, file))
     });
-    free.next().expect("at most seven test programs run")
+    free.next().expect("at most five test programs run")
 }
 
 /// A temporary directory, removed when dropped.

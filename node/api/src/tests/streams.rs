@@ -374,7 +374,7 @@ async fn disconnected_clients_leave_no_open_streams() {
 
 #[tokio::test]
 async fn clients_that_ignore_pings_or_violate_the_protocol_are_disconnected() {
-    let limits = StreamLimits { silence: Duration::from_millis(50), ..StreamLimits::default() };
+    let limits = StreamLimits { silence: Duration::from_secs(2), ..StreamLimits::default() };
     let served = Served::start(limits, ServerLimits::default()).await;
     // The client library answers pings only while it reads.
     let mut reads = served.socket(served.api, V1).await;

@@ -643,7 +643,8 @@ fn one_changed_byte_anywhere_in_an_index_is_found() {
 
 #[test]
 fn an_index_that_a_search_cannot_read_is_made_again() {
-    let (ledger, scratch) = (numbers(12), Scratch::new());
+    // So few commits start no merge, which would delete files meanwhile.
+    let (ledger, scratch) = (numbers(3), Scratch::new());
     let search = ledger.search(&scratch);
     assert_whole(&ledger, &search);
     let before = files(&scratch);
@@ -653,7 +654,7 @@ fn an_index_that_a_search_cannot_read_is_made_again() {
         let file = fs::File::options().write(true).open(path).unwrap();
         std::os::unix::fs::FileExt::write_all_at(&file, &vec![0xff; length], 0).unwrap();
     }
-    let filter = Some(Filter::parse("asset.n = 3").unwrap());
+    let filter = Some(Filter::parse("asset.n = 1").unwrap());
     let selection = Selection { filter, ..everything() };
     let error = search.select(&selection).unwrap_err();
     assert!(matches!(error, SearchError::Store(StoreError::Unreachable(_))), "{error}");
