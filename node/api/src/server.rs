@@ -48,7 +48,7 @@ mod socket;
 mod tls;
 
 pub use slots::ConnectionSlots;
-pub use tls::{Tls, TlsFiles};
+pub use tls::{Expiry, Tls, TlsFiles};
 
 use slots::{ActiveRequest, ConnectionSlot};
 use socket::{Socket, Wire};

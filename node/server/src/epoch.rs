@@ -35,7 +35,7 @@ use cairn_mempool::Mempool;
 use cairn_mesh::{Channel, Mesh, Peer, Service};
 use cairn_order::Order;
 use cairn_query::Query;
-use cairn_store::Store;
+use cairn_store::{Findings, Store};
 use cairn_telemetry::metrics::{Metrics, value_of};
 use tokio::{
     net::TcpListener,
@@ -166,7 +166,7 @@ impl EpochOpener {
             Some(signing) => signing,
             None => block_in_place(|| {
                 adopt_spare_key(&config.data, &history, peers.role)?;
-                open_signing(&config.data, &history, peers.role, tip.height)
+                open_signing(&config.data, &history, peers.role, tip.height, &Findings::ignored())
             })?,
         };
 

@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use cairn_api::server::Expiry;
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
 use cairn_search::{IndexProblem, Search};
@@ -18,7 +19,7 @@ use cairn_base::exit::{ExitCode, Failure};
 
 /// The result of [`examine`].
 pub struct Examination {
-    /// What was wrong: in the store, the search index, the ordered log and the signing state, in this order.
+    /// What was wrong: first in the store, then in the search index, then in everything else.
     pub findings: Vec<Finding<Problem>>,
     /// The state of the validator after the repairs.
     pub outcome: Result<Examined, CannotStart>,
@@ -33,6 +34,14 @@ pub enum Problem {
     Search(IndexProblem),
     /// The ordered log cannot be read. It is set aside, and the next start fetches it.
     DamagedOrderedLog,
+    /// The chain has replaced the consensus key, which is set aside.
+    ReplacedKey,
+    /// Another validator has registered the unused consensus key, which is set aside.
+    TakenKey,
+    /// The journal is not as the validator left it.
+    ChangedJournal,
+    /// The certificate of the API has expired, or will soon.
+    Certificate(Expiry),
     /// The validator may not sign.
     CannotSign,
 }
@@ -106,6 +115,11 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     let runtime = tokio::runtime::Runtime::new().map_err(Failure::general)?;
     let _within = runtime.enter();
     let opened = OpenedNode::open(config, None, &found.store)?;
+    if let Some(tls) = &opened.http.api.tls
+        && let Some(expiry) = tls.expiry()
+    {
+        found.others.add(Problem::Certificate(expiry), &tls.files().certificates, "");
+    }
     let store = &opened.store;
     store.scrub()?;
     let (height, damaged) = (store.tip().0.height, store.damaged());
@@ -134,7 +148,7 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
             found.others.add(Problem::DamagedOrderedLog, directory, why);
         }
     }
-    let not_voting_because = opened.signing(config)?.not_because;
+    let not_voting_because = opened.signing(config, &found.others)?.not_because;
     if let Some(why) = &not_voting_because {
         found.others.add(Problem::CannotSign, &config.data, why);
     }

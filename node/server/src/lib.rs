@@ -21,6 +21,7 @@ mod start;
 mod status;
 
 pub use cairn_api::openapi;
+pub use cairn_api::server::Expiry;
 pub use cairn_history::History;
 pub use cairn_search::IndexProblem;
 pub use cairn_store::{Finding, Problem as StoreProblem};

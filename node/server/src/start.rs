@@ -67,7 +67,7 @@ async fn live(config: Config, founded: Option<FoundedNode>) -> Result<(), Failur
     // store: a second process on one directory should report that, and not its ports.
     let listeners = Listeners::take(&config, admin)?;
     let _pid = PidFile::write(&config.home);
-    let signing = tokio::task::block_in_place(|| opened.signing(&config))?;
+    let signing = tokio::task::block_in_place(|| opened.signing(&config, &Findings::ignored()))?;
     // From the first answer on, a signal ends it in order.
     let shutdown = shutdown.map_or_else(ShutdownSignal::listen, Ok)?;
     let running = Running::start(config, opened, signing, listeners).await?;

@@ -1,6 +1,13 @@
 //! TLS for the ports that clients use. Certificates are reloaded when their files change.
 
-use std::{fmt, path::PathBuf, sync::Arc};
+use std::{
+    fmt,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+};
 
 use parking_lot::RwLock;
 use rustls::{
@@ -33,11 +40,22 @@ pub struct TlsFiles {
     pub key: PathBuf,
 }
 
+/// The end of a certificate that needs attention.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expiry {
+    /// It has expired.
+    Passed,
+    /// It expires after this number of whole days.
+    InDays(i64),
+}
+
 /// The configuration for TLS 1.2 and 1.3, with the last valid certificate that was read from the
 /// files.
 pub struct Tls {
     files: TlsFiles,
     shown: Arc<Shown>,
+    /// When the certificate expires, in Unix time in seconds.
+    ends: AtomicI64,
     config: Arc<ServerConfig>,
     metrics: Arc<Metrics>,
 }
@@ -65,10 +83,26 @@ impl Tls {
             .with_no_client_auth()
             .with_cert_resolver(Arc::clone(&shown) as Arc<dyn ResolvesServerCert>);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        let tls = Arc::new(Self { files, shown, config: Arc::new(config), metrics });
+        let tls =
+            Arc::new(Self { files, shown, ends: ends.into(), config: Arc::new(config), metrics });
         tls.tell(ends);
         watcher.follow(&tls, Self::reload);
         Ok(tls)
+    }
+
+    /// The files that it reads.
+    pub fn files(&self) -> &TlsFiles {
+        &self.files
+    }
+
+    /// Whether the certificate has expired, or will soon.
+    pub fn expiry(&self) -> Option<Expiry> {
+        let now = i64::try_from(clock::unix_ms() / 1000).unwrap_or(i64::MAX);
+        match self.ends.load(Ordering::Relaxed).saturating_sub(now) {
+            ..=0 => Some(Expiry::Passed),
+            left @ 1..SOON_S => Some(Expiry::InDays(left / (24 * 60 * 60))),
+            SOON_S.. => None,
+        }
     }
 
     /// The configuration for new handshakes.
@@ -96,15 +130,16 @@ impl Tls {
 
     fn tell(&self, ends: i64) {
         self.metrics.tls_certificate_expiry.set(ends);
-        let now = i64::try_from(clock::unix_ms() / 1000).unwrap_or(i64::MAX);
+        self.ends.store(ends, Ordering::Relaxed);
         let file = self.files.certificates.display();
-        if ends <= now {
-            tracing::warn!(
+        match self.expiry() {
+            Some(Expiry::Passed) => tracing::warn!(
                 target: LOG_TARGET, %file, "the certificate has expired: clients will refuse it"
-            );
-        } else if ends - now < SOON_S {
-            let days = (ends - now) / (24 * 60 * 60);
-            tracing::warn!(target: LOG_TARGET, %file, days, "the certificate expires soon");
+            ),
+            Some(Expiry::InDays(days)) => {
+                tracing::warn!(target: LOG_TARGET, %file, days, "the certificate expires soon");
+            }
+            None => {}
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use cairn_server::{Finding, IndexProblem, Problem, StoreProblem as Store};
+use cairn_server::{Expiry, Finding, IndexProblem, Problem, StoreProblem as Store};
 
 /// A finding as it is printed: a message, and fields with text.
 #[derive(serde::Serialize)]
@@ -30,6 +30,16 @@ impl<'a> Wording<'a> {
                 self.says("the search index takes no blocks, and tries again").path("path").cause("error"),
             Problem::DamagedOrderedLog =>
                 self.says("the ordered log is damaged: the next start fetches it from the others").cause("why"),
+            Problem::ReplacedKey =>
+                self.says("the chain has replaced the consensus key: makes a new one"),
+            Problem::TakenKey =>
+                self.says("another validator has registered the unused consensus key of this one: makes a new one"),
+            Problem::ChangedJournal =>
+                self.says("the signing state is not as it was left").cause("why"),
+            Problem::Certificate(Expiry::Passed) =>
+                self.says("the certificate has expired: clients will refuse it").path("file"),
+            Problem::Certificate(Expiry::InDays(days)) =>
+                self.says("the certificate expires soon").path("file").with("days", days),
             Problem::CannotSign =>
                 self.says("follows without signing").cause("why"),
         }

@@ -8,7 +8,7 @@ use cairn_ledger::{
     ids::{Height, PublicKey},
 };
 
-use crate::{config::Config, failures::journal_failure};
+use crate::{Problem, config::Config, failures::journal_failure};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::{
     journal::{self, Journal},
@@ -17,6 +17,7 @@ use cairn_chain::{
 use cairn_consensus::ValidatorIndex;
 use cairn_history::History;
 use cairn_keys as keys;
+use cairn_store::Findings;
 
 /// The signing state: whether this validator may sign, and with what.
 pub(crate) struct Signing {
@@ -41,17 +42,26 @@ const NO_VALIDATOR: &str =
 
 /// Sets the consensus key aside if the chain has replaced it, or has removed its validator. It never
 /// counts again, so a new one is made. Only when the process starts, because it shows its keys.
-pub(crate) fn set_aside_replaced_key(data: &Path, record: &Federation) -> Result<(), Failure> {
+pub(crate) fn set_aside_replaced_key(
+    data: &Path,
+    record: &Federation,
+    findings: &Findings<Problem>,
+) -> Result<(), Failure> {
     let path = data.join("consensus.key");
     if !path.exists() || !record.is_retired(&keys::read(&path)?.public()) {
         return Ok(());
     }
     tracing::warn!(target: "cairn_node::node", "the chain has replaced the consensus key: makes a new one");
-    set_aside_key(data)
+    set_aside_key(data, Problem::ReplacedKey, findings)
 }
 
 /// Sets an unused consensus key aside if another member has registered it, so that this one cannot.
-fn set_aside_taken_key(data: &Path, history: &History, role: Role) -> Result<(), Failure> {
+fn set_aside_taken_key(
+    data: &Path,
+    history: &History,
+    role: Role,
+    findings: &Findings<Problem>,
+) -> Result<(), Failure> {
     let (path, epoch) = (data.join("consensus.key"), history.epoch());
     if epoch.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
         return Ok(());
@@ -61,12 +71,19 @@ fn set_aside_taken_key(data: &Path, history: &History, role: Role) -> Result<(),
         return Ok(());
     }
     tracing::warn!(target: "cairn_node::node", "another validator has registered the unused consensus key of this one: makes a new one");
-    set_aside_key(data)
+    set_aside_key(data, Problem::TakenKey, findings)
 }
 
-fn set_aside_key(data: &Path) -> Result<(), Failure> {
+fn set_aside_key(
+    data: &Path,
+    problem: Problem,
+    findings: &Findings<Problem>,
+) -> Result<(), Failure> {
+    findings.add(problem, data.join("consensus.key"), "");
     std::fs::rename(data.join("consensus.key"), data.join("consensus.key.old"))
-        .map_err(|error| Failure::general(format!("the old key cannot be renamed: {error}")))
+        .map_err(|error| Failure::general(format!("the old key cannot be renamed: {error}")))?;
+    findings.mark_repaired(problem);
+    Ok(())
 }
 
 /// Fails if the consensus key lies beside the configuration instead of in the data directory. Without
@@ -96,9 +113,10 @@ pub(crate) fn open_signing(
     history: &History,
     role: Role,
     tip: Height,
+    findings: &Findings<Problem>,
 ) -> Result<Signing, Failure> {
     let (path, set) = (data.join("consensus.key"), &history.epoch().set);
-    set_aside_taken_key(data, history, role)?;
+    set_aside_taken_key(data, history, role, findings)?;
     if !path.exists() {
         keys::write_new(&path, &keys::generate())?;
     }
@@ -152,6 +170,7 @@ pub(crate) fn open_signing(
     keys::mark_used(&path, &key)?;
     for warning in &recovered.warnings {
         tracing::warn!(target: "cairn_node::node", why = warning, "the signing state is not as it was left");
+        findings.add(Problem::ChangedJournal, &journal_path, warning);
     }
     let journal::Recovered { may_sign_from: from, highest_stored_height, records: replay, .. } =
         recovered;

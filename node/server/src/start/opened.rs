@@ -13,7 +13,7 @@ use super::{
     Tikv, founding, genesis::find_me, genesis_of, http::HttpServices, read_history, store::store,
 };
 use crate::{
-    CannotStart,
+    CannotStart, Problem,
     config::{Config, OrderKind, StoreKind},
     epoch::{
         Peers,
@@ -77,10 +77,14 @@ impl OpenedNode {
         Ok(Self { genesis, history, role, member_key, store, tikv, http })
     }
 
-    pub(crate) fn signing(&self, config: &Config) -> Result<Signing, Failure> {
+    pub(crate) fn signing(
+        &self,
+        config: &Config,
+        findings: &Findings<Problem>,
+    ) -> Result<Signing, Failure> {
         check_not_misplaced(config)?;
         adopt_spare_key(&config.data, &self.history, self.role)?;
-        set_aside_replaced_key(&config.data, self.history.tip().record())?;
-        open_signing(&config.data, &self.history, self.role, self.store.tip().0.height)
+        set_aside_replaced_key(&config.data, self.history.tip().record(), findings)?;
+        open_signing(&config.data, &self.history, self.role, self.store.tip().0.height, findings)
     }
 }
