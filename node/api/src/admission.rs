@@ -135,7 +135,7 @@ pub(super) struct Admission {
     catching_up: Semaphore,
     quorum_height: Arc<dyn QuorumHeight>,
     /// Maximum time to wait until this validator has reached the quorum's height.
-    patience: Duration,
+    input_timeout: Duration,
 }
 
 impl Admission {
@@ -145,13 +145,13 @@ impl Admission {
         mempool: Arc<Mempool>,
         metrics: Arc<Metrics>,
         quorum_height: Arc<dyn QuorumHeight>,
-        patience: Duration,
+        input_timeout: Duration,
     ) -> Self {
         let (requests, queue) = mpsc::channel(QUEUE_MAX);
         let checker = Checker { query: Arc::clone(&query), mempool, metrics: Arc::clone(&metrics) };
         tokio::spawn(gather(queue, checker));
         let (batches, catching_up) = (Semaphore::new(BATCHES_MAX), Semaphore::new(CATCH_UP_MAX));
-        Self { requests, query, metrics, batches, catching_up, quorum_height, patience }
+        Self { requests, query, metrics, batches, catching_up, quorum_height, input_timeout }
     }
 
     /// Checks one transaction.
@@ -193,7 +193,7 @@ impl Admission {
         let Some(highest) = self.quorum_height.highest().await else {
             return Ok(Err(Behind::Alone));
         };
-        let reached = self.query.reaches(highest, self.patience).await;
+        let reached = self.query.reaches(highest, self.input_timeout).await;
         Ok(if reached { Ok(()) } else { Err(Behind::Below(highest)) })
     }
 

@@ -66,11 +66,11 @@ impl BodyBudget {
         if said > most as u64 {
             return Err(ApiError::BodyTooLarge(most));
         }
-        let patience = head.extensions.get().map_or(BODY_TIMEOUT, |BodyTimeout(said)| *said);
-        let timeout = ApiError::BodyTimeout(patience.as_secs());
+        let timeout = head.extensions.get().map_or(BODY_TIMEOUT, |BodyTimeout(said)| *said);
+        let too_slow = ApiError::BodyTimeout(timeout.as_secs());
         let compressed = is_compressed(&head.headers)?;
-        let gathered = tokio::time::timeout(patience, self.gather(body, most)).await;
-        let mut received = gathered.unwrap_or(Err(timeout))?;
+        let gathered = tokio::time::timeout(timeout, self.gather(body, most)).await;
+        let mut received = gathered.unwrap_or(Err(too_slow))?;
         // Some clients compress a file and do not say so.
         if compressed || received.bytes.starts_with(GZIP) {
             let compressed = std::mem::take(&mut received.bytes);

@@ -102,14 +102,14 @@ pub struct ApiSettings {
     /// Whether both ports use TLS.
     pub tls: bool,
     /// How long a request waits for a height that is not stored yet.
-    pub height_patience: Duration,
+    pub height_timeout: Duration,
     /// How long a transaction with an unknown input waits until this validator has reached the
     /// quorum's height.
-    pub input_patience: Duration,
+    pub input_timeout: Duration,
     /// How long `mode=commit` and `wait=committed` wait for the decision.
     pub commit_timeout: Duration,
     /// After this time without a quorum they wait no longer.
-    pub outage_patience: Duration,
+    pub outage_timeout: Duration,
     /// Access control.
     pub access: Arc<Access>,
     /// Limits of event streams.
@@ -124,11 +124,11 @@ impl Default for ApiSettings {
             advertised_streams_url: None,
             streams_port: 9985,
             tls: false,
-            height_patience: Duration::from_secs(2),
-            input_patience: Duration::from_secs(1),
+            height_timeout: Duration::from_secs(2),
+            input_timeout: Duration::from_secs(1),
             commit_timeout: Duration::from_secs(30),
             // The log elects a leader in less time.
-            outage_patience: Duration::from_secs(5),
+            outage_timeout: Duration::from_secs(5),
             access: Access::for_everyone(),
             streams: StreamLimits::default(),
             unspent: UnspentLimits::default(),
@@ -229,7 +229,7 @@ impl Api {
             Arc::clone(&mempool),
             Arc::clone(&metrics),
             quorum_height,
-            settings.input_patience,
+            settings.input_timeout,
         );
         let bodies = BodyBudget::of(settings.access.settings().body_bytes);
         let streams = Streams::new(Arc::clone(&query), Arc::clone(&metrics), settings.streams);
@@ -404,9 +404,9 @@ async fn answer(
         {
             return Err(ApiError::rolled_back(stands, api.highest_stored_height));
         }
-        let patience = access.settings().request_timeout;
-        let answer = timeout(patience, next.run(request)).await;
-        answer.map_err(|_| ApiError::TookTooLong(patience.as_secs()))
+        let limit = access.settings().request_timeout;
+        let answer = timeout(limit, next.run(request)).await;
+        answer.map_err(|_| ApiError::TookTooLong(limit.as_secs()))
     };
     answered.await.unwrap_or_else(|failure: ApiError| dialect.respond(api, &failure))
 }

@@ -54,16 +54,16 @@ pub(super) async fn submit(
     }
     let waiting = api.mempool.submit_each(admitted, trace).map_err(ApiError::Busy)?;
     submission.log_admitted(first, count);
-    let Wait::Committed(patience) = wait else {
+    let Wait::Committed(commit_timeout) = wait else {
         submission.log_when_decided(waiting);
         return Ok(Vec::new());
     };
     // One deadline for all, because they were submitted together.
     let mut deadline = pin!(async {
         tokio::select! {
-            () = sleep(patience) => {}
-            () = lasting(api.status.clone(), lacks_quorum, api.settings.outage_patience) => {}
-            () = lasting(api.status.clone(), is_excluded, EXCLUDED_PATIENCE) => {}
+            () = sleep(commit_timeout) => {}
+            () = lasting(api.status.clone(), lacks_quorum, api.settings.outage_timeout) => {}
+            () = lasting(api.status.clone(), is_excluded, EXCLUDED_TIMEOUT) => {}
         }
     });
     let (mut outcomes, mut in_time) = (Vec::with_capacity(count), true);
@@ -85,7 +85,7 @@ pub(super) async fn submit(
 }
 
 /// How long a write still waits after its validator was voted out. The last block may have it.
-const EXCLUDED_PATIENCE: Duration = Duration::from_millis(500);
+const EXCLUDED_TIMEOUT: Duration = Duration::from_millis(500);
 
 fn lacks_quorum(status: &NodeStatus) -> bool {
     status.no_quorum_because.is_some()
@@ -101,7 +101,7 @@ fn is_excluded(status: &NodeStatus) -> bool {
 async fn lasting(
     mut status: watch::Receiver<NodeStatus>,
     holds: fn(&NodeStatus) -> bool,
-    patience: Duration,
+    duration: Duration,
 ) {
     loop {
         // The sender is dropped when the validator stops, which ends the request.
@@ -109,7 +109,7 @@ async fn lasting(
             return std::future::pending().await;
         }
         let ends = async { status.wait_for(|status| !holds(status)).await.is_ok() };
-        match timeout(patience, ends).await {
+        match timeout(duration, ends).await {
             Ok(true) => {}
             Ok(false) => return std::future::pending().await,
             Err(_) => return,

@@ -78,14 +78,14 @@ impl World {
     }
 
     /// Sets how long requests wait for a height.
-    fn set_patience(&mut self, patience: Duration) {
-        self.reopen(patience, Height(0));
+    fn set_timeout(&mut self, timeout: Duration) {
+        self.reopen(timeout, Height(0));
     }
 
-    fn reopen(&mut self, patience: Duration, highest_stored_height: Height) {
+    fn reopen(&mut self, timeout: Duration, highest_stored_height: Height) {
         let Api { query, search, mempool, metrics, traces, status, settings, .. } = &*self.api;
         let settings =
-            ApiSettings { height_patience: patience, input_patience: patience, ..settings.clone() };
+            ApiSettings { height_timeout: timeout, input_timeout: timeout, ..settings.clone() };
         self.api = Api::open(ApiParts {
             query: Arc::clone(query),
             search: Arc::clone(search),
@@ -198,7 +198,7 @@ async fn an_asset_is_created_transferred_and_read() {
 #[tokio::test]
 async fn a_transaction_with_an_unknown_input_waits_for_the_quorums_height() {
     let mut world = World::new();
-    world.set_patience(Duration::from_secs(60));
+    world.set_timeout(Duration::from_secs(60));
     let alone = async |move_of: &Signed| {
         let path = "/api/v1/transactions?mode=commit";
         world.post(path, text(move_of)).await.status == StatusCode::ACCEPTED
@@ -227,7 +227,7 @@ async fn a_transaction_with_an_unknown_input_waits_for_the_quorums_height() {
 #[tokio::test]
 async fn unknown_inputs_are_not_refused_without_a_quorum() {
     let mut world = World::new();
-    world.set_patience(Duration::from_millis(20));
+    world.set_timeout(Duration::from_millis(20));
     world.commit(&asset("here")).await;
     let lost = given(&asset("elsewhere"), 2);
     let stands = world.api.query.height();

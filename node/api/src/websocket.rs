@@ -219,7 +219,7 @@ impl StreamConnection {
         &mut self,
         write: impl AsyncFnOnce(&mut WebSocket) -> Result<(), axum::Error>,
     ) -> Result<(), StreamEnd> {
-        match timeout(self.limits.patience, write(&mut self.socket)).await {
+        match timeout(self.limits.write_timeout, write(&mut self.socket)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(StreamEnd::Disconnected),
             Err(_) => Err(StreamEnd::ByServer(DisconnectReason::Slow)),

@@ -10,7 +10,7 @@ use cairn_ledger::{
 use super::{AppendError, Batch, Order, Ordered, ReadError};
 
 /// A timeout that is long enough for a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs all tests on new logs. `make(n)` returns the views of `n` validators of one empty log, and
 /// a value that is kept while they are used.
@@ -44,7 +44,7 @@ pub(crate) fn batch(seed: u64, transactions: usize, bytes: usize) -> Batch {
 
 /// Appends a batch. Transient errors are retried, unknown outcomes are not.
 pub(crate) async fn append(view: &Arc<dyn Order>, batch: &Batch) -> Position {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
     loop {
         match view.append(batch).await {
             Ok(position) => return position,
@@ -80,7 +80,7 @@ pub(crate) async fn read_up_to(
 /// Waits until a view has reached a position.
 pub(crate) async fn reach(view: &Arc<dyn Order>, position: Position) {
     let mut end = view.end();
-    tokio::time::timeout(PATIENCE, end.wait_for(|end| *end >= position))
+    tokio::time::timeout(TIMEOUT, end.wait_for(|end| *end >= position))
         .await
         .expect("every view reaches the end")
         .unwrap();
@@ -160,7 +160,7 @@ async fn appends_notify_receivers(views: &[Arc<dyn Order>]) {
             .spawn(async move { end.wait_for(|now| *now > before).await.map(|now| *now).unwrap() });
     }
     append(&views[views.len() - 1], &batch(30, 1, 1)).await;
-    let woken = tokio::time::timeout(PATIENCE, waiting.join_all()).await;
+    let woken = tokio::time::timeout(TIMEOUT, waiting.join_all()).await;
     assert_eq!(woken.expect("all are woken").len(), views.len());
 }
 
@@ -205,7 +205,7 @@ async fn released_batches_are_deleted(views: &[Arc<dyn Order>]) {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, forgets).await.expect("what is released is forgotten");
+        tokio::time::timeout(TIMEOUT, forgets).await.expect("what is released is forgotten");
         // Releasing an earlier position has no effect.
         view.release(positions[0]).await;
         assert_eq!(read_up_to(view, positions[3], last, usize::MAX).await.len(), 2);

@@ -153,11 +153,11 @@ impl Query {
         self.store.tips()
     }
 
-    /// Waits for at most `patience` until the block at `height` is stored. Returns whether it is.
-    pub async fn reaches(&self, height: Height, patience: Duration) -> bool {
+    /// Waits for at most `timeout` until the block at `height` is stored. Returns whether it is.
+    pub async fn reaches(&self, height: Height, timeout: Duration) -> bool {
         let mut heights = self.heights();
         let reached = heights.wait_for(|stored| *stored >= height);
-        matches!(tokio::time::timeout(patience, reached).await, Ok(Ok(_)))
+        matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_)))
     }
 
     /// Checks transactions against the state, without their signatures. Each result is that of a

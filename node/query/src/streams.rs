@@ -53,7 +53,7 @@ pub struct StreamLimits {
     /// Maximum number of concurrent streams of all kinds.
     pub streams: usize,
     /// How long a client may take to read what was sent.
-    pub patience: Duration,
+    pub write_timeout: Duration,
     /// Time without events after which a client gets a keep-alive message.
     pub quiet: Duration,
     /// Time without data from a WebSocket client after which it is pinged. After the same time
@@ -67,7 +67,7 @@ impl Default for StreamLimits {
     fn default() -> Self {
         Self {
             streams: 2048,
-            patience: Duration::from_secs(10),
+            write_timeout: Duration::from_secs(10),
             quiet: Duration::from_secs(15),
             silence: Duration::from_secs(30),
             behind: 64,
@@ -343,10 +343,14 @@ impl EventStream {
 impl Drop for EventStream {
     fn drop(&mut self) {
         self.streams.metrics.streams.with_label_values(&[self.kind.label()]).dec();
-        // The connection was closed while the client had data to read, after more than `patience`:
+        // The connection was closed while the client had data to read, after more than `write_timeout`:
         // the client counts as too slow.
-        let patience = self.streams.limits.patience;
-        if self.delivered_at.take().is_some_and(|delivered_at| delivered_at.elapsed() >= patience) {
+        let write_timeout = self.streams.limits.write_timeout;
+        if self
+            .delivered_at
+            .take()
+            .is_some_and(|delivered_at| delivered_at.elapsed() >= write_timeout)
+        {
             self.streams.drop_reader(DisconnectReason::Slow);
         }
     }

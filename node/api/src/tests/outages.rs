@@ -7,7 +7,7 @@ use cairn_mempool::Busy;
 async fn a_write_without_a_quorum_is_answered_early_and_says_why() {
     let settings = ApiSettings {
         commit_timeout: Duration::from_secs(600),
-        outage_patience: Duration::from_millis(50),
+        outage_timeout: Duration::from_millis(50),
         ..ApiSettings::default()
     };
     let world = World::of(MempoolLimits::default(), settings);
@@ -44,7 +44,7 @@ async fn a_node_that_was_voted_out_does_not_keep_its_clients_waiting() {
         status.no_quorum_because = Some("0 of 1 voting power votes".to_owned());
     });
     let reply = world.post("/api/v2/transactions?wait=committed", text(&asset("a")));
-    let before_an_outage = ApiSettings::default().outage_patience / 2;
+    let before_an_outage = ApiSettings::default().outage_timeout / 2;
     let reply = tokio::time::timeout(before_an_outage, reply).await.expect("it answers early");
     assert_eq!(reply.status, StatusCode::SERVICE_UNAVAILABLE, "{}", reply.text);
     assert_eq!(reply.json()["code"], "NOT_A_VALIDATOR");

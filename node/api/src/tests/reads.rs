@@ -31,7 +31,7 @@ fn public(seed: u32) -> PublicKey {
 impl Story {
     async fn tell() -> Self {
         let mut world = World::new();
-        world.set_patience(Duration::from_millis(20));
+        world.set_timeout(Duration::from_millis(20));
         let made = create(&key(1), "ten", &[(&[public(1)], 10)]);
         let halves: &[(&[PublicKey], u64)] = &[(&[public(2)], 4), (&[public(1), public(3)], 6)];
         let split = transfer(made.id, &[(&key(1), made.output(0))], halves);
@@ -304,7 +304,7 @@ async fn requests_wait_for_a_height_and_then_fail_with_the_current_one() {
         assert_eq!(story.get(path).await.json()["code"], "HEIGHT_NOT_REACHED", "{path}");
     }
     // The height is reached while the request waits for it.
-    story.world.set_patience(Duration::from_secs(60));
+    story.world.set_timeout(Duration::from_secs(60));
     for (height, path) in (4..).zip(&paths) {
         let path = format!("{path}?min_height={height}");
         let decide = async {

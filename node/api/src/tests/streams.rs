@@ -410,7 +410,8 @@ async fn narrow(at: SocketAddr) -> TcpStream {
 
 #[tokio::test]
 async fn clients_that_do_not_read_are_disconnected_without_affecting_others() {
-    let limits = StreamLimits { patience: Duration::from_millis(300), ..StreamLimits::default() };
+    let limits =
+        StreamLimits { write_timeout: Duration::from_millis(300), ..StreamLimits::default() };
     let served = Served::start(limits, ServerLimits::default()).await;
     let mut reads = served.socket(served.events, V1).await;
     let url = format!("ws://{}/api/v2/stream?refused=true&from=0", served.api);

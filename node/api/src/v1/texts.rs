@@ -19,7 +19,7 @@ use cairn_search::Collection;
 
 /// How long a search waits until the index has all stored blocks, so that a client finds the asset
 /// that it just committed. BigchainDB updates its index in the commit.
-const INDEX_PATIENCE: Duration = Duration::from_secs(5);
+const INDEX_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Marks a list that ended at a limit, so that other rows may match too.
 const INCOMPLETE: HeaderName = HeaderName::from_static("cairn-incomplete");
@@ -51,7 +51,7 @@ async fn with_words(
         Some(limit) => usize::try_from(limit.unsigned_abs()).map_or(ROWS_MAX, |n| n.min(ROWS_MAX)),
     };
     // If the index is still behind, the result is returned with its height.
-    api.search.reaches(api.query.height(), INDEX_PATIENCE).await;
+    api.search.reaches(api.query.height(), INDEX_TIMEOUT).await;
     let search = Arc::clone(&api.search);
     let answer = api.read(move |query| {
         let At { height, found } = search.text(collection, &words, most)?;

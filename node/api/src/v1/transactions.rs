@@ -52,13 +52,13 @@ async fn take(
     let received = api.bodies.read(&head, body, BODY_BYTES_MAX).await?;
     let bytes: Arc<[u8]> = Arc::from(received.bytes.as_slice());
     submission.reach(TraceStage::Received);
-    let patience = api.settings.commit_timeout.min(COMMIT_TIMEOUT);
+    let timeout = api.settings.commit_timeout.min(COMMIT_TIMEOUT);
     let (wait, _awaited) = match mode {
         Mode::Async | Mode::Sync => (Wait::Accepted, None),
         Mode::Commit => {
             let awaited =
                 api.awaited.enter(&bytes).map_err(|by| sent_again(by, Arc::clone(&bytes)))?;
-            (Wait::Committed(patience), awaited)
+            (Wait::Committed(timeout), awaited)
         }
     };
     let answer = api.admission.one(Arc::clone(&bytes)).await?;
@@ -69,7 +69,7 @@ async fn take(
         None => api.query.height(),
         Some(SubmitOutcome::Committed(place)) => place.height,
         Some(SubmitOutcome::Refused(_, why)) => return Err(ApiError::Decided(id, why)),
-        Some(SubmitOutcome::Unknown) => return Err(ApiError::undecided(api, id, patience)),
+        Some(SubmitOutcome::Unknown) => return Err(ApiError::undecided(api, id, timeout)),
     };
     Ok(at(height, json_text(StatusCode::ACCEPTED, received.bytes)))
 }

@@ -101,7 +101,7 @@ pub(super) async fn followed(api: &Arc<Api>) -> Result<Height, ApiError> {
     let (height, changed) = api.query.last_change();
     let waited = Stopwatch::start();
     while api.query.history().tip().changed() < changed {
-        if waited.elapsed() > api.settings.height_patience {
+        if waited.elapsed() > api.settings.height_timeout {
             return Err(ApiError::StoreUnavailable("the validators are changing".to_owned()));
         }
         tokio::time::sleep(Duration::from_millis(10)).await;

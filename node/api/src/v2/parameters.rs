@@ -137,7 +137,7 @@ impl QueryParameters {
 
 /// Waits shortly until a height is stored here.
 pub(crate) async fn stored(api: &Arc<Api>, wanted: Height) -> Result<(), ApiError> {
-    if api.query.reaches(wanted, api.settings.height_patience).await {
+    if api.query.reaches(wanted, api.settings.height_timeout).await {
         return Ok(());
     }
     Err(ApiError::HeightNotReached { wanted, stands: api.query.height() })
@@ -145,7 +145,7 @@ pub(crate) async fn stored(api: &Arc<Api>, wanted: Height) -> Result<(), ApiErro
 
 /// Waits shortly until searches are complete up to a height.
 pub(super) async fn searchable(api: &Arc<Api>, wanted: Height) -> Result<(), ApiError> {
-    if api.search.reaches(wanted, api.settings.height_patience).await {
+    if api.search.reaches(wanted, api.settings.height_timeout).await {
         return Ok(());
     }
     Err(ApiError::HeightNotReached { wanted, stands: api.search.height()? })

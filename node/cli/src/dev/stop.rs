@@ -15,7 +15,7 @@ use crate::print::Printed;
 use cairn_base::exit::Failure;
 
 /// A validator ends within a second or two.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn run(directory: &Path) -> Result<Printed, Failure> {
     let lock = super::lock_file(directory);
@@ -37,8 +37,8 @@ pub(super) fn run(directory: &Path) -> Result<Printed, Failure> {
         .map_err(|error| Failure::general(format!("process {pid:?} cannot be ended: {error}")))?;
     let watch = Stopwatch::start();
     while !is_free() {
-        if watch.elapsed() > PATIENCE {
-            return Err(Failure::general(format!("process {pid:?} has not ended in {PATIENCE:?}")));
+        if watch.elapsed() > TIMEOUT {
+            return Err(Failure::general(format!("process {pid:?} has not ended in {TIMEOUT:?}")));
         }
         sleep(Duration::from_millis(50));
     }

@@ -172,8 +172,8 @@ impl Candidate {
     }
 
     /// Whether most members would vote for this one, and the last leader is unreachable, denies
-    /// that it leads, or was silent for `patience`.
-    async fn most_agree(&self, leader: Option<Peer>, patience: Duration) -> bool {
+    /// that it leads, or was silent for `timeout`.
+    async fn most_agree(&self, leader: Option<Peer>, timeout: Duration) -> bool {
         let Member { raft, leader_contact, participation, .. } = &*self.member;
         let last = raft.data_metrics().borrow().last_log;
         if !participation.permits(last) {
@@ -181,7 +181,7 @@ impl Candidate {
         }
         let mut asking = self.others.ask(&Request::WouldVote(last), self.others.peers());
         let mut free =
-            leader.is_none_or(|it| it == self.others.me) || leader_contact.elapsed() >= patience;
+            leader.is_none_or(|it| it == self.others.me) || leader_contact.elapsed() >= timeout;
         let mut agree = 1;
         loop {
             if free && agree > self.others.validators / 2 {

@@ -19,7 +19,7 @@ use super::{
     types::{Entry, LogId, SnapshotMeta, StoredMembership, Vote, log_id},
     *,
 };
-use crate::{contract::PATIENCE, forward::PAUSE};
+use crate::{contract::TIMEOUT, forward::PAUSE};
 use cairn_mesh::AskError;
 
 mod losses;
@@ -159,7 +159,7 @@ impl Cluster {
     async fn leader(&self) -> Peer {
         let node = self.nodes.iter().flatten().next().unwrap();
         let raft = &node.member.as_ref().unwrap().raft;
-        let wait = raft.wait(Some(PATIENCE));
+        let wait = raft.wait(Some(TIMEOUT));
         let known = wait.metrics(|it| it.current_leader.is_some(), "leader").await.unwrap();
         peer_of(known.current_leader.unwrap()).unwrap()
     }
@@ -173,7 +173,7 @@ impl Cluster {
 
 /// Appends repeatedly until it is acknowledged: while leaders change, an outcome may be unknown.
 async fn append_surely(view: &Arc<dyn Order>, batch: &Batch) -> Position {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
     loop {
         match view.append(batch).await {
             Ok(position) => return position,
@@ -249,8 +249,8 @@ async fn nobody_waits_for_a_leader_that_hangs_and_was_replaced() {
     let (cluster, leader) = Cluster::settled().await;
     let other = cluster.nodes[usize::from((leader + 1) % 3)].clone().unwrap();
     cluster.router.hung.lock().insert(leader);
-    let asked = other.forwarder.transport.ask(leader, Bytes::new(), 2 * PATIENCE);
-    let answer = tokio::time::timeout(PATIENCE, asked).await.expect("another one leads");
+    let asked = other.forwarder.transport.ask(leader, Bytes::new(), 2 * TIMEOUT);
+    let answer = tokio::time::timeout(TIMEOUT, asked).await.expect("another one leads");
     assert_eq!(answer, Err(AskError::Silent(leader)));
     cluster.router.hung.lock().clear();
     cluster.stop().await;
@@ -275,7 +275,7 @@ async fn a_follower_behind_the_cut_gets_the_pointer_and_goes_on() {
                 tokio::time::sleep(PAUSE).await;
             }
         };
-        tokio::time::timeout(PATIENCE, cut).await.expect("the log is cut");
+        tokio::time::timeout(TIMEOUT, cut).await.expect("the log is cut");
     }
     cluster.router.cut.lock().clear();
     let behind = cluster.view(away);
@@ -311,7 +311,7 @@ async fn a_node_that_is_no_member_appends_through_the_others_and_hears_their_lea
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, hears_leader).await.expect("leaders send entries to all");
+    tokio::time::timeout(TIMEOUT, hears_leader).await.expect("leaders send entries to all");
     cluster.stop().await;
 }
 

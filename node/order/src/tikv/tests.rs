@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use self::fake_keys::FakeKeys;
 use super::{
-    super::contract::{self, PATIENCE, append, batch, reach, read_up_to},
+    super::contract::{self, TIMEOUT, append, batch, reach, read_up_to},
     keys::Keys,
     *,
 };
@@ -149,7 +149,7 @@ async fn until(what: &str, mut holds: impl FnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, waiting).await.unwrap_or_else(|_| panic!("never: {what}"));
+    tokio::time::timeout(TIMEOUT, waiting).await.unwrap_or_else(|_| panic!("never: {what}"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -246,7 +246,7 @@ async fn the_number_of_streams_is_limited() {
 #[tokio::test]
 async fn a_client_that_disconnects_with_unread_events_counts_as_slow() {
     let chain = Chain::with(StreamLimits {
-        patience: Duration::ZERO,
+        write_timeout: Duration::ZERO,
         quiet: Duration::ZERO,
         ..StreamLimits::default()
     });

@@ -90,7 +90,7 @@ async fn a_member_gets_back_what_its_log_lost_and_is_of_use_again() {
                 tokio::time::sleep(PAUSE).await;
             }
         };
-        tokio::time::timeout(PATIENCE, counts)
+        tokio::time::timeout(TIMEOUT, counts)
             .await
             .unwrap_or_else(|_| panic!("{what}: not counted"));
         // With two of three running, its vote and its acknowledgements are needed.

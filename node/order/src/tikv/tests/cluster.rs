@@ -99,7 +99,7 @@ async fn appends_continue_after_a_restart_of_the_servers(client: &Client, server
         assert!(!matches!(outcome, Err(AppendError::TooLarge { .. })));
         tokio::task::block_in_place(|| servers.revive());
         let again = async { while nodes.view(2).append(&batch(3, 1, 100)).await.is_err() {} };
-        tokio::time::timeout(PATIENCE, again).await.expect("it goes on by itself");
+        tokio::time::timeout(TIMEOUT, again).await.expect("it goes on by itself");
     }
     let last = append_until_acknowledged(&nodes.view(2), &batch(4, 1, 100)).await;
     let all = read_up_to(&nodes.view(0), Position(0), last, usize::MAX).await;
@@ -120,7 +120,7 @@ async fn append_until_acknowledged(view: &Arc<dyn Order>, batch: &Batch) -> Posi
             }
         }
     };
-    tokio::time::timeout(PATIENCE, append).await.expect("it goes on by itself")
+    tokio::time::timeout(TIMEOUT, append).await.expect("it goes on by itself")
 }
 
 async fn deleted_slots_are_reported(client: &Client) {
