@@ -438,7 +438,7 @@ const STREAMS_RETRY_S: u64 = 10;
 /// BigchainDB's text around a refusal's reason.
 fn refusal_v1(refusal: &Refusal) -> String {
     match refusal.class() {
-        _ if refusal.code().starts_with("JSON_") => refusal.to_string(),
+        _ if matches!(refusal, Refusal::Json(_)) => refusal.to_string(),
         "SchemaValidationError" => format!("Invalid transaction schema: {refusal}"),
         class => format!("Invalid transaction ({class}): {refusal}"),
     }

@@ -3,7 +3,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -52,6 +55,8 @@ pub(crate) struct Watches {
     /// The objects that the watches returned.
     pub(crate) cache: Arc<Cache>,
     installed: Mutex<BTreeSet<Kind>>,
+    /// Whether the installed CRD was of another version at the last comparison.
+    crd_outdated: AtomicBool,
     /// Whether the optional kinds were checked once.
     discovered: tokio::sync::watch::Sender<bool>,
 }
@@ -75,6 +80,7 @@ impl Watches {
             queue,
             cache: Arc::default(),
             installed: Mutex::default(),
+            crd_outdated: AtomicBool::new(false),
             discovered: tokio::sync::watch::Sender::new(false),
         }
     }
@@ -127,7 +133,8 @@ impl Watches {
             Ok(None) => warn!("the CRD was removed: install the chart cairn-crds"),
             Ok(Some(crd)) => {
                 let outdated = crd.annotations().get(ANNOTATION_SCHEMA) != Some(&schema_hash());
-                if outdated && self.metrics.crd_outdated.get() == 0 {
+                let was_outdated = self.crd_outdated.swap(outdated, Ordering::Relaxed);
+                if outdated && !was_outdated {
                     warn!(
                         "the installed CRD is of another version: fields may be lost; upgrade the chart cairn-crds"
                     );
