@@ -24,7 +24,7 @@ mod receipts;
 pub mod streams;
 
 use cairn_history::History;
-use cairn_store::{Located, Store};
+use cairn_store::{Located, StoreReader};
 // Types of the store that callers of this module need.
 pub use cairn_store::{Spent, StoreError, Stretch};
 
@@ -69,7 +69,7 @@ pub type Transactions = Vec<Arc<[u8]>>;
 
 /// Reads the store.
 pub struct Query {
-    store: Arc<dyn Store>,
+    store: Arc<dyn StoreReader>,
     genesis: Arc<Genesis>,
     /// Who votes, as of the last change of the validators; and the voters in elections.
     federation: RwLock<(Arc<History>, Arc<Electorate>)>,
@@ -85,7 +85,7 @@ impl std::fmt::Debug for Query {
 
 impl Query {
     /// Creates a reader of `store`, which holds the chain of `genesis`.
-    pub fn new(store: Arc<dyn Store>, genesis: Arc<Genesis>) -> Self {
+    pub fn new(store: Arc<dyn StoreReader>, genesis: Arc<Genesis>) -> Self {
         let history = Arc::new(History::founded(&genesis));
         let federation = RwLock::new((history, Arc::new(Electorate::of(&genesis))));
         Self { store, genesis, federation, recent: Mutex::default(), list_max: LIST_MAX }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::*;
 use cairn_store::testing::{Federation, Signed, create, key, transfer};
-use cairn_store::{Store, StoreReader, memory::MemoryStore};
+use cairn_store::{StoreReader, memory::MemoryStore};
 
 struct Chain {
     federation: Federation,
@@ -24,7 +24,7 @@ impl Chain {
         let federation = Federation::new(4);
         let genesis = Arc::clone(&federation.genesis);
         let store = Arc::new(MemoryStore::new(&genesis));
-        let query = Arc::new(Query::new(Arc::clone(&store) as Arc<dyn Store>, genesis));
+        let query = Arc::new(Query::new(Arc::clone(&store) as Arc<dyn StoreReader>, genesis));
         let streams = Streams::new(query, Arc::new(Metrics::new()), limits);
         Self { federation, store, streams }
     }

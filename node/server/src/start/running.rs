@@ -56,7 +56,7 @@ impl Running {
         let traces = open_traces(&config, &genesis, &metrics)?;
         let mempool = open_mempool(&config, &store, &metrics);
         let (status_sender, status) = watch::channel(NodeStatus::default());
-        let query = Arc::new(Query::new(Arc::clone(&store), Arc::clone(&genesis)));
+        let query = Arc::new(Query::new(Arc::clone(&store) as _, Arc::clone(&genesis)));
         let node = Node { config, genesis, member_key, store, tikv, query, mempool, metrics };
         let epochs = EpochOpener::new(node, listeners.mesh, status_sender);
         let epoch = epochs.begin(history, Some(signing)).await?;
