@@ -404,9 +404,9 @@ async fn answer(
         {
             return Err(ApiError::rolled_back(stands, api.highest_stored_height));
         }
-        let limit = access.settings().request_timeout;
-        let answer = timeout(limit, next.run(request)).await;
-        answer.map_err(|_| ApiError::TookTooLong(limit.as_secs()))
+        let request_timeout = access.settings().request_timeout;
+        let answer = timeout(request_timeout, next.run(request)).await;
+        answer.map_err(|_| ApiError::TookTooLong(request_timeout.as_secs()))
     };
     answered.await.unwrap_or_else(|failure: ApiError| dialect.respond(api, &failure))
 }

@@ -346,11 +346,7 @@ impl Drop for EventStream {
         // The connection was closed while the client had data to read, after more than `write_timeout`:
         // the client counts as too slow.
         let write_timeout = self.streams.limits.write_timeout;
-        if self
-            .delivered_at
-            .take()
-            .is_some_and(|delivered_at| delivered_at.elapsed() >= write_timeout)
-        {
+        if self.delivered_at.take().is_some_and(|since| since.elapsed() >= write_timeout) {
             self.streams.drop_reader(DisconnectReason::Slow);
         }
     }
