@@ -75,7 +75,10 @@ fn printed(findings: &[Finding<Problem>], examined: Option<&Examined>) -> Printe
 #[cfg(test)]
 mod tests {
     use cairn_ledger::ids::Height;
-    use cairn_server::StoreProblem::{DamagedBlock, UnusableIndex};
+    use cairn_server::{
+        Expiry,
+        StoreProblem::{DamagedBlock, UnusableIndex},
+    };
 
     use super::*;
 
@@ -100,5 +103,22 @@ mod tests {
             json["findings"][1],
             json!({ "message": message, "error": "unreadable", "height": "7" })
         );
+    }
+
+    #[test]
+    fn findings_about_keys_journal_and_certificate_have_their_sentences_and_fields() {
+        #[rustfmt::skip]
+        let cases = [
+            (Problem::ReplacedKey, "the chain has replaced the consensus key: makes a new one"),
+            (Problem::TakenKey, "another validator has registered the unused consensus key of this one: makes a new one"),
+            (Problem::ChangedJournal, "the signing state is not as it was left why=torn"),
+            (Problem::Certificate(Expiry::Passed), "the certificate has expired: clients will refuse it file=a/b"),
+            (Problem::Certificate(Expiry::InDays(3)), "the certificate expires soon days=3 file=a/b"),
+        ];
+        for (problem, expected) in cases {
+            let (path, cause) = ("a/b".into(), "torn".to_owned());
+            let finding = Finding { problem, path, cause, is_repaired: false };
+            assert_eq!(Wording::of(&finding).to_string(), expected);
+        }
     }
 }

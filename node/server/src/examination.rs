@@ -156,3 +156,6 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because })
 }
+
+#[cfg(test)]
+mod tests;
