@@ -220,7 +220,8 @@ impl Mempool {
 
     /// Processes a stored block: sends the outcomes of its transactions. A pending transaction that
     /// was appended at or before the block's `order_to` and is not in the block is appended again,
-    /// so a faulty log can only delay it. `seen` holds the times of the decision, for traces.
+    /// so a faulty log can only delay it. So is one that the block has before a pending input, once
+    /// that input is decided. `seen` holds the times of the decision, for traces.
     pub fn decided(&self, block: &Block, ids: &[Option<TransactionId>], seen: &DecisionTimes) {
         let decided = self.state.lock().decided(block, ids, seen, Instant::now());
         for (waited, _) in &decided.waited {
@@ -237,8 +238,9 @@ impl Mempool {
             };
             self.state.lock().resolve(&duplicate.id, &outcome);
         }
-        if decided.queued_again > 0 {
-            self.metrics.appended_again.inc_by(decided.queued_again);
+        let again = self.state.lock().queue_deferred();
+        if again > 0 {
+            self.metrics.appended_again.inc_by(again);
             self.queued.notify_one();
         }
     }

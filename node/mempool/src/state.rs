@@ -83,7 +83,6 @@ pub(super) struct BlockEffect {
     /// The committed transactions, and how long each was pending.
     pub(super) waited: Vec<(Duration, TransactionId)>,
     pub(super) duplicates: Vec<Duplicate>,
-    pub(super) queued_again: u64,
 }
 
 /// The state of the mempool.
@@ -101,6 +100,9 @@ pub(super) struct MempoolState {
     queue: VecDeque<EntryId>,
     /// Entries in the log that no block has decided yet, by position.
     in_log: BTreeMap<Position, Vec<EntryId>>,
+    /// Entries that blocks have passed without a decision, by serial. Concurrent appends can reach
+    /// the log in any order, so an entry stays here while it could overtake one of its inputs again.
+    deferred: BTreeMap<u64, TransactionId>,
     /// Entries in order of arrival.
     by_age: VecDeque<(Instant, EntryId)>,
     bytes: usize,
@@ -120,6 +122,7 @@ impl MempoolState {
             spending: HashMap::new(),
             queue: VecDeque::new(),
             in_log: BTreeMap::new(),
+            deferred: BTreeMap::new(),
             by_age: VecDeque::new(),
             bytes: 0,
             decided_to: Position(0),
@@ -148,10 +151,10 @@ impl MempoolState {
         self.pending.get(id).map(|pending| Arc::clone(&pending.transaction))
     }
 
-    /// Whether a transaction spends what another pending one makes.
-    fn spends_pending(&self, transaction: &Admitted) -> bool {
-        let mut spent = transaction.inputs().iter().filter_map(|input| input.spends);
-        spent.any(|output| self.is_pending(&output.transaction))
+    /// The pending transactions whose outputs a transaction spends.
+    fn pending_inputs(&self, transaction: &Admitted) -> impl Iterator<Item = TransactionId> {
+        let spent = transaction.inputs().iter().filter_map(|input| input.spends);
+        spent.map(|output| output.transaction).filter(|id| self.is_pending(id))
     }
 
     pub(super) fn spender(
@@ -295,7 +298,8 @@ impl MempoolState {
         };
         let entry_ids: Vec<EntryId> = taken.entry_ids.iter().filter(is_in).copied().collect();
         if position <= self.decided_to {
-            return self.queue_again(entry_ids);
+            self.defer(entry_ids);
+            return self.queue_deferred();
         }
         if !entry_ids.is_empty() {
             self.in_log.entry(position).or_default().extend(entry_ids);
@@ -312,7 +316,8 @@ impl MempoolState {
         again
     }
 
-    /// Processes a stored block.
+    /// Processes a stored block. The caller resolves its duplicates, and then calls
+    /// [`Self::queue_deferred`].
     pub(super) fn decided(
         &mut self,
         block: &Block,
@@ -345,10 +350,10 @@ impl MempoolState {
                     let refusal = refusal.clone();
                     decided.duplicates.push(Duplicate { id: *id, place, refusal });
                 }
-                // The log has it before the one that it depends on. It is appended again below.
+                // The log has it before the one that it depends on. It is deferred below.
                 Outcome::Refused(refusal)
                     if refusal.number == unknown_input
-                        && self.spends_pending(&pending.transaction) => {}
+                        && self.pending_inputs(&pending.transaction).next().is_some() => {}
                 Outcome::Refused(refusal) => {
                     self.resolve(id, &SubmitOutcome::Refused(place, refusal.clone()));
                 }
@@ -357,28 +362,34 @@ impl MempoolState {
         self.decided_to = self.decided_to.max(block.header.order_to);
         let later = self.in_log.split_off(&self.decided_to.next());
         let passed_by = std::mem::replace(&mut self.in_log, later);
-        // The caller resolves duplicates after it has looked up their first copy.
-        let answered: HashSet<TransactionId> = decided.duplicates.iter().map(|d| d.id).collect();
-        let left = passed_by
-            .into_values()
-            .flatten()
-            .filter(|entry_id| self.is_current(entry_id) && !answered.contains(&entry_id.0))
-            .collect();
-        decided.queued_again = self.queue_again(left);
+        self.defer(passed_by.into_values().flatten());
         decided
     }
 
-    fn queue_again(&mut self, entry_ids: Vec<EntryId>) -> u64 {
-        let mut again = 0;
-        for entry_id in entry_ids {
-            if self.pending.get(&entry_id.0).is_some_and(|pending| pending.appends >= APPENDS_MAX) {
-                self.resolve(&entry_id.0, &SubmitOutcome::Unknown);
-            } else {
-                self.queue.push_back(entry_id);
-                again += 1;
+    fn defer(&mut self, entry_ids: impl IntoIterator<Item = EntryId>) {
+        for (id, serial) in entry_ids {
+            if self.is_current(&(id, serial)) {
+                self.deferred.insert(serial, id);
             }
         }
-        again
+    }
+
+    /// Queues the deferred entries whose inputs are decided or are queued here before them, in order
+    /// of arrival. Returns their number.
+    pub(super) fn queue_deferred(&mut self) -> u64 {
+        let mut queued = HashSet::new();
+        for (serial, id) in std::mem::take(&mut self.deferred) {
+            let Some(pending) = self.pending_entry(&(id, serial)) else { continue };
+            if self.pending_inputs(&pending.transaction).any(|input| !queued.contains(&input)) {
+                self.deferred.insert(serial, id);
+            } else if pending.appends >= APPENDS_MAX {
+                self.resolve(&id, &SubmitOutcome::Unknown);
+            } else {
+                self.queue.push_back((id, serial));
+                queued.insert(id);
+            }
+        }
+        queued.len() as u64
     }
 
     /// Sends the outcome to all receivers of a transaction and removes it.
@@ -434,6 +445,7 @@ impl MempoolState {
         }
         self.queue.clear();
         self.in_log.clear();
+        self.deferred.clear();
         self.by_age.clear();
     }
 }

@@ -20,7 +20,7 @@ use cairn_ledger::{
 use super::*;
 use cairn_mesh::Peer;
 use cairn_order::{Batch, Lead, Ordered, ReadError};
-use cairn_store::testing::{Federation, create, key};
+use cairn_store::testing::{Federation, create, key, transfer};
 
 /// A log that stores its batches, returns the configured results and reports each append.
 struct Log {
@@ -28,6 +28,8 @@ struct Log {
     answers: Mutex<VecDeque<AppendError>>,
     /// Duration of an append.
     takes: Duration,
+    /// Durations of the next appends, instead of `takes`.
+    delays: Mutex<VecDeque<Duration>>,
     closed: AtomicBool,
     length: watch::Sender<usize>,
 }
@@ -42,6 +44,7 @@ impl Log {
             entries: Mutex::default(),
             answers: Mutex::default(),
             takes,
+            delays: Mutex::default(),
             closed: AtomicBool::new(false),
             length: watch::Sender::new(0),
         })
@@ -82,7 +85,8 @@ impl Order for Log {
         if let Some(answer) = self.answers.lock().pop_front() {
             return Err(answer);
         }
-        tokio::time::sleep(self.takes).await;
+        let takes = self.delays.lock().pop_front().unwrap_or(self.takes);
+        tokio::time::sleep(takes).await;
         let mut entries = self.entries.lock();
         entries.push(batch.clone());
         self.length.send_replace(entries.len());
@@ -298,6 +302,92 @@ async fn transactions_after_a_blocks_end_are_not_appended_again() {
     let notes: std::collections::BTreeSet<_> = log.transactions().into_iter().collect();
     assert_eq!(notes.len(), 3, "three transactions, each once");
     assert_eq!(log.transactions().len(), 3);
+}
+
+/// An asset and transfers, each of which spends the transaction before it.
+fn chain_of(length: usize) -> Vec<Arc<Admitted>> {
+    let (owner, mut chain) = (key(1), vec![one("a")]);
+    while chain.len() < length {
+        let spent = OutputReference { transaction: chain[chain.len() - 1].id(), index: 0 };
+        let next = transfer(chain[0].id(), &[(&owner, spent)], &[(&[owner.public()], 1)]);
+        chain.push(admitted_bytes(&next.bytes));
+    }
+    chain
+}
+
+/// Decides the batches of a log that holds a chain of transfers, one batch in each block.
+struct Ledger<'a> {
+    chain: &'a [Arc<Admitted>],
+    committed: usize,
+    height: usize,
+}
+
+impl Ledger<'_> {
+    /// Decides blocks until the mempool appends no more. The clock must be paused.
+    async fn decide(&mut self, log: &Log, mempool: &Mempool) {
+        loop {
+            sleep(Duration::from_millis(1)).await;
+            let Some(batch) = log.entries.lock().get(self.height).cloned() else { return };
+            let (mut outcomes, mut ids) = (Vec::new(), Vec::new());
+            for bytes in &batch.transactions {
+                let at = self.chain.iter().position(|it| it.bytes() == bytes).unwrap();
+                ids.push(Some(self.chain[at].id()));
+                outcomes.push(if at == self.committed {
+                    self.committed += 1;
+                    committed(&self.chain[at])
+                } else {
+                    refused(&self.chain[at], &Refusal::InputUnknown(self.chain[at - 1].id()))
+                });
+            }
+            self.height += 1;
+            let block = block(self.height as u64, self.height as u64, &outcomes);
+            mempool.decided(&block, &ids, &DecisionTimes::default());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn transfers_that_overtake_their_input_are_appended_again_once_it_is_decided() {
+    let (log, chain) = (Log::new(), chain_of(20));
+    let mempool = open(&log);
+    log.delays.lock().push_back(Duration::from_secs(10));
+    let mut ledger = Ledger { chain: &chain, committed: 0, height: 0 };
+    let mut outcomes = Vec::new();
+    for transaction in &chain {
+        outcomes.push(mempool.submit(Arc::clone(transaction), None).unwrap());
+        sleep(2 * APPEND_DELAY_MAX).await;
+        ledger.decide(&log, &mempool).await;
+    }
+    assert_eq!((ledger.committed, mempool.waiting()), (0, 20), "the asset is not in the log yet");
+    sleep(Duration::from_secs(10)).await;
+    ledger.decide(&log, &mempool).await;
+    for outcome in outcomes {
+        assert!(matches!(outcome.await, Ok(SubmitOutcome::Committed(_))));
+    }
+    assert_eq!(ledger.height, 19 + 2, "one block for the asset, and one for all transfers");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transfer_that_overtakes_its_input_is_appended_again_after_a_refusal_of_the_input() {
+    let chain = chain_of(2);
+    let (asset, transfer) = (&chain[0], &chain[1]);
+    for why in [Refusal::AssetMismatch, Refusal::Duplicate(asset.id())] {
+        let log = Log::new();
+        let mempool = open(&log);
+        log.delays.lock().push_back(Duration::from_secs(10));
+        for transaction in &chain {
+            mempool.submit_all(vec![Arc::clone(transaction)], None).unwrap();
+            sleep(2 * APPEND_DELAY_MAX).await;
+        }
+        let unknown = Refusal::InputUnknown(asset.id());
+        for (height, transaction, why) in [(1, transfer, &unknown), (2, asset, &why)] {
+            let block = block(height, height, &[refused(transaction, why)]);
+            mempool.decided(&block, &[Some(transaction.id())], &DecisionTimes::default());
+            sleep(Duration::from_secs(10)).await;
+        }
+        let expected = [transfer, asset, transfer].map(|it| Arc::clone(it.bytes()));
+        assert!(log.transactions() == expected, "{why}");
+    }
 }
 
 #[tokio::test]
