@@ -205,18 +205,13 @@ impl Admission {
         let Ok(_place) = self.batches.try_acquire() else { return Err(ApiError::Overloaded) };
         let looked_at = self.query.height();
         let mut answers = self.ask(items.clone()).await?;
-        // An unknown input that is part of the same request cannot be committed elsewhere.
-        let among = |id: &TransactionId| answers.iter().any(|other| id_of(other) == Some(*id));
-        let catching_up: Vec<usize> = (0..answers.len())
-            .filter(|at| missing(&answers[*at]).is_some_and(|id| !among(&id)))
-            .collect();
+        let catching_up = waiting_for_blocks(&answers);
         if !catching_up.is_empty() {
             match self.catch_up().await? {
                 Ok(()) if self.query.height() > looked_at => {
-                    let again = catching_up.iter().map(|at| Arc::clone(&items[*at])).collect();
-                    for (at, answer) in catching_up.iter().zip(self.ask(again).await?) {
-                        answers[*at] = answer;
-                    }
+                    // All are checked, because each may spend what stands before it.
+                    let again = self.ask(items).await?;
+                    catching_up.iter().for_each(|at| answers[*at].clone_from(&again[*at]));
                 }
                 Ok(()) => (),
                 Err(why) => {
@@ -368,6 +363,20 @@ fn examine(
         });
     }
     Ok(answers.into_iter().map(|answer| answer.expect("each was refused or parsed")).collect())
+}
+
+/// The indexes of the results that a block of other validators could change: their unknown input is
+/// not part of the request, or is such a transaction before them.
+fn waiting_for_blocks(answers: &[AdmissionResult]) -> Vec<usize> {
+    let mut waiting = Vec::new();
+    for (at, answer) in answers.iter().enumerate() {
+        let Some(input) = missing(answer) else { continue };
+        let place = answers.iter().position(|other| id_of(other) == Some(input));
+        if place.is_none_or(|place| waiting.contains(&place)) {
+            waiting.push(at);
+        }
+    }
+    waiting
 }
 
 /// Marks a result as undecided: another validator may accept the transaction.

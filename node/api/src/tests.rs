@@ -221,6 +221,14 @@ async fn a_transaction_with_an_unknown_input_waits_for_the_quorums_height() {
     assert!(went, "a single one");
     let ((), went) = tokio::join!(soon(&second), with_others(&second_moves));
     assert!(went, "one of a batch");
+
+    let third = asset("third");
+    let moved = given(&third, 2);
+    let moved_on = transfer(third.id, &[(&key(2), moved.output(0))], &[(&[key(3).public()], 1)]);
+    let batch = format!("[{},{}]", text(&moved), text(&moved_on));
+    let ((), reply) =
+        tokio::join!(soon(&third), world.post("/api/v2/transactions?wait=committed", batch));
+    assert_eq!(reply.json()[1]["status"], "committed", "a chain in a batch: {}", reply.text);
 }
 
 /// A transaction may be refused for an unknown input only if no validator can have that input.
