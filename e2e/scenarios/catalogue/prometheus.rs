@@ -50,9 +50,12 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     for (expression, expected) in
         [(format!("cairn_height{of} > 0"), 4), ("cairn_operator_leader == 1".to_owned(), 1)]
     {
-        let found = ask(scenario, &expression)?.len();
-        ensure!(found == expected, "{expression} finds {found}, not {expected}");
-        scenario.print(format!("{expression} finds {found}"));
+        // The first scrape of a validator may precede its first block.
+        scenario.until(&format!("{expression} finds {expected}"), || {
+            let found = ask(scenario, &expression)?.len();
+            ensure!(found == expected, "it finds {found}");
+            Ok(())
+        })?;
     }
     scenario.check(&federation, client)
 }

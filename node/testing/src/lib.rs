@@ -1,7 +1,23 @@
-//! What the tests of several crates need: a trace [`collector`], an HTTP [`stub`], and [`openssl`].
+//! What the tests of several crates need: a trace [`collector`], an HTTP [`stub`], a
+//! [`closed_address`], and [`openssl`].
+
+use std::{net::SocketAddr, sync::LazyLock};
+
+use tokio::net::TcpSocket;
 
 pub mod collector;
 pub mod stub;
+
+/// An address that refuses connections. This process holds its port without listening, so no other
+/// server can take it.
+pub fn closed_address() -> SocketAddr {
+    static RESERVED: LazyLock<TcpSocket> = LazyLock::new(|| {
+        let socket = TcpSocket::new_v4().expect("a socket can be opened");
+        socket.bind(([127, 0, 0, 1], 0).into()).expect("a port is free");
+        socket
+    });
+    RESERVED.local_addr().expect("the socket is bound")
+}
 
 /// What `openssl` makes: certificates and the keys that others sign tokens with.
 pub fn openssl(arguments: &[&str]) -> Vec<u8> {

@@ -10,12 +10,15 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use tokio::net::TcpSocket;
 
 /// A running server.
 pub struct Stub {
     /// Its root.
     pub url: String,
     asked: Arc<Mutex<Vec<String>>>,
+    /// Holds the port after the last response, so that later requests reach no other test's server.
+    _reserved: TcpSocket,
 }
 
 impl Stub {
@@ -34,7 +37,10 @@ impl Stub {
 
     /// The same with raw HTTP responses.
     pub fn raw(answers: Vec<String>) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let reserved = TcpSocket::new_v4().unwrap();
+        reserved.set_reuseaddr(true).unwrap();
+        reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let listener = TcpListener::bind(reserved.local_addr().unwrap()).unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let asked = Arc::new(Mutex::new(Vec::new()));
         let heard = Arc::clone(&asked);
@@ -45,7 +51,7 @@ impl Stub {
                 stream.write_all(answer.as_bytes()).unwrap();
             }
         });
-        Self { url, asked }
+        Self { url, asked, _reserved: reserved }
     }
 
     /// Closes one connection without a response.

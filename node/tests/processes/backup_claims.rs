@@ -257,7 +257,7 @@ fn a_certified_block_that_breaks_a_rule_is_no_damage() {
         file.write_all(&record).unwrap();
     }
     file.finish().unwrap();
-    let shell = Shell::at(&scratch.0, 1);
+    let shell = Shell::offline(&scratch.0);
     shell.value(&words("backup rebuild copy"));
     for line in ["backup verify copy", "backup restore copy --data new"] {
         let said = shell.fails(1, &words(line));
@@ -443,7 +443,7 @@ fn a_missing_bucket_is_not_taken_for_a_missing_backup() {
         let body = format!("<Error><Code>{code}</Code><Message>Not found</Message></Error>");
         let server =
             MockServer::start(move |_| (StatusCode::NOT_FOUND, body.clone()).into_response());
-        let mut list = Shell::at(&scratch.0, 1).command(&words("backup list s3://backups/bikes"));
+        let mut list = Shell::offline(&scratch.0).command(&words("backup list s3://backups/bikes"));
         list.env_clear().env("AWS_ENDPOINT_URL", &server.url);
         list.envs([("AWS_ACCESS_KEY_ID", "key"), ("AWS_SECRET_ACCESS_KEY", "secret")]);
         let said = String::from_utf8(list.output().unwrap().stderr).unwrap();

@@ -8,6 +8,7 @@ use std::{
 };
 
 use cairn_ledger::{ids::TransactionId, signature::SigningKey};
+use cairn_testing::closed_address;
 use serde_json::Value;
 
 use super::{
@@ -24,6 +25,11 @@ pub(crate) struct Shell {
 impl Shell {
     pub(crate) fn at(home: &Path, port: u16) -> Self {
         Self { home: home.to_owned(), url: format!("http://127.0.0.1:{port}") }
+    }
+
+    /// A shell whose URL refuses connections.
+    pub(crate) fn offline(home: &Path) -> Self {
+        Self::at(home, closed_address().port())
     }
 
     pub(crate) fn command(&self, line: &[&str]) -> Command {
@@ -163,8 +169,9 @@ fn assets_are_created_and_transferred_from_the_command_line() {
     finds(&shell, &id, &given, &bob);
     let status = shell.value(&["status"]);
     assert_eq!((&status["ready"], &status["height"]), (&true.into(), &3.into()));
-    let two = format!("{},http://127.0.0.1:1", shell.url);
-    assert!(shell.fails(1, &["status", "--url", &two]).contains("http://127.0.0.1:1 is not ready"));
+    let closed = format!("http://{}", closed_address());
+    let two = format!("{},{closed}", shell.url);
+    assert!(shell.fails(1, &["status", "--url", &two]).contains(&format!("{closed} is not ready")));
 
     fs::write(shell.home.join("receipt.json"), shell.says(&["tx", "receipt", &given])).unwrap();
     let proven = ["verify", "receipt", "receipt.json", "--genesis", "genesis.json"];
@@ -381,7 +388,7 @@ type Precedence =
 #[test]
 fn flags_override_variables_then_profile_then_defaults() {
     let scratch = Scratch::new("profile");
-    let shell = Shell::at(&scratch.0, 1);
+    let shell = Shell::offline(&scratch.0);
     let profile = scratch.0.join(".config/cairn/profile.toml");
     fs::create_dir_all(profile.parent().unwrap()).unwrap();
     #[rustfmt::skip]
@@ -421,10 +428,7 @@ fn flags_override_variables_then_profile_then_defaults() {
     );
     assert_eq!(mode & 0o777, 0o600);
     let shown = shell.value(&["profile", "show", "--profile", "new.toml"]);
-    assert_eq!(
-        (&shown["api_key"], &shown["urls"][0]),
-        (&true.into(), &"http://127.0.0.1:1".into())
-    );
+    assert_eq!((&shown["api_key"], &shown["urls"][0]), (&true.into(), &shell.url.as_str().into()));
 }
 
 #[test]
@@ -432,16 +436,17 @@ fn the_next_url_is_tried_when_one_does_not_respond() {
     let federation = Federation::start("next", 1);
     let mut shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
     let id = federation.nodes[0].commits().to_string();
-    shell.url = format!("http://127.0.0.1:1,{}", shell.url);
+    let closed = format!("http://{}", closed_address());
+    shell.url = format!("{closed},{}", shell.url);
     assert_eq!(shell.value(&["tx", "show", &id])["status"], "committed");
-    shell.url = "http://127.0.0.1:1".to_owned();
-    assert!(shell.fails(1, &["tx", "show", &id]).contains("no answer from http://127.0.0.1:1"));
+    shell.url.clone_from(&closed);
+    assert!(shell.fails(1, &["tx", "show", &id]).contains(&format!("no answer from {closed}")));
 }
 
 #[test]
 fn a_ca_file_and_an_api_key_give_access_to_a_closed_validator() {
     let mut federation = Federation::found("secure", 1);
-    let mut shell = Shell::at(&federation.scratch.0, 1);
+    let mut shell = Shell::offline(&federation.scratch.0);
     let made = Command::new("openssl")
         .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"])
         .args(["-days", "2", "-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost"])

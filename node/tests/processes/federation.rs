@@ -288,6 +288,14 @@ impl Node {
         (status == 200).then_some(text)
     }
 
+    /// Its trust file. The route answers 503 while a change of the validators takes long.
+    pub(crate) fn trust(&self) -> cairn_verifier::Trust {
+        let (_, file) = until("it has a trust file", || {
+            self.client.get(self.api, "/api/v2/trust").filter(|(status, _)| *status != 503)
+        });
+        cairn_verifier::Trust::read(file.as_bytes()).unwrap()
+    }
+
     /// Commits a new transaction through this validator; retries until it succeeds.
     pub(crate) fn commits(&self) -> TransactionId {
         until(&format!("{} commits", self.name), || self.tries_to_commit())

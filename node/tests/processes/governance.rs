@@ -262,7 +262,7 @@ fn a_federation_of_one_or_two_admits_another_member() {
 #[test]
 fn a_file_of_founders_keeps_the_protocol_with_which_it_was_begun() {
     let scratch = Scratch::new("founders-protocol");
-    let shell = Shell::at(&scratch.0, 0);
+    let shell = Shell::offline(&scratch.0);
     for (name, flag, protocol) in [("new", &[][..], 3), ("old", &["--protocol", "2"], 2)] {
         let (file, home) = (format!("{name}.federation"), format!("{name}-bob"));
         let init = ["init", name, "--members", "2", "--as", "alice", "--address", "a.example"];

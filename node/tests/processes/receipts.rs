@@ -43,10 +43,11 @@ fn save_receipt(shell: &Shell, node: &Node, id: &TransactionId) -> String {
     receipt
 }
 
-/// The verdict of a validator's route.
+/// The verdict of a validator's route, which answers 503 while a change of the validators takes long.
 fn verdict(node: &Node, receipt: &str) -> Value {
-    let answer = Client::new().post(node.api, "/api/v2/receipts/verify", receipt.as_bytes());
-    serde_json::from_str(&answer.unwrap().1).unwrap()
+    let ask = || Client::new().post(node.api, "/api/v2/receipts/verify", receipt.as_bytes());
+    let (_, verdict) = until("it has a verdict", || ask().filter(|(status, _)| *status != 503));
+    serde_json::from_str(&verdict).unwrap()
 }
 
 /// The receipt of an invented asset, in a block that the member keys of three founders sign.

@@ -445,8 +445,7 @@ fn members_recover_a_chain_after_the_loss_of_its_quorum() {
     let header = format!("/api/v2/headers/{}", height + 1);
     let header = Client::new().json(federation.nodes[3].api, &header).unwrap();
     assert_eq!(header["header"]["recovery"], true);
-    let (_, trust) = federation.nodes[0].asks(federation.nodes[0].api, "/api/v2/trust").unwrap();
-    let trust = cairn_verifier::Trust::read(trust.as_bytes()).unwrap();
+    let trust = federation.nodes[0].trust();
     for id in [&acknowledged[0], acknowledged.last().unwrap()] {
         let receipt = federation.nodes[3].receipt(id).unwrap();
         let proven = trust.verify(receipt.as_bytes()).unwrap();

@@ -24,8 +24,7 @@ fn votes_in(protocol: u16, node: &Node) {
 /// stored one behind a recovery says so without it.
 fn receipts_are_valid(federation: &Federation, committed: &[TransactionId]) {
     let node = &federation.nodes[0];
-    let (_, trust) = node.asks(node.api, "/api/v2/trust").unwrap();
-    let trust = cairn_verifier::Trust::read(trust.as_bytes()).unwrap();
+    let trust = node.trust();
     for id in committed.iter().rev().step_by(20) {
         trust.verify(node.receipt(id).unwrap().as_bytes()).unwrap();
     }

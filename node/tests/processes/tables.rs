@@ -159,7 +159,7 @@ type Import<'a> = (&'a str, &'a [&'a str], Result<&'a str, &'a [&'a str]>);
 #[test]
 fn what_a_table_does_not_say_is_asked_for() {
     let scratch = Scratch::new("doubtful");
-    let shell = Shell::at(&scratch.0, 1);
+    let shell = Shell::offline(&scratch.0);
     let write = |name: &str, bytes: &[u8]| fs::write(shell.home.join(name), bytes).unwrap();
     write("formulas.xlsx", include_bytes!("formulas.xlsx"));
     write(
@@ -234,7 +234,7 @@ fn a_profile_has_names_for_keys() {
 #[test]
 fn a_federation_for_development_is_stopped_and_read_from_another_terminal() {
     let scratch = Scratch::new("dev-stop");
-    let shell = Shell::at(&scratch.0, 1);
+    let shell = Shell::offline(&scratch.0);
     assert!(shell.says(&["version"]).contains(env!("CARGO_PKG_VERSION")));
     let data = ["--data", "d"];
     assert!(shell.fails(1, &[&["dev", "stop"], &data[..]].concat()).contains("no cairn dev"));
@@ -271,7 +271,7 @@ fn a_federation_for_development_is_stopped_and_read_from_another_terminal() {
 #[test]
 fn a_federation_for_development_is_not_ready_without_a_quorum() {
     let scratch = Scratch::new("dev-quorum");
-    let shell = Shell::at(&scratch.0, 1);
+    let shell = Shell::offline(&scratch.0);
     let port = super::federation::free_ports::<14>()[0].to_string();
     let start = ["dev", "--validators", "2", "--data", "d", "--base-port", &port];
     let mut command = shell.command(&start);

@@ -80,7 +80,10 @@ async fn calls_beyond_the_concurrency_limit_end_too() {
 
 #[tokio::test]
 async fn an_unreachable_pd_is_reported() {
-    let nobody = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    // The socket reserves the port, and does not listen.
+    let reserved = tokio::net::TcpSocket::new_v4().unwrap();
+    reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let nobody = reserved.local_addr().unwrap();
     let client = Client::open(settings(nobody.to_string())).unwrap();
     let mut watch = client.reachable();
     assert!(watch.borrow().is_yes(), "reachable at first");

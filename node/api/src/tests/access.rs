@@ -214,7 +214,7 @@ async fn header_and_problem_have_the_same_request_id() {
     assert_ne!(one.header("x-request-id"), other.header("x-request-id"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn requests_are_limited_in_time_and_number() {
     let settings = AccessSettings {
         request_timeout: Duration::from_millis(300),

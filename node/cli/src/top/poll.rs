@@ -456,7 +456,7 @@ mod tests {
             let error = poller(&stub.url).poll().unwrap_err();
             assert!(error.contains(expected) && error.chars().count() <= 161, "{why}: {error}");
         }
-        let closed = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let closed = cairn_testing::closed_address();
         assert_eq!(poller(&closed.to_string()).poll(), Err("connection refused".to_owned()));
     }
 
