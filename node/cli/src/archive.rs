@@ -12,7 +12,7 @@ use cairn_ledger::{
 };
 use serde_json::json;
 
-pub(super) use self::failures::{failure, failure_naming_chain, sentence};
+pub(super) use self::failures::{failure, failure_naming_chain, failure_of_deletion, sentence};
 use crate::{dates, interrupt::Interrupt, print::Printed, progress::Progress, trust};
 
 /// Shows a progress bar from the first report on, and passes on Ctrl-C.

@@ -110,10 +110,11 @@ impl Builder {
     /// [`crate::Error::Settings`] for an invalid URL, API key or CA certificate.
     pub fn build(self) -> Result<Client> {
         let Self { urls, authorities, credential, observer, limits, .. } = self;
+        let urls = urls.iter().filter(|url| !url.trim().is_empty());
+        let urls: Vec<_> = urls.map(|url| root(url)).collect::<Result<_>>()?;
         if urls.is_empty() {
             return Err(SettingsError::NoUrl.into());
         }
-        let urls = urls.iter().map(|url| root(url)).collect::<Result<_>>()?;
         let config = Agent::config_builder()
             .http_status_as_error(false)
             .max_redirects(0)
@@ -166,5 +167,13 @@ mod tests {
         }
         let shown = format!("{:?}", valid().api_key("secret").build().unwrap());
         assert!(shown.contains("a.example") && !shown.contains("secret"), "{shown}");
+    }
+
+    #[test]
+    fn empty_urls_and_white_space_around_a_key_are_ignored() {
+        let client = Client::builder("http://a, ,".split(',')).api_key(" key\n").build().unwrap();
+        assert_eq!(client.urls(), ["http://a"]);
+        assert_eq!(client.authorization().unwrap().unwrap(), "Bearer key");
+        assert!(matches!(Client::new([""]), Err(Error::Settings(SettingsError::NoUrl))));
     }
 }

@@ -88,11 +88,17 @@ impl Client {
         next
     }
 
+    /// The indexes of all other URLs, in the order of a failover.
+    pub(crate) fn others(&self, at: usize) -> impl Iterator<Item = usize> + use<> {
+        (at + 1..self.0.urls.len()).chain(0..at)
+    }
+
     /// The value of the header `Authorization`.
     pub(crate) fn authorization(&self) -> Result<Option<String>> {
         let Some(token) = self.0.credential.as_ref().map(|source| source()) else {
             return Ok(None);
         };
+        let token = token.trim();
         match token.bytes().all(|byte| (32..127).contains(&byte)) {
             true => Ok(Some(format!("Bearer {token}"))),
             false => Err(SettingsError::ApiKey.into()),

@@ -9,11 +9,15 @@ use cairn_verifier::VerifyError;
 pub use self::payment::{Difference, PaymentError};
 use crate::{ErrorCode, OutputReference, TransactionId};
 
+/// The advice for a URL without a path that is not the root of an API.
+const OTHER_PORT: &str =
+    "http://HOST:PORT or https://HOST:PORT with the port of the validator's API";
+
 /// The result of a call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why a call failed. A creation or a payment can be in the ledger only after
-/// [`Error::OutcomeUnknown`].
+/// Why a call failed. Unless a validator lies, the transaction of a failed call can be in the ledger
+/// only after [`Error::OutcomeUnknown`].
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -48,10 +52,10 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the same call may succeed later, and cannot pay twice.
+    /// Whether the same call may succeed later, and does not pay twice unless a validator lies.
     pub fn is_transient(&self) -> bool {
         match self {
-            Self::Transient(_) => true,
+            Self::Transient(_) | Self::NotFound(NotFound::Pending(_)) => true,
             // The outcome of a merge does not change who owns what.
             Self::Payment(error) => match &**error {
                 PaymentError::MergeFailed(Self::OutcomeUnknown { .. })
@@ -65,12 +69,16 @@ impl Error {
         }
     }
 
-    /// The stable code of the validator's answer, such as `DOUBLE_SPEND`.
+    /// The stable code of the rejection, such as `DOUBLE_SPEND`.
     pub fn code(&self) -> Option<&ErrorCode> {
         match self {
             Self::Rejected(answer) | Self::Transient(Transient::Unavailable(answer)) => {
                 answer.code.as_ref()
             }
+            Self::Payment(error) => match &**error {
+                PaymentError::Invalid(_, code) => Some(code),
+                _ => None,
+            },
             _ => None,
         }
     }
@@ -81,7 +89,10 @@ impl Error {
 
     /// This error as the reason why a transaction has no outcome.
     pub(crate) fn leaves_unknown(self, id: TransactionId) -> Self {
-        Self::OutcomeUnknown { id, cause: Box::new(self) }
+        match self {
+            Self::OutcomeUnknown { .. } => self,
+            cause => Self::OutcomeUnknown { id, cause: Box::new(cause) },
+        }
     }
 }
 
@@ -169,9 +180,12 @@ pub enum Fault {
     /// The body is not a page.
     #[error("returned an invalid page: {0}")]
     Page(serde_json::Error),
-    /// A page has the cursor by which it was requested.
+    /// A page has the cursor of an earlier page.
     #[error("returned the same page twice")]
     RepeatedPage,
+    /// So many pages in a row have no rows.
+    #[error("returned {0} empty pages in a row")]
+    EmptyPages(usize),
     /// The number of reports is not that of the transactions.
     #[error("returned {reports} results for {sent} transactions")]
     ReportCount {
@@ -259,12 +273,12 @@ pub enum SettingsError {
     #[error("{0:?} is not supported: use a URL such as https://alice.example:9984")]
     Url(String),
     /// The server at a URL has no API of Cairn there.
-    #[error("{url} is not the root of a Cairn API: try {suggestion}")]
+    #[error("{url} is not the root of a Cairn API: try {}", suggestion.as_deref().unwrap_or(OTHER_PORT))]
     NotAnApi {
         /// The URL.
         url: String,
-        /// The URL that is probably meant.
-        suggestion: String,
+        /// The URL that is probably meant; `None` if the host or the port is wrong.
+        suggestion: Option<String>,
     },
     /// The server at this URL answered the request for a stream with something else.
     #[error("{0} has no event stream: is it the root of a Cairn API?")]

@@ -57,34 +57,61 @@ impl Client {
     }
 
     /// Tries each URL once, from that with the index `at`, and retries where a server sends
-    /// `Retry-After`.
-    pub(crate) fn request(&self, mut at: usize, request: &Request<'_>) -> Result<Response> {
-        let (mut silent, mut retries, mut is_lost) = (Vec::new(), 0, false);
+    /// `Retry-After`. A read also passes over a validator that cannot serve it.
+    pub(crate) fn request(&self, at: usize, request: &Request<'_>) -> Result<Response> {
+        self.request_noting_loss(at, request, &mut false)
+    }
+
+    /// The same, and sets `is_lost` if an attempt may have had an effect that no response tells.
+    pub(crate) fn request_noting_loss(
+        &self,
+        mut at: usize,
+        request: &Request<'_>,
+        is_lost: &mut bool,
+    ) -> Result<Response> {
+        let (mut silent, mut retries, mut others) = (Vec::new(), 0, 1..self.urls().len());
         loop {
-            match self.exchange(at, request, self.authorization()?.as_deref()) {
+            let answer = match self.exchange(at, request, self.authorization()?.as_deref()) {
+                Ok(answer) => answer,
                 Err(error) => {
-                    is_lost |= may_have_arrived(&error);
+                    *is_lost |= may_have_arrived(&error);
                     silent.push(self.connection_error(at, error));
                     if silent.len() == self.urls().len() {
                         return Err(Transient::NoAnswer(silent).into());
                     }
                     at = self.fail_over(at);
+                    continue;
                 }
-                Ok(answer) => match answer.retry_after {
-                    Some(delay) if retries < self.0.limits.retries => {
-                        is_lost |= answer.status >= 500;
-                        retries += 1;
-                        silent.clear();
-                        at = self.fail_over(at);
-                        thread::sleep(delay.min(RETRY_AFTER_MAX));
-                    }
-                    _ => {
-                        self.check_root(&answer)?;
-                        return Ok(Response { follows_lost_attempt: is_lost, ..answer });
-                    }
-                },
-            }
+            };
+            *is_lost |= answer.hides_outcome();
+            let is_unserved_read = request.body.is_none() && answer.is_unavailable();
+            let delay = match answer.retry_after {
+                Some(delay) if retries < self.0.limits.retries => {
+                    retries += 1;
+                    delay.min(RETRY_AFTER_MAX)
+                }
+                None if is_unserved_read && others.next().is_some() => Duration::ZERO,
+                _ => {
+                    self.check_root(&answer).inspect_err(|_| *is_lost |= answer.is_success())?;
+                    return Ok(Response { follows_lost_attempt: *is_lost, ..answer });
+                }
+            };
+            silent.clear();
+            at = self.fail_over(at);
+            thread::sleep(delay);
         }
+    }
+
+    /// The response of exactly this validator, if it gives one. `is_lost` is as above.
+    pub(crate) fn ask(
+        &self,
+        at: usize,
+        request: &Request<'_>,
+        is_lost: &mut bool,
+    ) -> Option<Response> {
+        let answer = self.exchange(at, request, self.authorization().ok()?.as_deref());
+        *is_lost |= answer.as_ref().map_or_else(may_have_arrived, Response::hides_outcome);
+        answer.ok().filter(|answer| self.check_root(answer).is_ok())
     }
 
     /// One request to one validator.
@@ -229,5 +256,15 @@ mod tests {
         assert_eq!(query([]), "");
         let pairs = [("filter", "a.b = \"ü\" & 1+1".to_owned()), ("limit", "5".to_owned())];
         assert_eq!(query(pairs), "?filter=a.b%20%3D%20%22%C3%BC%22%20%26%201%2B1&limit=5");
+    }
+
+    #[test]
+    fn a_read_passes_over_each_validator_that_cannot_serve_it_once() {
+        let busy = || Stub::start(vec![(503, r#"{"status":503}"#); 2]);
+        let serving = Stub::start(vec![(200, "1")]);
+        assert_eq!(client_of(&[&busy(), &busy(), &serving]).get("/x").unwrap().body, b"1");
+        let stubs = [busy(), busy()];
+        assert!(client_of(&stubs.each_ref()).get("/x").unwrap_err().is_transient());
+        assert_eq!(stubs.map(|it| it.asked().len()), [1, 1]);
     }
 }

@@ -1,11 +1,14 @@
 //! Lists of API v2, page by page: each page contains the cursor of the next.
 
-use std::{fmt, marker::PhantomData};
+use std::{collections::HashSet, fmt, marker::PhantomData};
 
 use cairn_api_types::{Asset, BlockSummary, Output, Step};
 use serde::de::DeserializeOwned;
 
-use crate::{Client, Fault, Height, Page, PublicKey, Result, TransactionId, http};
+use crate::{Client, Error, Fault, Height, Page, PublicKey, Result, TransactionId, http};
+
+/// Most empty pages in a row. A filter that matches few rows has some.
+const EMPTY_PAGES_MAX: usize = 10_000;
 
 /// Selects the rows of a list. As text it is a query string.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -85,6 +88,15 @@ pub struct Pages<T> {
     path: String,
     /// The query for the next page; `None` after the last.
     query: Option<Query>,
+    /// The query for the first page, until a page has rows.
+    first: Option<Query>,
+    /// How often the list has begun again at another validator.
+    restarts: usize,
+    cursors: HashSet<String>,
+    /// The number of empty pages since the last row.
+    empty_pages: usize,
+    /// The asset whose absence the status 404 means.
+    asset: Option<TransactionId>,
     min_height: Height,
     rows: PhantomData<fn() -> T>,
 }
@@ -102,7 +114,8 @@ impl Client {
 
     /// All transactions of an asset, oldest first.
     pub fn history(&self, asset: &TransactionId) -> Pages<Step> {
-        self.pages(&format!("/api/v2/assets/{asset}/history"), Query::new())
+        let pages = self.pages(&format!("/api/v2/assets/{asset}/history"), Query::new());
+        Pages { asset: Some(*asset), ..pages }
     }
 
     /// The blocks, newest first.
@@ -112,8 +125,18 @@ impl Client {
 
     /// The list at any path, with rows of any type.
     pub fn pages<T>(&self, path: &str, query: Query) -> Pages<T> {
-        let (client, path) = (self.clone(), path.to_owned());
-        Pages { client, path, query: Some(query), min_height: Height(0), rows: PhantomData }
+        Pages {
+            client: self.clone(),
+            path: path.to_owned(),
+            cursors: query.value("cursor").map(str::to_owned).into_iter().collect(),
+            first: Some(query.clone()),
+            query: Some(query),
+            restarts: 0,
+            empty_pages: 0,
+            asset: None,
+            min_height: Height(0),
+            rows: PhantomData,
+        }
     }
 }
 
@@ -136,12 +159,31 @@ impl<T: DeserializeOwned> Pages<T> {
     }
 
     fn fetch(&mut self, query: Query) -> Result<Page<T>> {
-        let answer = self.client.read(&self.path, query.clone(), self.min_height)?.success()?;
-        let page: Page<T> = serde_json::from_slice(&answer.body)
-            .map_err(|error| answer.invalid(Fault::Page(error)))?;
+        let answer = self.client.read(&self.path, query.clone(), self.min_height)?;
+        if let (404, Some(asset)) = (answer.status, &self.asset) {
+            return Err(self.client.missing_asset(asset));
+        }
+        let answer = answer.success()?;
+        let page = serde_json::from_slice(&answer.body).map_err(Fault::Page);
+        page.and_then(|page| self.pass(page, query)).map_err(|fault| {
+            self.client.fail_over(answer.at);
+            answer.invalid(fault)
+        })
+    }
+
+    /// Notes the cursor of a page. Fails if the list does not advance.
+    fn pass(&mut self, page: Page<T>, query: Query) -> Result<Page<T>, Fault> {
         let Some(cursor) = &page.next_cursor else { return Ok(page) };
-        if query.value("cursor") == Some(cursor) {
-            return Err(answer.invalid(Fault::RepeatedPage));
+        if !self.cursors.insert(cursor.clone()) {
+            return Err(Fault::RepeatedPage);
+        }
+        if page.items.is_empty() {
+            self.empty_pages += 1;
+        } else {
+            (self.empty_pages, self.first) = (0, None);
+        }
+        if self.empty_pages > EMPTY_PAGES_MAX {
+            return Err(Fault::EmptyPages(self.empty_pages));
         }
         self.query = Some(query.cursor(cursor));
         Ok(page)
@@ -153,7 +195,16 @@ impl<T: DeserializeOwned> Iterator for Pages<T> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let query = self.query.take()?;
-        Some(self.fetch(query))
+        let mut page = self.fetch(query);
+        // Before its first row, a list can begin again at the next validator.
+        while let (Err(Error::InvalidAnswer(_)), Some(first)) = (&page, self.first.clone())
+            && self.restarts + 1 < self.client.urls().len()
+        {
+            (self.restarts, self.empty_pages) = (self.restarts + 1, 0);
+            self.cursors.clear();
+            page = self.fetch(first);
+        }
+        Some(page)
     }
 }
 
@@ -183,5 +234,24 @@ mod tests {
         pages.next().unwrap().unwrap();
         assert!(pages.next().unwrap().unwrap_err().to_string().contains("same page twice"));
         assert!(pages.next().is_none());
+    }
+
+    #[test]
+    fn a_list_that_does_not_advance_begins_again_at_the_next_validator() {
+        let [a, b] =
+            ["a", "b"].map(|it| format!(r#"{{"as_of":1,"items":[],"next_cursor":"{it}"}}"#));
+        let liar = Stub::start(vec![(200, &a), (200, &b), (200, &a)]);
+        let honest = Stub::start(vec![(200, r#"{"as_of":1,"items":[3],"next_cursor":null}"#)]);
+        let pages = client_of(&[&liar, &honest]).pages("/x", Query::new());
+        assert_eq!(pages.items().collect::<Result<Vec<u8>>>().unwrap(), [3]);
+        assert_eq!(honest.asked(), ["GET /x?min_height=1"]);
+    }
+
+    #[test]
+    fn empty_pages_are_limited() {
+        let stub = Stub::start(vec![(200, r#"{"as_of":1,"items":[],"next_cursor":"a"}"#)]);
+        let pages = client_of(&[&stub]).pages::<u8>("/x", Query::new());
+        let error = Pages { empty_pages: EMPTY_PAGES_MAX, ..pages }.next().unwrap().unwrap_err();
+        assert!(error.to_string().contains("empty pages in a row"), "{error}");
     }
 }

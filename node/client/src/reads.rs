@@ -91,7 +91,7 @@ impl Client {
     }
 
     /// Why there is no asset with this id. People confuse it with that of a transfer.
-    fn missing_asset(&self, id: &TransactionId) -> Error {
+    pub(crate) fn missing_asset(&self, id: &TransactionId) -> Error {
         let report = match self.report(id) {
             Ok(Some(report)) => report,
             Ok(None) => return NotFound::Asset(*id).into(),

@@ -1,8 +1,9 @@
 //! Receipts, which are verified on this machine against the caller's trust file.
 
 use crate::{
-    Client, Error, Fault, Height, NotFound, Outcome, Proven, Query, Result, TransactionId, Trust,
-    http::Request,
+    Client, Error, ErrorCode, Fault, Height, NotFound, Outcome, Proven, Query, Result,
+    TransactionId, Trust,
+    http::{Request, Response},
 };
 
 /// A receipt that passed the verification.
@@ -29,35 +30,55 @@ impl Client {
         }
     }
 
-    /// Fetches and verifies the receipt of a transaction that was committed or refused. After an
-    /// invalid receipt it asks the next validator.
+    /// Fetches and verifies the receipt of a transaction that was committed or refused. It asks one
+    /// validator after the other, until one has a valid receipt.
     ///
     /// # Errors
-    /// [`Error::Rejected`] if the transaction is not decided, and [`Error::InvalidAnswer`] if no
-    /// validator has a receipt that `trust` accepts.
+    /// [`NotFound::Pending`], which is transient, if a validator holds the transaction undecided.
+    /// Otherwise the error of the first validator: [`NotFound::Transaction`] for an unknown id, and
+    /// [`Error::InvalidAnswer`] for a receipt that `trust` does not accept.
     pub fn receipt(&self, id: &TransactionId, trust: &Trust) -> Result<Receipt> {
         let path = format!("/api/v2/transactions/{id}/receipt");
         let query = match trust.checkpoint() {
             Some(block) => Query::new().parameter("checkpoint", block.height),
             None => Query::new(),
         };
-        let mut answer = self.read(&path, query.clone(), Height(0))?;
-        let again = format!("{path}{}", query.parameter("min_height", self.seen_height()));
-        let mut others = 1..self.urls().len();
-        loop {
-            answer = answer.success()?;
-            let fault = match trust.verify(&answer.body) {
-                Ok(proven) if proven.transaction_id == Some(id.0) => {
-                    return Ok(Receipt { proven, json: answer.body });
+        let again = format!("{path}{}", query.clone().parameter("min_height", self.seen_height()));
+        let first = self.read(&path, query, Height(0));
+        let at = first.as_ref().map_or(self.current(), |answer| answer.at);
+        let mut error = match first.and_then(|answer| verified(answer, id, trust)) {
+            Ok(receipt) => return Ok(receipt),
+            Err(error) => error,
+        };
+        let request = Request { path: &again, body: None };
+        for answer in self.others(at).filter_map(|other| self.ask(other, &request, &mut false)) {
+            match verified(answer, id, trust) {
+                Ok(receipt) => {
+                    self.fail_over(at);
+                    return Ok(receipt);
                 }
-                Ok(_) => Fault::OtherReceipt(*id),
-                Err(error) => Fault::Receipt(error),
-            };
-            if others.next().is_none() {
-                return Err(Error::invalid(&answer.url, fault));
+                Err(pending @ Error::NotFound(NotFound::Pending(_))) => error = pending,
+                Err(_) => {}
             }
-            let request = Request { path: &again, body: None };
-            answer = self.request(self.fail_over(answer.at), &request)?;
         }
+        Err(error)
+    }
+}
+
+/// The receipt in a response, if it proves the outcome of this transaction.
+fn verified(answer: Response, id: &TransactionId, trust: &Trust) -> Result<Receipt> {
+    if answer.status == 404 {
+        return Err(Error::NotFound(match answer.error_answer().code {
+            Some(ErrorCode::TxNotDecided) => NotFound::Pending(*id),
+            _ => NotFound::Transaction(*id),
+        }));
+    }
+    let answer = answer.success()?;
+    match trust.verify(&answer.body) {
+        Ok(proven) if proven.transaction_id == Some(id.0) => {
+            Ok(Receipt { proven, json: answer.body })
+        }
+        Ok(_) => Err(answer.invalid(Fault::OtherReceipt(*id))),
+        Err(error) => Err(answer.invalid(Fault::Receipt(error))),
     }
 }

@@ -7,7 +7,7 @@ use cairn_ledger::{
 };
 
 use crate::{
-    Client, Error, Fault, Height, Notice, PaymentError, Result, TransactionId,
+    Client, Error, ErrorCode, Fault, Height, Notice, PaymentError, Result, TransactionId,
     http::{BodyKind, Request, Response},
     reads::transferred_asset,
 };
@@ -73,30 +73,76 @@ impl Client {
         }
     }
 
-    /// Posts a transaction. A refusal is returned as a response; an error leaves the outcome unknown.
+    /// Posts a transaction. A refusal is returned as a response.
     pub(crate) fn submit(&self, transaction: &[u8], wait: Wait) -> Result<Response> {
-        let request = Request { path: wait.path(), body: Some((BodyKind::Json, transaction)) };
-        let post = || {
-            let mut answer = self.request(self.current(), &request)?;
-            let mut at = answer.at;
-            // One validator may be cut off from the others.
-            for _ in 1..self.urls().len() {
-                if answer.status >= 500 {
-                    let next = self.request(self.fail_over(at), &request)?;
-                    at = next.at;
-                    // Any other rejection does not say what became of the first request.
-                    if matches!(next.status, 200..300 | 409) {
-                        answer = Response { follows_lost_attempt: true, ..next };
-                    }
+        let (id, mut is_lost) = (claimed_id(transaction).unwrap_or_default(), false);
+        self.notify(&Notice::Sending(id));
+        let answer = self.post_transaction(transaction, wait, &mut is_lost);
+        let answer = answer.and_then(|it| self.cross_check(it, transaction, &mut is_lost));
+        self.notify(&Notice::SendingEnded(id));
+        answer.map_err(|error| if is_lost { error.leaves_unknown(id) } else { error })
+    }
+
+    /// The first response with a status below 500.
+    fn post_transaction(
+        &self,
+        transaction: &[u8],
+        wait: Wait,
+        is_lost: &mut bool,
+    ) -> Result<Response> {
+        let request = posting(transaction, wait);
+        let mut answer = self.request_noting_loss(self.current(), &request, is_lost)?;
+        let mut at = answer.at;
+        // One validator may be cut off from the others.
+        for _ in 1..self.urls().len() {
+            if answer.status >= 500 {
+                let next = self.request_noting_loss(self.fail_over(at), &request, is_lost)?;
+                at = next.at;
+                // Any other rejection does not say what became of a lost request.
+                if matches!(next.status, 200..300 | 409) || !*is_lost {
+                    answer = next;
                 }
             }
-            if answer.status < 500 { Ok(answer) } else { Err(answer.error()) }
-        };
-        let id = claimed_id(transaction).unwrap_or_default();
-        self.notify(&Notice::Sending(id));
-        let answer = post();
-        self.notify(&Notice::SendingEnded(id));
-        answer.map_err(|error| error.leaves_unknown(id))
+        }
+        if answer.status < 500 { Ok(answer) } else { Err(answer.error()) }
+    }
+
+    /// A validator can reject a transaction and pass it on all the same. So the others get the same
+    /// bytes, until one commits them or two give the same rejection. Otherwise the first answer stands.
+    fn cross_check(
+        &self,
+        first: Response,
+        transaction: &[u8],
+        is_lost: &mut bool,
+    ) -> Result<Response> {
+        let is_pending = || first.error_answer().code == Some(ErrorCode::InputPending);
+        if matches!(first.status, 200..300 | 401 | 403) || is_pending() {
+            return Ok(first);
+        }
+        // A validator that lags accepts what the ledger refuses.
+        let request = posting(transaction, Wait::Committed);
+        let (mut rejections, mut is_taken) = (vec![first.clone()], false);
+        for at in self.others(first.at) {
+            let Some(next) = self.ask(at, &request, &mut is_taken) else { continue };
+            if next.is_success() {
+                self.fail_over(first.at);
+                return Ok(next);
+            }
+            if next.is_unavailable() || matches!(next.status, 401 | 403) {
+                continue;
+            }
+            let said = next.error_answer();
+            let agrees =
+                |it: &&Response| it.status == said.status && it.error_answer().code == said.code;
+            if let Some(agreed) = rejections.iter().find(agrees) {
+                let (confirmation, follows_lost_attempt) =
+                    (Some(Box::new(said)), *is_lost || is_taken);
+                return Ok(Response { confirmation, follows_lost_attempt, ..agreed.clone() });
+            }
+            rejections.push(next);
+        }
+        *is_lost |= is_taken;
+        if is_taken { Err(first.error()) } else { Ok(first) }
     }
 
     /// The result for the answer to a transaction that was not refused.
@@ -121,6 +167,10 @@ impl Sent {
         let asset = transferred_asset(transaction).unwrap_or(id);
         Ok(Self { id, asset, is_committed, height, index, resubmitted })
     }
+}
+
+fn posting(transaction: &[u8], wait: Wait) -> Request<'_> {
+    Request { path: wait.path(), body: Some((BodyKind::Json, transaction)) }
 }
 
 /// The error for an answer with a status of 4xx.
@@ -155,6 +205,8 @@ pub(crate) fn has_members(what: &'static str, text: &str) -> Result<bool> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::{TcpListener, TcpStream};
+
     use cairn_testing::stub::Stub;
 
     use super::*;
@@ -163,7 +215,9 @@ mod tests {
     #[test]
     fn a_validator_without_a_decision_is_passed_over() {
         for (second, status) in [(200, Some(200)), (409, Some(409)), (403, None), (503, None)] {
-            let stubs = [503, second].map(|status| Stub::start(vec![(status, r#"{"status":1}"#)]));
+            let stubs = [vec![503, 409], vec![second]].map(|statuses| {
+                Stub::start(statuses.into_iter().map(|it| (it, r#"{"status":1}"#)).collect())
+            });
             let answer = client_of(&stubs.each_ref()).submit(b"{}", Wait::Committed);
             assert_eq!(answer.ok().map(|it| it.status), status, "{second}");
         }
@@ -172,15 +226,20 @@ mod tests {
     #[test]
     fn a_request_that_may_have_arrived_is_never_called_transient() {
         let answering = |status| Stub::start(vec![(status, r#"{"status":1}"#)]);
+        let removed = (503, r#"{"status":503,"code":"NOT_A_VALIDATOR"}"#);
         #[rustfmt::skip]
         let table = [
             (vec![answering(429)],                 "transient"),
             (vec![answering(403)],                 "rejected"),
             (vec![Stub::silent(), answering(429)], "unknown"),
             (vec![Stub::silent(), answering(403)], "unknown"),
-            (vec![Stub::silent(), answering(400)], "rejected"),
+            (vec![Stub::silent(), answering(400), answering(400)], "rejected"),
             (vec![Stub::silent()],                 "unknown"),
             (vec![answering(200)],                 "unknown"),
+            (vec![answering(429), Stub::silent()], "unknown"),
+            (vec![answering(400), answering(503)], "unknown"),
+            (vec![answering(400), answering(400)], "rejected"),
+            (vec![Stub::start(vec![removed])],     "transient"),
         ];
         for (stubs, wanted) in table {
             let client = Client::builder(stubs.iter().map(|it| &it.url)).retries(0);
@@ -205,5 +264,33 @@ mod tests {
         for (text, wanted) in table {
             assert_eq!(checked_metadata(text).ok(), wanted, "{text}");
         }
+    }
+
+    #[test]
+    fn a_rejection_stands_only_if_no_other_validator_commits() {
+        #[rustfmt::skip]
+        let table = [
+            ([400, 200, 400], (200, 1)), ([429, 429, 200], (200, 2)), ([400, 503, 200], (200, 2)),
+            ([400, 400, 200], (400, 0)), ([400, 409, 409], (409, 1)), ([403, 200, 200], (403, 0)),
+        ];
+        for (statuses, wanted) in table {
+            let stubs = statuses.map(|status| Stub::start(vec![(status, r#"{"status":1}"#)]));
+            let client = Client::builder(stubs.iter().map(|it| &it.url)).retries(0);
+            let answer = client.build().unwrap().submit(b"{}", Wait::Committed).unwrap();
+            assert_eq!((answer.status, answer.at), wanted, "{statuses:?}");
+        }
+    }
+
+    #[test]
+    fn a_transaction_that_reached_no_validator_has_a_known_outcome() {
+        let send = |url: &str| Client::new([url]).unwrap().send(b"{}", Wait::Committed);
+        // The open connection keeps the port from other tests, after its listener is closed.
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let _connection = (TcpStream::connect(address).unwrap(), listener.accept().unwrap());
+        drop(listener);
+        assert!(matches!(send(&format!("http://{address}")), Err(Error::Transient(_))));
+        let stub = Stub::start(vec![(404, ""); 2]);
+        assert!(matches!(send(&format!("{}/api/v1", stub.url)), Err(Error::Settings(_))));
     }
 }

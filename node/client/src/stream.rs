@@ -3,7 +3,12 @@
 
 mod events;
 
-use std::{fmt, io::BufReader, thread, time::Duration};
+use std::{
+    fmt,
+    io::{self, BufReader},
+    thread,
+    time::Duration,
+};
 
 use cairn_base::clock::Stopwatch;
 use ureq::{BodyReader, http::header};
@@ -93,6 +98,18 @@ impl Subscription {
         }
         self
     }
+
+    /// The position before the first event that `from` selects.
+    fn start(&self) -> Option<EventId> {
+        let from: EventId = self.from.as_ref()?.parse().ok()?;
+        let before = EventId::block(Height(from.height.0.saturating_sub(1)));
+        Some(if from.index.is_some() { from } else { before })
+    }
+}
+
+/// Sorts ids as the chain has their events: that of a block follows those of its transactions.
+fn order(id: EventId) -> (Height, u64) {
+    (id.height, id.index.map_or(u64::MAX, u64::from))
 }
 
 /// The events of the chain in their order, each once. The iterator blocks until the next event, and
@@ -100,8 +117,8 @@ impl Subscription {
 pub struct Stream {
     client: Client,
     subscription: Subscription,
-    /// The id of the last event that was read.
-    last: Option<String>,
+    /// The position after which it continues; without one, the subscription says where it begins.
+    last: Option<EventId>,
     /// The index of the URL of the last attempt to connect.
     at: usize,
     connection: Option<Events<BufReader<BodyReader<'static>>>>,
@@ -117,7 +134,7 @@ impl Client {
     pub fn stream(&self, subscription: Subscription) -> Result<Stream> {
         let mut stream = Stream {
             client: self.clone(),
-            last: subscription.after.map(|id| id.to_string()),
+            last: subscription.after,
             subscription,
             at: self.current(),
             connection: None,
@@ -139,8 +156,9 @@ impl Client {
 
 impl Stream {
     /// The position of the stream. A program that stores it continues with [`Subscription::after`].
+    /// It is `None` before the first event was read, unless the subscription has `after`.
     pub fn last_event_id(&self) -> Option<EventId> {
-        self.last.as_ref()?.parse().ok()
+        self.last
     }
 
     /// The next event as the validator has sent it.
@@ -148,11 +166,11 @@ impl Stream {
         let mut outage = None;
         loop {
             let cause = match self.read() {
-                Ok(event) if event.data.is_empty() => {
+                Ok(None) => {
                     outage = None;
                     continue;
                 }
-                Ok(event) => return Ok(event),
+                Ok(Some(event)) => return Ok(event),
                 Err(error) if error.is_transient() => error,
                 Err(error) => return Err(error),
             };
@@ -162,30 +180,40 @@ impl Stream {
             if self.subscription.reconnect_timeout.is_some_and(|timeout| lasted >= timeout) {
                 return Err(cause);
             }
-            let (after, url) = (self.last.as_deref(), &self.client.urls()[self.at]);
+            let last = self.last.map(|id| id.to_string());
+            let (after, url) = (last.as_deref(), &self.client.urls()[self.at]);
             self.client.notify(&Notice::Reconnecting { cause: &cause, after, url });
             thread::sleep(self.backoff);
             self.backoff = (self.backoff * 2).min(LONGEST_WAIT);
         }
     }
 
-    /// Connects if needed, and reads one event or position.
-    fn read(&mut self) -> Result<RawEvent> {
+    /// Connects if needed, and reads one event. `None` for a mere position, or a repeated event.
+    fn read(&mut self) -> Result<Option<RawEvent>> {
         if self.connection.is_none() {
             self.connect()?;
         }
         let event = self.connection.as_mut().map_or(Ok(None), Events::next);
         let event = event.map_err(|error| self.broken(error))?;
         let event = event.ok_or_else(|| Transient::StreamEnded(self.url().to_owned()))?;
-        if event.id.is_some() && event.id != self.last {
-            self.last.clone_from(&event.id);
-            self.backoff = FIRST_WAIT;
+        let Some(id) = event.id.as_ref().and_then(|id| id.parse::<EventId>().ok()) else {
+            return Err(self.broken(io::Error::other("an event has no valid id")));
+        };
+        let passed = self.last.or_else(|| self.subscription.start());
+        if passed.is_some_and(|passed| order(id) <= order(passed)) {
+            return Ok(None);
         }
-        // A position without an event may be in the future, as `from` may.
-        if let Some(position) = self.last_event_id().filter(|_| !event.data.is_empty()) {
-            self.client.advance_to(position.height);
+        self.backoff = FIRST_WAIT;
+        if event.data.is_empty() {
+            // A false position would make the next validator skip events.
+            if passed.is_none() || self.client.urls().len() == 1 {
+                self.last = Some(id);
+            }
+            return Ok(None);
         }
-        Ok(event)
+        self.last = Some(id);
+        self.client.advance_to(id.height);
+        Ok(Some(event))
     }
 
     fn connect(&mut self) -> Result<()> {
@@ -195,7 +223,7 @@ impl Stream {
         let request = self.client.0.agent.get(format!("{}/api/v2/stream{query}", self.url()));
         let mut request = authorized(request, self.client.authorization()?.as_deref());
         if let Some(id) = &self.last {
-            request = request.header("last-event-id", id);
+            request = request.header("last-event-id", id.to_string());
         }
         // A client that accepts only events gets no reason for a failure.
         let request = request.header(header::ACCEPT, "text/event-stream, application/problem+json");
@@ -300,5 +328,22 @@ mod tests {
         let silent = client_of(&[&Stub::silent(), &Stub::silent()]);
         let error = silent.stream(Subscription::new()).unwrap_err();
         assert!(error.to_string().contains("no stream"), "{error}");
+    }
+
+    #[test]
+    fn a_false_position_neither_skips_nor_repeats_events() {
+        #[rustfmt::skip]
+        let table = [
+            ("id: 9\n\n",                                  "?from=3"),
+            ("id: 0\n\nid: 2\ndata: old\n\n",              "?from=3"),
+            ("id: 3:0\ndata: a\n\nid: 9\n\nid: 1\n\n",     " [last-event-id: 3:0]"),
+        ];
+        for (lie, resumed) in table {
+            let honest = Stub::raw(vec![stream("id: 3:0\ndata: a\n\nid: 3\ndata: b\n\n")]);
+            let client = client_of(&[&Stub::raw(vec![stream(lie)]), &honest]);
+            let mut events = client.stream(Subscription::new().from_height(Height(3))).unwrap();
+            assert_eq!([(); 2].map(|()| events.next_raw().unwrap().data), ["a", "b"], "{lie}");
+            assert_eq!(honest.asked(), [format!("GET /api/v2/stream{resumed}")]);
+        }
     }
 }

@@ -32,11 +32,18 @@ impl Client {
     }
 
     /// The amount of an asset that a key owns alone.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no such asset.
     pub fn balance(&self, owner: &PublicKey, asset: &TransactionId) -> Result<u64> {
-        self.unspent(owner, Some(asset)).try_fold(0_u64, |sum, output| {
+        let balance = self.unspent(owner, Some(asset)).try_fold(0_u64, |sum, output| {
             let Unspent { amount, spend, .. } = output?;
-            Ok(if spend.owners.len() == 1 { sum.saturating_add(amount) } else { sum })
-        })
+            Result::<_>::Ok(if spend.owners.len() == 1 { sum.saturating_add(amount) } else { sum })
+        })?;
+        if balance == 0 {
+            self.check_asset(asset)?;
+        }
+        Ok(balance)
     }
 
     /// The same as [`Client::unspent`] page by page, at `min_height` or later.

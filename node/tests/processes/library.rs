@@ -154,6 +154,14 @@ fn only_a_receipt_of_the_trusted_chain_for_the_committed_transaction_is_a_proof(
     assert!(matches!(fault(alone.verify(&asset, &trust)), Fault::OtherReceipt(_)));
     let both = Client::new([&liar.url, client.url()]).unwrap();
     assert_eq!(both.verify(&asset, &trust).unwrap().proven.transaction_id, Some(asset.0));
+
+    let status = (200, r#"{"chain_id":"a"}"#);
+    let denier = Stub::start(vec![(404, ""), status]);
+    Client::new([&denier.url, client.url()]).unwrap().verify(&asset, &trust).unwrap();
+    let waiting = Stub::start(vec![(404, r#"{"code":"TX_NOT_DECIDED"}"#), status]);
+    assert!(
+        Client::new([&waiting.url]).unwrap().verify(&asset, &trust).unwrap_err().is_transient()
+    );
 }
 
 #[test]
@@ -179,6 +187,20 @@ fn every_typed_call_reads_what_the_validator_writes() {
     assert!(matches!(client.asset(&id), Err(Error::NotFound(NotFound::IsTransfer { .. }))));
     let history: Vec<_> = client.history(&asset).items().map(|it| it.unwrap().id).collect();
     assert_eq!(history, [asset, id]);
+    let unknown = TransactionId([7; 32]);
+    let missing = [
+        client.verify(&unknown, &trust_of(&federation)).unwrap_err(),
+        client.history(&unknown).next().unwrap().unwrap_err(),
+        client.balance(&bob, &unknown).unwrap_err(),
+    ];
+    assert!(missing.iter().all(|it| matches!(it, Error::NotFound(_))), "{missing:?}");
+    assert_eq!(client.balance(&keys::generate().public(), &asset).unwrap(), 0);
+    let large = payment.metadata(json!({ "n": "x".repeat(70_000) }));
+    let nothing = Transfer::of(asset).to(bob, 0);
+    for (invalid, code) in [(nothing, ErrorCode::AmountRange), (large, ErrorCode::TxTooLarge)] {
+        let error = client.transfer(&invalid, &[&alice]).unwrap_err();
+        assert_eq!(error.code(), Some(&code), "{error}");
+    }
     let oldest_first = Query::new().sort("height").page_size(1);
     assert_eq!(client.assets(oldest_first).items().last().unwrap().unwrap().id, asset);
     assert_eq!(client.block(height).unwrap().unwrap().transactions[0].id, Some(id));

@@ -28,6 +28,16 @@ pub(crate) fn failure_naming_chain(error: Error, whose: &str, remedy: &str) -> F
     }
 }
 
+/// The same for a deletion, whose user does not want a new backup.
+pub(crate) fn failure_of_deletion(error: Error) -> Failure {
+    match error {
+        Error::Backup { place, fault: fault @ BackupFault::Missing } => {
+            Failure::general(format!("{place} {fault}: nothing was deleted"))
+        }
+        error => failure(error),
+    }
+}
+
 /// The cause, and the remedy if there is one.
 pub(crate) fn sentence(error: &Error) -> String {
     match error {
@@ -200,5 +210,11 @@ mod tests {
             let failure = failure(error);
             assert!(failure.code == code && failure.message.contains(part), "{failure:?}");
         }
+    }
+
+    #[test]
+    fn a_deletion_does_not_advise_a_new_backup() {
+        let missing = Error::Backup { place: "b".to_owned(), fault: BackupFault::Missing };
+        assert_eq!(failure_of_deletion(missing).message, "b has no backup: nothing was deleted");
     }
 }

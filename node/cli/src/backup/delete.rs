@@ -8,7 +8,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::{open_place, report};
-use crate::{archive::failure, number, print::Printed};
+use crate::{archive::failure_of_deletion, number, print::Printed};
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     let place = open_place(&arguments.from)?;
     let deleted = backup::delete(&place, arguments.above, arguments.chain.as_deref());
-    Ok(match deleted.map_err(failure)? {
+    Ok(match deleted.map_err(failure_of_deletion)? {
         Deleted::Nothing => {
             Printed::fields(&[("deleted", format!("{place} has no backup"))], json!({}))
         }

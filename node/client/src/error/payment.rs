@@ -6,7 +6,7 @@ use cairn_ledger::{
 };
 
 use super::{Error, joined};
-use crate::{OutputReference, PublicKey, TransactionId, Unspent};
+use crate::{ErrorCode, OutputReference, PublicKey, TransactionId, Unspent};
 
 /// Why a creation or a payment was not made. Nothing was created or paid.
 #[derive(Debug, thiserror::Error)]
@@ -192,7 +192,7 @@ pub enum PaymentError {
     SignatureMissing,
     /// The ledger would refuse the transaction, so it was not sent.
     #[error("{}: {}", .0.code(), .0.detail())]
-    Invalid(Refusal),
+    Invalid(Refusal, ErrorCode),
 }
 
 /// How the transaction of an idempotency key differs from a call with the same key.

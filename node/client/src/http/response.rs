@@ -29,6 +29,8 @@ pub struct Response {
     pub(crate) retry_after: Option<Duration>,
     /// Whether an earlier attempt of the same request may have had an effect.
     pub(crate) follows_lost_attempt: bool,
+    /// The answer of another validator that has rejected the same transaction with the same code.
+    pub(crate) confirmation: Option<Box<ErrorAnswer>>,
 }
 
 impl Response {
@@ -47,6 +49,7 @@ impl Response {
             at,
             retry_after: retry_after.map(Duration::from_secs),
             follows_lost_attempt: false,
+            confirmation: None,
         };
         // The transaction was taken: the caller decides how long to wait for it.
         if read.status >= 500 && read.problem()["outcome"] == "unknown" {
@@ -82,10 +85,20 @@ impl Response {
 
     pub(crate) fn error(&self) -> Error {
         let answer = Box::new(self.error_answer());
-        match self.status {
-            408 | 429 | 500.. => Transient::Unavailable(answer).into(),
-            _ => Error::Rejected(answer),
+        match self.is_unavailable() {
+            true => Transient::Unavailable(answer).into(),
+            false => Error::Rejected(answer),
         }
+    }
+
+    /// Whether the validator cannot serve the request at present.
+    pub(crate) fn is_unavailable(&self) -> bool {
+        matches!(self.status, 408 | 429 | 500..)
+    }
+
+    /// Whether a write may have an effect in spite of this error.
+    pub(crate) fn hides_outcome(&self) -> bool {
+        self.status >= 500 && self.error_answer().code != Some(ErrorCode::NotAValidator)
     }
 
     /// API v1 describes an error in `message`, and API v2 in `detail`.

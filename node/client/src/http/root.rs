@@ -40,19 +40,13 @@ impl Client {
     }
 }
 
-/// The URL that is probably meant instead of one that is not the root of an API: without a path, or
-/// at the usual port.
-fn suggested_root(url: &str) -> String {
-    let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));
-    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-    if !path.is_empty() {
-        let prefix = path.find("api/v").map_or("", |at| path[..at].trim_end_matches('/'));
-        let separator = if prefix.is_empty() { "" } else { "/" };
-        return format!("{scheme}://{authority}{separator}{prefix}");
-    }
-    let has_port = |(_, port): &(&str, &str)| port.bytes().all(|byte| byte.is_ascii_digit());
-    let host = authority.rsplit_once(':').filter(has_port).map_or(authority, |(host, _)| host);
-    format!("{scheme}://{host}:9984")
+/// The URL that is probably meant instead of one whose path is not the root of an API.
+fn suggested_root(url: &str) -> Option<String> {
+    let (scheme, rest) = url.split_once("://")?;
+    let (authority, path) = rest.split_once('/')?;
+    let prefix = path.find("api/v").map_or("", |at| path[..at].trim_end_matches('/'));
+    let separator = if prefix.is_empty() { "" } else { "/" };
+    Some(format!("{scheme}://{authority}{separator}{prefix}"))
 }
 
 #[cfg(test)]
@@ -108,12 +102,10 @@ mod tests {
             ("http://a:9984/api/v1",          "http://a:9984"),
             ("https://a/ledger/api/v2/x",     "https://a/ledger"),
             ("https://a.example/docs",        "https://a.example"),
-            ("http://127.0.0.1:9986",         "http://127.0.0.1:9984"),
-            ("http://[::1]:80",               "http://[::1]:9984"),
-            ("http://a",                      "http://a:9984"),
         ];
         for (url, expected) in table {
-            assert_eq!(suggested_root(url), expected);
+            assert_eq!(suggested_root(url).unwrap(), expected);
         }
+        assert_eq!(suggested_root("http://127.0.0.1:20002"), None, "the port cannot be guessed");
     }
 }

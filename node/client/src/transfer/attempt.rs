@@ -11,7 +11,7 @@ use crate::{
     sending::{rejection, signed_transaction},
 };
 
-/// For so long a pending transaction may hold the inputs.
+/// For so long a pending transaction may hold the inputs, or a conflict may lack its confirmation.
 const PENDING_WITHIN: Duration = Duration::from_secs(60);
 /// The first and the longest pause before the same bytes are sent again, in milliseconds.
 const PAUSE_MS: (u64, u64) = (20, 500);
@@ -33,9 +33,13 @@ pub(super) fn attempt(
     earlier: &[Parsed],
 ) -> Result<Attempt> {
     let (since, mut pause_ms, mut was_refused) = (Stopwatch::start(), PAUSE_MS.0, false);
-    let mut has_lost_attempt = false;
+    let (mut has_lost_attempt, mut was_sent) = (false, false);
     loop {
-        let mut answer = client.submit(transfer.bytes(), wait)?;
+        let mut answer = client.submit(transfer.bytes(), wait).map_err(|error| match was_sent {
+            true => error.leaves_unknown(transfer.id()),
+            false => error,
+        })?;
+        was_sent = true;
         if answer.is_success() {
             return client.sent(&answer, transfer.bytes()).map(Attempt::Sent);
         }
@@ -43,6 +47,9 @@ pub(super) fn attempt(
         answer.follows_lost_attempt = has_lost_attempt;
         let ErrorAnswer { code, spent_by, .. } = answer.error_answer();
         let lost = Height(answer.height.unwrap_or(0));
+        // One validator may have kept a transaction of the owner that was never committed.
+        let is_confirmed = client.urls().len() == 1
+            || answer.confirmation.as_ref().is_some_and(|it| it.spent_by == spent_by);
         match (code, spent_by) {
             // With a key, signing again is safe whatever the validator says.
             (Some(ErrorCode::IdempotencyKeyUsed | ErrorCode::DoubleSpend), _)
@@ -50,23 +57,23 @@ pub(super) fn attempt(
             {
                 return Ok(Attempt::Lost(lost));
             }
-            (Some(ErrorCode::DoubleSpend), Some(rival)) => {
+            (Some(ErrorCode::DoubleSpend), Some(rival)) if is_confirmed => {
                 check_rival(client, &answer, transfer, (rival, earlier))?;
                 return Ok(Attempt::Lost(lost));
             }
             // A block does not record the rival; the answer to the same bytes has it.
             (Some(ErrorCode::DoubleSpend), None) if !was_refused => was_refused = true,
             // The rival can still lose, and a validator that was asked before may hold these bytes.
-            (Some(ErrorCode::InputPending), _) if since.elapsed() < PENDING_WITHIN => {
+            (Some(ErrorCode::InputPending), _) | (Some(ErrorCode::DoubleSpend), Some(_)) => {
+                if since.elapsed() >= PENDING_WITHIN {
+                    return Err(answer.error().leaves_unknown(transfer.id()));
+                }
                 let jitter = u64::from_le_bytes(clock::random()) % pause_ms;
                 thread::sleep(Duration::from_millis(pause_ms / 2 + jitter));
                 if pause_ms == PAUSE_MS.1 {
                     client.fail_over(answer.at);
                 }
                 pause_ms = (2 * pause_ms).min(PAUSE_MS.1);
-            }
-            (Some(ErrorCode::InputPending), _) => {
-                return Err(answer.error().leaves_unknown(transfer.id()));
             }
             _ => return Err(rejection(&answer, transfer.bytes())),
         }
@@ -200,6 +207,27 @@ mod tests {
                 Err(error) => error.to_string(),
             };
             assert!(found.contains(wanted), "{why}: {found}");
+        }
+    }
+
+    #[test]
+    fn with_several_validators_two_must_name_the_same_rival() {
+        let (own, kept) = (transfer(1, 0, 5), transfer(1, 0, 7));
+        let (named, shown) = (refused_for(&kept)[0], refused_for(&kept)[1]);
+        let report = format!(r#"{{"id":"{}","status":"committed","as_of":1}}"#, own.id());
+        let (committed, other) = ((200, &*report), refused_for(&transfer(1, 0, 8))[0]);
+        let busy = (429, r#"{"status":429}"#);
+        #[rustfmt::skip]
+        let table = [
+            (vec![named, shown], vec![named],            true,  "both name it"),
+            (vec![named, shown], vec![committed],        false, "the first one lies"),
+            (vec![named, named], vec![busy, committed],  false, "the second one is busy"),
+            (vec![named, named], vec![other, committed], false, "they name different rivals"),
+        ];
+        for (first, second, is_lost, why) in table {
+            let client = client_of(&[&Stub::start(first), &Stub::start(second)]);
+            let found = attempt(&client, &own, Wait::Committed, &[]).expect(why);
+            assert_eq!(matches!(found, Attempt::Lost(_)), is_lost, "{why}");
         }
     }
 }

@@ -17,8 +17,8 @@ use super::{
     wallet::Wallet,
 };
 use crate::{
-    Client, Error, Fault, Height, Notice, Parsed, PaymentError, PublicKey, Result, Sent, Share,
-    Signed, SigningKey, TransactionId, Unspent, Wait, idempotency::Earlier, unspent::sum,
+    Client, Error, ErrorCode, Fault, Height, Notice, Parsed, PaymentError, PublicKey, Result, Sent,
+    Share, Signed, SigningKey, TransactionId, Unspent, Wait, idempotency::Earlier, unspent::sum,
 };
 
 /// How often a payment chooses its outputs. Each time another payment of the same owner was committed.
@@ -47,7 +47,8 @@ impl Client {
         Err(PaymentError::Contended(CHOICES_MAX).into())
     }
 
-    /// Chooses outputs and signs a transfer, and sends nothing.
+    /// Chooses outputs and signs a transfer, and sends nothing. It reserves nothing either: until
+    /// that transfer is committed, another call chooses the same outputs.
     ///
     /// # Errors
     /// [`PaymentError::TooManyOutputs`] where [`Client::transfer`] would merge outputs first.
@@ -197,6 +198,9 @@ impl<'a> Payer<'a> {
             .map_err(PaymentError::Build)?;
         prepared.sign(if self.payment.named.is_empty() { &fresh } else { self.keys });
         let bytes = prepared.signed().ok_or(PaymentError::SignatureMissing)?;
-        Ok(transaction::parse(bytes.into(), Strictness::Strict).map_err(PaymentError::Invalid)?)
+        transaction::parse(bytes.into(), Strictness::Strict).map_err(|refusal| {
+            let code = ErrorCode::named(refusal.code());
+            PaymentError::Invalid(refusal, code).into()
+        })
     }
 }
