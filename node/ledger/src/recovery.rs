@@ -68,7 +68,7 @@ impl From<DecodeError> for RecoveryError {
     }
 }
 
-/// Whether a recovery replaces enough consensus keys. One is enough to end the era, and with it an
+/// Whether a recovery replaces enough consensus keys. One is enough to end the epoch, and with it an
 /// ordered log that is stuck.
 pub(crate) fn check(
     rules: Protocol,
