@@ -69,7 +69,8 @@
 //!
 //! Progress needs a quorum that is connected, with messages that arrive in time. Timeouts grow with
 //! each round, up to a limit ([`machine::Timeouts`]), and the proposer changes. So a round comes with
-//! a correct proposer that knows the latest polka, and all correct validators accept its block.
+//! a correct proposer that knows the latest polka, and all correct validators accept its block. The
+//! ordered log must deliver too: a block takes its transactions from it.
 //!
 //! Tendermint assumes that gossip delivers every message. Here each validator announces its height and
 //! the votes that it has seen: every 250 ms while a height is in progress, every five seconds on an
