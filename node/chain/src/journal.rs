@@ -174,8 +174,9 @@ pub struct Journal {
     /// How far the area is written, and synced: the same outside of [`Journal::sync`].
     synced: u64,
     grow: u64,
-    /// The tip of the store when the journal was opened. A crash may have lost signatures up to it.
-    opened_at: Height,
+    /// The height of which a crash before this start may have lost a signature: the tip of the store,
+    /// if the journal had reached it. Otherwise 0.
+    maybe_torn: Height,
 }
 
 impl std::fmt::Debug for Journal {
@@ -233,9 +234,9 @@ impl Journal {
         };
         let owner = Owner { chain, key };
         let (page, page_is_dirty, pending, synced) = (0, true, Vec::new(), 0);
-        let opened_at = Height(0);
+        let maybe_torn = Height(0);
         let mut journal =
-            Self { disk, owner, slot, page, page_is_dirty, pending, synced, grow, opened_at };
+            Self { disk, owner, slot, page, page_is_dirty, pending, synced, grow, maybe_torn };
         journal.write(0, &journal.owner.header())?;
         journal.write(PAGE_BYTES, &journal.owner.slot(&journal.slot))?;
         journal.write(2 * PAGE_BYTES, &journal.owner.slot(&journal.slot))?;
@@ -295,6 +296,7 @@ impl Journal {
         // Records are only replayed to go on signing at their height.
         let replay = slot.height == tip.next() && floor <= slot.height;
         slot.floor = floor;
+        let maybe_torn = if slot.height >= tip { tip } else { Height(0) };
         let mut journal = Self {
             disk,
             owner,
@@ -304,7 +306,7 @@ impl Journal {
             pending: Vec::new(),
             synced: end,
             grow: 0,
-            opened_at: tip,
+            maybe_torn,
         };
         // The bytes may be in the page cache only. They must be durable before anything depends on them, and
         // before the other slot is written.
@@ -357,8 +359,9 @@ impl Journal {
     /// known. Nothing is signed there or below any more, which is durable on return; if that is the height
     /// in progress, its records are given up.
     ///
-    /// A missing signature at or below the tip of the start proves nothing, and gives false: a crash can
-    /// keep the first records of a height, which overwrite it, and lose the slot that holds it.
+    /// If the journal had reached the tip of the store at the start, a missing signature up to that height
+    /// proves nothing, and gives false: a crash can keep the first records of the next height, which
+    /// overwrite it, and lose the slot that holds it.
     pub fn learn(&mut self, seen: OwnSignature) -> Result<bool, JournalError> {
         if self.slot.guard.covers(&seen) {
             return Ok(false);
@@ -371,7 +374,7 @@ impl Journal {
             self.write_slot()?;
         }
         self.sync_disk()?;
-        Ok(seen.height > self.opened_at)
+        Ok(seen.height > self.maybe_torn)
     }
 
     /// Signs nothing more at a height or below it, which is durable on return.

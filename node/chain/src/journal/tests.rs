@@ -373,3 +373,14 @@ fn a_file_is_made_whole_locked_and_known_by_its_owner() {
     assert_eq!(std::fs::read(&path).unwrap(), bytes, "a newer format is left untouched");
     std::fs::remove_dir_all(&directory).unwrap();
 }
+
+#[test]
+fn a_journal_that_is_older_than_the_store_is_noticed() {
+    let (disk, mut journal) = new();
+    journal.reset(Height(2)).unwrap();
+    journal.append(b"vote", Some(sign(SignKind::Precommit, 2, 0, 7))).unwrap();
+    journal.sync().unwrap();
+    drop(journal);
+    let (mut journal, _) = open(&disk, 5);
+    assert!(journal.learn(sign(SignKind::Precommit, 5, 0, 7)).unwrap());
+}
