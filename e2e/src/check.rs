@@ -102,7 +102,7 @@ fn identical<P: AsRef<Path>>(files: &[P]) -> anyhow::Result<usize> {
 }
 
 /// Waits until all validators have the same height.
-async fn same_height(addresses: &[String]) -> anyhow::Result<()> {
+pub(crate) async fn same_height(addresses: &[String]) -> anyhow::Result<()> {
     for _ in 0..300 {
         let mut heights = Vec::new();
         for address in addresses {

@@ -123,7 +123,7 @@ const ATTEMPTS_MAX: usize = 100;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The number of the validator that leads the log.
-async fn leader(federation: &Federation) -> anyhow::Result<u16> {
+pub(crate) async fn leader(federation: &Federation) -> anyhow::Result<u16> {
     for _ in 0..ATTEMPTS_MAX {
         for (number, address) in (0..).zip(federation.admin_addresses()) {
             let answer = Connection::open(&address).await?.get("/metrics").await?;

@@ -1,12 +1,13 @@
 //! A federation of real processes: started by `cairn dev`, stopped when dropped.
 
 use std::{
+    net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
 };
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -14,7 +15,7 @@ use tokio::{
     process::{Child, Command},
 };
 
-use crate::{clock::now, interrupt, usage};
+use crate::{clock::now, interrupt, relay::Relay, usage};
 
 /// How a federation is set up.
 #[derive(Clone, Debug)]
@@ -31,7 +32,8 @@ pub(crate) struct Kinds {
 
 /// Running validators.
 pub(crate) struct Federation {
-    child: Child,
+    /// `cairn dev`, or the validators themselves after [`Federation::reroute`].
+    children: Vec<Child>,
     cairn: PathBuf,
     data: PathBuf,
     base_port: u16,
@@ -70,7 +72,7 @@ impl Federation {
             if line.trim() == "ready" {
                 tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
                 return Ok(Self {
-                    child,
+                    children: vec![child],
                     cairn: cairn.to_owned(),
                     data: data.to_owned(),
                     base_port,
@@ -81,6 +83,40 @@ impl Federation {
         }
         let (status, log) = (child.wait().await?, std::fs::read_to_string(log)?);
         bail!("cairn dev ended before it was ready: {status}\n{log}")
+    }
+
+    /// Starts the validators again, with all their links through the relay. It does not wait until they
+    /// serve. `cairn dev` cannot start them, because it writes their configurations anew.
+    pub(crate) async fn reroute(&mut self, relay: &mut Relay) -> anyhow::Result<()> {
+        // The relay chooses its ports while the validators hold theirs.
+        let mut configs = Vec::new();
+        for from in 0..self.validators {
+            let mut text = std::fs::read_to_string(self.directory(from).join("cairn.toml"))?;
+            for to in (0..self.validators).filter(|to| *to != from) {
+                let mesh = SocketAddr::from((Ipv4Addr::LOCALHOST, self.base_port + 10 * to + 3));
+                let (direct, relayed) = (format!("\"{mesh}\""), relay.route(from, to, mesh)?);
+                ensure!(text.contains(&direct), "validator {from} has no peer at {mesh}");
+                text = text.replace(&direct, &format!("\"{relayed}\""));
+            }
+            let config = self.directory(from).join("relayed.toml");
+            std::fs::write(&config, text)?;
+            configs.push(config);
+        }
+        self.stop().await?;
+        for config in configs {
+            let child = Command::new(&self.cairn)
+                .args(["node", "--end-with-parent", &std::process::id().to_string(), "--config"])
+                .arg(&config)
+                .stdout(Stdio::null())
+                .stderr(std::fs::File::create(config.with_extension("log"))?)
+                .kill_on_drop(true)
+                .spawn()?;
+            let id = child.id().context("the validator runs")?;
+            interrupt::register(id, &self.data);
+            self.children.push(child);
+            std::fs::write(config.with_file_name("pid"), id.to_string())?;
+        }
+        Ok(())
     }
 
     /// API addresses, one for each validator.
@@ -128,11 +164,14 @@ impl Federation {
 
     /// Stops all validators with SIGTERM.
     pub(crate) async fn stop(&mut self) -> anyhow::Result<()> {
-        let id = self.child.id().context("cairn dev has ended by itself")?;
-        let process = Pid::from_raw(i32::try_from(id)?).context("a process id")?;
-        kill_process(process, Signal::TERM)?;
-        self.child.wait().await?;
-        interrupt::forget(id);
+        for child in &mut self.children {
+            let id = child.id().context("cairn has ended by itself")?;
+            let process = Pid::from_raw(i32::try_from(id)?).context("a process id")?;
+            kill_process(process, Signal::TERM)?;
+            child.wait().await?;
+            interrupt::forget(id);
+        }
+        self.children.clear();
         Ok(())
     }
 
@@ -193,7 +232,7 @@ pub(crate) struct Verified {
 /// Kills the validators if a measurement fails before it stops them.
 impl Drop for Federation {
     fn drop(&mut self) {
-        if let Some(id) = self.child.id() {
+        for id in self.children.iter().filter_map(Child::id) {
             interrupt::end(id, &self.data);
             interrupt::forget(id);
         }

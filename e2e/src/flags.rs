@@ -7,6 +7,7 @@ use clap::{Parser, ValueEnum};
 
 use crate::{
     federation::Kinds,
+    links::{self, Case},
     workload::{Size, Workload},
 };
 
@@ -16,6 +17,12 @@ Workloads:
   W2  half CREATE, half TRANSFER W5  TRANSFERs of four inputs, four signatures
   W3  TRANSFERs                  W6  one asset that is transferred again and again
 
+Cases of --links (a MEMBER is a number from 0, leader for the leader of the log, or follower):
+  sites              four validators in Oregon, Iowa, Belgium and Taiwan
+  rtt:MS             the same round trip between all validators
+  slow:MEMBER:MBIT   all links of one validator share so many Mbit/s; slow is slow:leader:2
+  cut:MEMBER:MEMBER  the link between two validators is cut; cut is cut:leader:follower
+
 Examples:
   cairn-bench                                       W1 and W3, 1 and 100 a request, some minutes
   cairn-bench --smoke                               everything, tiny: two minutes at most
@@ -23,6 +30,7 @@ Examples:
   cairn-bench --workload W3,W5 --per-request 100 --loads '' --live-outputs 1000000
   cairn-bench --cairn ./new --against ./old --rounds 5 --workload W3 --per-request 100
   cairn-bench --grow validators,payload --workload ''
+  cairn-bench --links sites,rtt:1,rtt:30,rtt:150,slow,cut --workload W1 --per-request 100
   cairn-bench --output json | jq '.windows[] | [.workload, .per_request, .rate, .latency.p99_ms]'
 
 What is reported: a transaction counts when its answer is committed; latency is measured from the
@@ -89,6 +97,11 @@ pub(crate) struct Flags {
     /// Outputs of each CREATE of that ledger.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=200))]
     pub(crate) outputs_each: u8,
+    /// Measures nothing but these cases of delayed, thin or cut links between the validators, each
+    /// against the same federation without delays.
+    #[arg(long, value_name = "CASE,...")]
+    #[arg(conflicts_with_all = ["against", "smoke", "full", "loads", "grow", "faults", "join", "peers"])]
+    links: Option<String>,
     /// Number of validators.
     #[arg(long, default_value_t = 4)]
     pub(crate) validators: u16,
@@ -195,6 +208,8 @@ pub(crate) struct Plan {
     pub(crate) faults: bool,
     /// Whether peers are measured.
     pub(crate) peers: bool,
+    /// Cases of delayed, thin or cut links.
+    pub(crate) links: Vec<Case>,
     /// How the federation is set up.
     pub(crate) kinds: Kinds,
     /// Sizes that are the same in all windows.
@@ -211,6 +226,23 @@ impl Flags {
             (_, true) => full,
             _ => usual,
         }
+    }
+
+    /// The cases of `--links`, or why they cannot be measured.
+    fn link_cases(&self) -> Result<Vec<Case>, String> {
+        let Some(text) = &self.links else { return Ok(Vec::new()) };
+        let cases: Vec<Case> = list(text)?;
+        if cases.is_empty() {
+            return Err("no case is named; try sites".to_owned());
+        }
+        if !(2..=links::VALIDATORS_MAX).contains(&self.validators) {
+            return Err(format!("it needs 2 to {} validators", links::VALIDATORS_MAX));
+        }
+        if self.pd.is_none() && (self.order == "tikv" || self.store == "tikv") {
+            return Err("with TiKV it needs --pd; `make tikv` starts a cluster".to_owned());
+        }
+        cases.iter().try_for_each(|case| case.check(self.validators))?;
+        Ok(cases)
     }
 
     /// The plan, or what is wrong with the flags.
@@ -265,6 +297,7 @@ impl Flags {
             again: self.by_mode(self.again, 0, self.again),
             faults: self.faults || self.full || self.smoke,
             peers: self.peers || self.full,
+            links: self.link_cases().map_err(|wrong| format!("--links: {wrong}"))?,
             kinds: Kinds {
                 validators: self.validators,
                 order: self.order.clone(),
@@ -364,7 +397,7 @@ mod tests {
     #[test]
     fn invalid_flags_are_rejected() {
         #[rustfmt::skip]
-        let table: [(&[&str], &str); 9] = [
+        let table: [(&[&str], &str); 22] = [
             (&["--validators", "129"],        "between 1 and 128"),
             (&["--workload", "W7"],           "W7"),
             (&["--per-request", "0"],         "between 1 and 1000"),
@@ -374,6 +407,19 @@ mod tests {
             (&["--grow", "beard"],            "beard"),
             (&["--connections", "0"],         "--connections"),
             (&["--smoke", "--full"],          "cannot be used with"),
+            (&["--links", ""],                "no case"),
+            (&["--links", "moon"],            "none of sites"),
+            (&["--links", "rtt"],             "none of sites"),
+            (&["--links", "rtt:nan"],         "between 0.1 and 2000 ms"),
+            (&["--links", "rtt:30ms"],        "between 0.1 and 2000 ms"),
+            (&["--links", "slow:1:0"],        "between 0.1 and 10000 Mbit/s"),
+            (&["--links", "slow:4:2"],        "validators are 0 to 3"),
+            (&["--links", "cut:1:1"],         "two different"),
+            (&["--links", "cut:leader:1"],    "two numbers"),
+            (&["--links", "cut", "--faults"], "cannot be used with"),
+            (&["--links", "cut", "--order", "tikv"],     "--pd"),
+            (&["--links", "cut", "--validators", "1"],   "2 to 16"),
+            (&["--links", "sites", "--validators", "5"], "four validators"),
         ];
         for (flags, expected) in table {
             let error = plan(flags).unwrap_err();

@@ -21,6 +21,8 @@ pub(crate) enum Schedule {
     Closed,
     /// Open loop: this many requests a second, independent of the answers.
     Open(f64),
+    /// Closed loop that starts no request after this time.
+    ClosedFor(Duration),
 }
 
 /// What was measured.
@@ -41,6 +43,8 @@ pub(crate) struct Measured {
     pub(crate) latencies: Latencies,
     /// For each request, the time from the moment it was due to the moment it was sent.
     pub(crate) delays: Latencies,
+    /// For each answer with a committed transaction, the time since the start; sorted.
+    pub(crate) commits: Vec<Duration>,
 }
 
 impl Measured {
@@ -69,6 +73,7 @@ struct ConnectionResult {
     first_wrong: Option<String>,
     latencies: Vec<Duration>,
     delays: Vec<Duration>,
+    commits: Vec<Duration>,
 }
 
 /// How often a request that depends on another one checks whether that was answered.
@@ -78,6 +83,9 @@ const CHECK_INTERVAL: Duration = Duration::from_micros(500);
 /// it.
 const RESENT_MAX: usize = 20;
 const BEFORE_RESENDING: Duration = Duration::from_millis(50);
+
+/// How long after the end of [`Schedule::ClosedFor`] a request is still sent again.
+const RESENDING_GRACE: Duration = Duration::from_secs(10);
 
 /// Sends all requests in order, over this many connections, which are spread over the addresses.
 pub(crate) async fn run(
@@ -101,15 +109,32 @@ pub(crate) async fn run(
         all.add(seen??);
     }
     let took = start.elapsed();
-    let ConnectionResult { committed, refused, wrong, resent, first_wrong, latencies, delays } =
-        all;
-    let (latencies, delays) = (Latencies::of(latencies), Latencies::of(delays));
-    Ok(Measured { committed, refused, wrong, resent, first_wrong, took, latencies, delays })
+    all.commits.sort_unstable();
+    let ConnectionResult { committed, refused, wrong, resent, first_wrong, commits, .. } = all;
+    let (latencies, delays) = (Latencies::of(all.latencies), Latencies::of(all.delays));
+    Ok(Measured {
+        committed,
+        refused,
+        wrong,
+        resent,
+        first_wrong,
+        took,
+        latencies,
+        delays,
+        commits,
+    })
 }
 
 async fn work(mut connection: Connection, shared: Arc<Shared>) -> anyhow::Result<ConnectionResult> {
     let mut seen = ConnectionResult::default();
+    let is_over = |grace| match shared.schedule {
+        Schedule::ClosedFor(length) => shared.start.elapsed() >= length + grace,
+        Schedule::Closed | Schedule::Open(_) => false,
+    };
     loop {
+        if is_over(Duration::ZERO) {
+            return Ok(seen);
+        }
         let at = shared.next.fetch_add(1, Ordering::Relaxed);
         let Some(request) = shared.requests.get(at) else { return Ok(seen) };
         let due = due(shared.schedule, shared.start, at);
@@ -124,7 +149,7 @@ async fn work(mut connection: Connection, shared: Arc<Shared>) -> anyhow::Result
         let sent = now();
         let mut answer = connection.send(&request.bytes).await.context("sending a request")?;
         for _ in 0..RESENT_MAX {
-            if !verdict::is_retryable(&answer) {
+            if !verdict::is_retryable(&answer) || is_over(RESENDING_GRACE) {
                 break;
             }
             seen.resent += 1;
@@ -136,6 +161,9 @@ async fn work(mut connection: Connection, shared: Arc<Shared>) -> anyhow::Result
         seen.latencies.push(due.elapsed());
         seen.delays.push(sent.saturating_duration_since(due));
         let verdict = verdict::read(&answer, &request.expected);
+        if verdict.committed > 0 {
+            seen.commits.push(shared.start.elapsed());
+        }
         seen.committed += verdict.committed;
         seen.refused += verdict.refused;
         seen.wrong += verdict.wrong;
@@ -146,7 +174,7 @@ async fn work(mut connection: Connection, shared: Arc<Shared>) -> anyhow::Result
 /// When a request is due; `None` in a closed loop.
 fn due(schedule: Schedule, start: Instant, at: usize) -> Option<Instant> {
     match schedule {
-        Schedule::Closed => None,
+        Schedule::Closed | Schedule::ClosedFor(_) => None,
         Schedule::Open(rate) => Some(start + Duration::from_secs_f64(at as f64 / rate)),
     }
 }
@@ -160,6 +188,7 @@ impl ConnectionResult {
         self.first_wrong = self.first_wrong.take().or(other.first_wrong);
         self.latencies.extend(other.latencies);
         self.delays.extend(other.delays);
+        self.commits.extend(other.commits);
     }
 }
 
@@ -220,11 +249,14 @@ mod tests {
         {
             let measured = run(&[slow_server().await?], 1, requests(), schedule).await?;
             assert_eq!((measured.committed, measured.wrong), (5, 0));
+            assert_eq!(measured.commits.len(), 5);
             let last = measured.latencies.at(1.0).context("five")?;
             assert!(last >= least, "{schedule:?}: {last}");
             let most = if matches!(schedule, Schedule::Closed) { 0.0 } else { least - 60.0 };
             assert!(measured.delays.at(1.0).context("five")? >= most, "{schedule:?}");
         }
+        let over = Schedule::ClosedFor(Duration::ZERO);
+        assert_eq!(run(&[slow_server().await?], 1, requests(), over).await?.committed, 0);
         Ok(())
     }
 

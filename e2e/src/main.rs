@@ -5,7 +5,7 @@
 //! from the first block to the last.
 //!
 //! Read next: `suite` (all measurements of one federation), `window` (one measurement), `workload`
-//! (what is sent), `probe` (whether a measurement was disturbed).
+//! (what is sent), `probe` (whether a measurement was disturbed), `links` (delayed, thin and cut links).
 
 use std::{path::Path, process::ExitCode, time::Duration};
 
@@ -23,6 +23,7 @@ mod http;
 mod interrupt;
 mod joining;
 mod latency;
+mod links;
 mod load;
 mod machine;
 mod pairing;
@@ -30,6 +31,7 @@ mod peers;
 mod plot;
 mod probe;
 mod progress;
+mod relay;
 mod report;
 mod suite;
 mod usage;
@@ -107,12 +109,15 @@ async fn bench(flags: &Flags, plan: Plan, data: &Path) -> anyhow::Result<Report>
         compared: Vec::new(),
         curves: Vec::new(),
         peers: Vec::new(),
+        links: None,
         left_out: Vec::new(),
         seconds: 0.0,
     };
     let (grow, with_peers, rows) = (plan.grow.clone(), plan.peers, plan.rows());
     let mut suite = Suite::new(plan, data.to_owned(), flags.base_port);
-    if let Some(against) = &flags.against {
+    if !suite.plan.links.is_empty() {
+        report.links = Some(links::measure(&mut suite, &flags.cairn).await?);
+    } else if let Some(against) = &flags.against {
         (report.runs, report.compared) =
             pairing::measure(&mut suite, &flags.cairn, against, flags.rounds).await?;
     } else if !rows.is_empty() {

@@ -6,7 +6,9 @@ use anyhow::Context;
 use serde::Serialize;
 
 use crate::{
+    check::Checked,
     growth::{Curve, Point},
+    links::LinksRun,
     machine::Machine,
     pairing::Compared,
     peers::Peer,
@@ -32,6 +34,9 @@ pub(crate) struct Report {
     pub(crate) curves: Vec<Curve>,
     /// Measurements of other systems.
     pub(crate) peers: Vec<Peer>,
+    /// Measurements with delayed, thin or cut links.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) links: Option<LinksRun>,
     /// Measurements that there was no time for.
     pub(crate) left_out: Vec<String>,
     /// Length of the run.
@@ -64,7 +69,13 @@ impl Report {
             table_of_curve(&mut out, curve);
         }
         table_of_peers(&mut out, &self.peers, &self.runs);
-        self.caveats(&mut out);
+        match &self.links {
+            Some(links) => table_of_links(&mut out, links),
+            None => self.caveats(&mut out),
+        }
+        if !self.left_out.is_empty() {
+            let _ = writeln!(out, "no time was left for: {}", self.left_out.join("; "));
+        }
         out
     }
 
@@ -84,9 +95,6 @@ impl Report {
                 out,
                 "no permission for real-time priority (SCHED_FIFO): the probe could not detect stolen time"
             );
-        }
-        if !self.left_out.is_empty() {
-            let _ = writeln!(out, "no time was left for: {}", self.left_out.join("; "));
         }
     }
 
@@ -211,6 +219,61 @@ fn table_of_run(out: &mut String, run: &Run) {
         numbers(idle_mib),
         numbers(loaded_mib)
     );
+    table_of_checked(out, checked);
+}
+
+fn table_of_links(out: &mut String, run: &LinksRun) {
+    let _ = writeln!(out, "\n{}, {} validators, linked by a relay", run.program, run.validators);
+    for case in &run.cases {
+        let _ = writeln!(out, "\n{}", case.name);
+        let leader = |leader: Option<u16>| leader.map_or("none".to_owned(), |it| it.to_string());
+        for row in &case.rows {
+            let (with, without) = (&row.with, &row.without);
+            let _ = writeln!(
+                out,
+                "  {} {} a request, leader {}: throughput {} ({:.0} ÷ {:.0} /s), longest pause {} ({:.0} ÷ {:.0} ms), {} failed{}",
+                row.workload,
+                row.per_request,
+                leader(row.leader),
+                optional(row.rate_ratio),
+                with.rate,
+                without.rate,
+                optional(row.pause_ratio),
+                with.longest_pause_ms,
+                without.longest_pause_ms,
+                with.failed,
+                mark(&[&with.disturbed[..], &without.disturbed[..]].concat()),
+            );
+        }
+        for client in &case.lone_clients {
+            let _ = writeln!(
+                out,
+                "  lone client at {}, leader {}: p50 ÷ three steps {} ({:.1} ÷ {:.1} ms), {} committed, {} failed",
+                client.site,
+                leader(case.leader),
+                optional(client.ratio),
+                client.p50_ms,
+                client.three_steps_ms,
+                client.committed,
+                client.failed,
+            );
+        }
+        let trips = case.round_trips.iter().map(|trip| {
+            format!("{}-{} {:.1} ({:.1})", trip.from, trip.to, trip.measured_ms, trip.asked_ms)
+        });
+        let trips = trips.collect::<Vec<_>>().join(", ");
+        let _ = writeln!(out, "  round trips in ms, measured (asked): {trips}");
+    }
+    let _ = writeln!(out, "\nratios are with ÷ without the case; * marks a disturbed window");
+    table_of_checked(out, &run.checked);
+}
+
+/// A ratio, or a dash if there is none.
+fn optional(ratio: Option<f64>) -> String {
+    ratio.map_or("–".to_owned(), |ratio| format!("{ratio:.2}"))
+}
+
+fn table_of_checked(out: &mut String, checked: &Checked) {
     let _ = writeln!(
         out,
         "  checked: {} read back from other validators, {} refused ones absent; all killed, back in {:.1} s; exports identical ({:.0} MB)",

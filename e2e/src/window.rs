@@ -16,7 +16,7 @@ use crate::{
     probe::{Probe, Stolen},
     progress::say,
     usage::{Shares, Usage},
-    workload::{self, Script, Size, Workload},
+    workload::{self, Request, Script, Size, Workload},
     yardstick,
 };
 
@@ -146,8 +146,7 @@ async fn once(federation: &Federation, task: Task, sample: &mut Sample) -> anyho
     let Script { prepare, measured, committed, refused } =
         workload::script(task.workload, task.size);
     let addresses = federation.addresses();
-    sample.answered +=
-        prepared(load::run(&addresses, PREPARING, Arc::new(prepare), Schedule::Closed).await?)?;
+    sample.answered += prepared(&addresses, prepare).await?;
 
     let schedule = match task.offered {
         Offered::Most => Schedule::Closed,
@@ -210,7 +209,12 @@ pub(crate) async fn settled(addresses: &[String], validators: &[Pid]) -> anyhow:
     Ok(Usage::now(validators).since(&start).validators_s)
 }
 
-fn prepared(made: Measured) -> anyhow::Result<usize> {
+/// Commits the requests that prepare a window, and returns the number of their transactions.
+pub(crate) async fn prepared(
+    addresses: &[String],
+    requests: Vec<Request>,
+) -> anyhow::Result<usize> {
+    let made = load::run(addresses, PREPARING, Arc::new(requests), Schedule::Closed).await?;
     match made.first_wrong {
         Some(wrong) => bail!("the outputs to spend could not be created: {wrong}"),
         None => Ok(made.committed),
@@ -257,7 +261,11 @@ fn window(
 }
 
 /// Why a window is not reliable; empty if it is.
-fn disturbed(stolen: &Stolen, shares: &Shares, yardstick: (f64, f64)) -> Vec<&'static str> {
+pub(crate) fn disturbed(
+    stolen: &Stolen,
+    shares: &Shares,
+    yardstick: (f64, f64),
+) -> Vec<&'static str> {
     let (before, after) = yardstick;
     let drift = (before - after).abs() / before.max(after);
     let reasons = [
