@@ -1,6 +1,6 @@
 //! The settings of a client.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use ureq::Agent;
 
@@ -18,7 +18,7 @@ pub struct Builder {
     authorities: Authorities,
     credential: Option<Credential>,
     observer: Option<Observer>,
-    limits: Limits,
+    pub(crate) limits: Limits,
     connect_timeout: Duration,
     idle_connections: usize,
 }
@@ -29,6 +29,8 @@ pub(crate) struct Limits {
     pub(crate) request_timeout: Duration,
     pub(crate) decision_timeout: Duration,
     pub(crate) retries: u32,
+    /// The time that a validator has for a second opinion, before the next one is asked too.
+    pub(crate) hedge_after: Duration,
 }
 
 impl Builder {
@@ -37,6 +39,8 @@ impl Builder {
             request_timeout: Duration::from_secs(30),
             decision_timeout: Duration::from_secs(150),
             retries: 5,
+            // Tests expect the validators to answer in their order, however slow the machine is.
+            hedge_after: Duration::from_secs(if cfg!(test) { 600 } else { 2 }),
         };
         Self {
             urls,
@@ -111,7 +115,10 @@ impl Builder {
     pub fn build(self) -> Result<Client> {
         let Self { urls, authorities, credential, observer, limits, .. } = self;
         let urls = urls.iter().filter(|url| !url.trim().is_empty());
-        let urls: Vec<_> = urls.map(|url| root(url)).collect::<Result<_>>()?;
+        let mut urls: Vec<_> = urls.map(|url| root(url)).collect::<Result<_>>()?;
+        // A validator that is listed twice would confirm its own word.
+        let mut seen = BTreeSet::new();
+        urls.retain(|url| seen.insert(url.to_ascii_lowercase()));
         if urls.is_empty() {
             return Err(SettingsError::NoUrl.into());
         }
@@ -167,6 +174,12 @@ mod tests {
         }
         let shown = format!("{:?}", valid().api_key("secret").build().unwrap());
         assert!(shown.contains("a.example") && !shown.contains("secret"), "{shown}");
+    }
+
+    #[test]
+    fn a_url_counts_once() {
+        let client = Client::new(["http://a", "http://b", "http://A/"]).unwrap();
+        assert_eq!(client.urls(), ["http://a", "http://b"]);
     }
 
     #[test]

@@ -36,6 +36,8 @@ pub(crate) struct Shared {
 pub(crate) struct State {
     /// The index of the URL at which requests begin.
     current: AtomicUsize,
+    /// The index of the URL that was last too slow with a second opinion.
+    pub(crate) slow: Mutex<Option<usize>>,
     pub(crate) seen_height: AtomicU64,
     /// The indexes of the URLs that are known to be the root of an API.
     pub(crate) roots: Mutex<Vec<usize>>,

@@ -11,6 +11,7 @@ mod notice;
 mod pages;
 mod reads;
 mod receipts;
+mod second_opinions;
 mod sending;
 mod stream;
 mod transfer;

@@ -10,6 +10,7 @@ use crate::{
     Client, Error, ErrorCode, Fault, Height, Notice, PaymentError, Result, TransactionId,
     http::{BodyKind, Request, Response},
     reads::transferred_asset,
+    second_opinions::SecondOpinions,
 };
 
 /// The state of a transaction that a call waits for.
@@ -119,11 +120,9 @@ impl Client {
         if matches!(first.status, 200..300 | 401 | 403) || is_pending() {
             return Ok(first);
         }
-        // A validator that lags accepts what the ledger refuses.
-        let request = posting(transaction, Wait::Committed);
-        let (mut rejections, mut is_taken) = (vec![first.clone()], false);
-        for at in self.others(first.at) {
-            let Some(next) = self.ask(at, &request, &mut is_taken) else { continue };
+        let mut opinions = SecondOpinions::of(self, transaction, first.at);
+        let mut rejections = vec![first.clone()];
+        while let Some(next) = opinions.next() {
             if next.is_success() {
                 self.fail_over(first.at);
                 return Ok(next);
@@ -136,11 +135,12 @@ impl Client {
                 |it: &&Response| it.status == said.status && it.error_answer().code == said.code;
             if let Some(agreed) = rejections.iter().find(agrees) {
                 let (confirmation, follows_lost_attempt) =
-                    (Some(Box::new(said)), *is_lost || is_taken);
+                    (Some(Box::new(said)), *is_lost || opinions.may_be_taken());
                 return Ok(Response { confirmation, follows_lost_attempt, ..agreed.clone() });
             }
             rejections.push(next);
         }
+        let is_taken = opinions.may_be_taken();
         *is_lost |= is_taken;
         if is_taken { Err(first.error()) } else { Ok(first) }
     }
@@ -169,14 +169,16 @@ impl Sent {
     }
 }
 
-fn posting(transaction: &[u8], wait: Wait) -> Request<'_> {
+pub(crate) fn posting(transaction: &[u8], wait: Wait) -> Request<'_> {
     Request { path: wait.path(), body: Some((BodyKind::Json, transaction)) }
 }
 
 /// The error for an answer with a status of 4xx.
 pub(crate) fn rejection(answer: &Response, transaction: &[u8]) -> Error {
     // These are about the request at one validator, and say nothing about an earlier attempt.
-    match answer.follows_lost_attempt && matches!(answer.status, 401 | 403 | 408 | 429) {
+    let is_local = matches!(answer.status, 401 | 403 | 408 | 429)
+        || answer.error_answer().code == Some(ErrorCode::InputPending);
+    match answer.follows_lost_attempt && is_local {
         true => answer.error().leaves_unknown(claimed_id(transaction).unwrap_or_default()),
         false => answer.error(),
     }
@@ -227,8 +229,11 @@ mod tests {
     fn a_request_that_may_have_arrived_is_never_called_transient() {
         let answering = |status| Stub::start(vec![(status, r#"{"status":1}"#)]);
         let removed = (503, r#"{"status":503,"code":"NOT_A_VALIDATOR"}"#);
+        let rival = (409, r#"{"status":409,"code":"INPUT_PENDING"}"#);
         #[rustfmt::skip]
         let table = [
+            (vec![Stub::start(vec![rival])],       "rejected"),
+            (vec![Stub::silent(), Stub::start(vec![rival])], "unknown"),
             (vec![answering(429)],                 "transient"),
             (vec![answering(403)],                 "rejected"),
             (vec![Stub::silent(), answering(429)], "unknown"),
