@@ -88,7 +88,7 @@ fn check_block(input: &[u8]) {
         let is_same = |it: &Block| {
             (&it.header, &it.body, &it.outcomes) == (&block.header, &block.body, &block.outcomes)
         };
-        assert!(DECIDED.iter().any(is_same), "nobody has decided {block:?}");
+        assert!(DECIDED.iter().any(is_same), "verified, but never decided: {block:?}");
     }
 }
 

@@ -128,7 +128,7 @@ fn check_payload(payload: &[u8]) {
         && message::verify(GENESIS.set(), &message, 0).is_ok()
     {
         assert!(of_few.is_some() || matches!(message, Message::Status(_)), "an unknown signer");
-        assert!(was_signed(&message), "nobody has signed {message:?}");
+        assert!(was_signed(&message), "verified, but never signed: {message:?}");
     }
 }
 

@@ -57,7 +57,7 @@ static OWN_TRUST: LazyLock<Trust> =
 fn check(input: &[u8]) {
     for (trust, facts) in &*PROVEN {
         if let Some(fact) = fact(trust, input) {
-            assert!(facts.contains(&fact), "nobody has decided {fact:?}");
+            assert!(facts.contains(&fact), "verified, but never decided: {fact:?}");
         }
     }
     bounded(input, || without_data(input)).ok();

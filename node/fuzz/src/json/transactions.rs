@@ -118,7 +118,7 @@ fn check_signatures(parsed: Parsed) {
     let is_known = |signer: &PublicKey| KEYS.iter().any(|key| key.public() == *signer);
     for admitted in transaction::admit(vec![parsed]).into_iter().flatten() {
         if (0..admitted.inputs().len()).any(|input| admitted.signers(input).any(is_known)) {
-            assert!(SIGNED.contains(&signed_text(admitted.bytes())), "nobody has signed this");
+            assert!(SIGNED.contains(&signed_text(admitted.bytes())), "never signed");
         }
     }
 }

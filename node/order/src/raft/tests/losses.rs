@@ -267,14 +267,22 @@ async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders()
 
 /// With the real clock: a paused one would wait for the work in the background.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopped_member_changes_no_file() {
-    for _ in 0..5 {
-        // The first append starts to fill a spare segment in the background.
-        let mut cluster = Cluster::new(1).await;
-        append_surely(&cluster.view(0), &batch(1, 1, 1)).await;
-        cluster.kill(0).await;
-        let files = fs::read_dir(cluster.directories[0].0.join("raft")).unwrap();
-        let files: Vec<_> = files.map(|file| file.unwrap().path()).collect();
-        assert!(!files.iter().any(|file| file.extension() == Some("making".as_ref())), "{files:?}");
-    }
+async fn a_stop_waits_for_work_in_the_background_and_lets_none_begin() {
+    let mut cluster = Cluster::new(1).await;
+    let log = cluster.nodes[0].as_ref().unwrap().member.as_ref().unwrap().log.clone();
+    let (progress, steps) = std::sync::mpsc::channel();
+    let working = log.clone();
+    let worker = std::thread::spawn(move || {
+        working.unless_closed(|| {
+            progress.send("begun").unwrap();
+            // As slow as filling a spare segment.
+            std::thread::sleep(Duration::from_millis(200));
+            progress.send("ended").map_err(std::io::Error::other)
+        })
+    });
+    assert_eq!(steps.recv(), Ok("begun"));
+    cluster.kill(0).await;
+    assert_eq!(steps.try_recv(), Ok("ended"));
+    assert!(log.unless_closed(|| Ok(())).is_err());
+    worker.join().unwrap().unwrap();
 }
