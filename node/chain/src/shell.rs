@@ -217,6 +217,10 @@ pub struct ChainStatus {
     /// Whether it takes part in decisions. False after it missed some consecutive blocks although
     /// it was up to date.
     pub takes_part: bool,
+    /// The validators that lose their turns as proposer, because they keep failing.
+    pub passed_over: Vec<Peer>,
+    /// The batches that the log has ordered and that are in no block yet. Only with the direct path.
+    pub ordered_batches: usize,
 }
 
 /// Why a chain has ended without an error.
@@ -588,6 +592,8 @@ impl<H: Host> Chain<H> {
             not_signing_because: self.signing.held_because(),
             signs_from: self.signing.waits_for(tip.height.next()),
             takes_part: self.missed.takes_part(),
+            passed_over: Vec::new(),
+            ordered_batches: 0,
             tip,
         }
     }

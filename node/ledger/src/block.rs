@@ -3,7 +3,7 @@
 mod leaf;
 mod lineage;
 
-use std::{cmp::Ordering, sync::Arc};
+use std::{ops::RangeInclusive, sync::Arc};
 
 use sha2::{Digest, Sha256};
 
@@ -16,7 +16,7 @@ use crate::{
         TRANSACTION_BYTES_MAX, VALIDATORS_MAX,
     },
     merkle,
-    recovery::{self, is_recovery},
+    recovery::is_recovery,
     refusal::RecordedRefusal,
     state::StateHash,
     vote::Certificate,
@@ -52,7 +52,8 @@ pub struct Header {
     /// The block contains the batches of the ordered log after this position, which is the parent's
     /// `order_to` …
     pub order_from: Position,
-    /// … up to and including this position.
+    /// … up to and including this position. From protocol 3 on the two only count the batches that a log
+    /// has ordered, as the proposers state it: a block may add none.
     pub order_to: Position,
     /// The number of transactions, refused ones included.
     pub transactions: u32,
@@ -76,8 +77,8 @@ pub struct FederationLink {
     pub next: Hash,
     /// The height of the last block that changed the record; 0 if it is still that of the genesis.
     pub changed: Height,
-    /// [`recovery::MARK`] in a recovery. Other values are reserved for later versions: they are
-    /// hashed, and have no meaning in this one.
+    /// [`MARK`](crate::recovery::MARK) in a recovery. From protocol 3 on, other blocks record here which proposers have
+    /// failed. Only the voters read that; it has no meaning for the ledger.
     pub extension: [u8; 16],
     /// `None` before protocol 3.
     pub lineage: Option<Lineage>,
@@ -160,6 +161,18 @@ impl Header {
     /// in the genesis.
     pub(crate) fn signers_max(&self, founders: usize) -> usize {
         if self.federation.is_some() { VALIDATORS_MAX } else { founders }
+    }
+    /// The number of positions by which the block may advance the log.
+    fn advances(&self) -> RangeInclusive<u64> {
+        match &self.federation {
+            _ if is_recovery(self) => 0..=0,
+            Some(FederationLink { lineage: Some(_), .. }) => 0..=BLOCK_TRANSACTIONS_MAX as u64,
+            _ => 1..=u64::MAX,
+        }
+    }
+    fn has_valid_advance(&self) -> bool {
+        let advance = self.order_to.0.checked_sub(self.order_from.0);
+        advance.is_some_and(|advance| self.advances().contains(&advance))
     }
     /// The id of the block: SHA-256 of the binary form.
     pub fn id(&self) -> BlockId {
@@ -445,9 +458,6 @@ pub fn seal_with(
     proposer: u16,
     time_ms: u64,
 ) -> Header {
-    let is_recovery = federation.as_ref().is_some_and(|link| link.extension == recovery::MARK);
-    let takes = order_to > tip.order || is_recovery;
-    assert!(takes, "a block takes at least one position of the log");
     assert!(candidates.len() <= BLOCK_TRANSACTIONS_MAX, "a block is cut within the limits");
     assert!(body_bytes(candidates) <= BLOCK_BYTES_MAX, "a block is cut within the limits");
     let mut header = Header {
@@ -464,6 +474,7 @@ pub fn seal_with(
         state_root: tip.state_root,
         federation,
     };
+    assert!(header.has_valid_advance(), "a block takes at least one position of the log");
     let Summary { transactions, committed, outcomes_root } =
         summary(&header, candidates, execution);
     (header.transactions, header.committed) = (transactions, committed);
@@ -522,7 +533,7 @@ pub enum HeaderFault {
 }
 
 /// Whether `header` follows from `tip`, apart from its transactions: chain, height, parent,
-/// log position, state root, time, counts within limits. A [`recovery`] takes nothing of the log,
+/// log position, state root, time, counts within limits. A [recovery](crate::recovery) takes nothing of the log,
 /// and is one millisecond after its parent: members sign it without a chain to compare it with.
 ///
 /// Its time must be later than the parent's, and at most [`CLOCK_DRIFT_MS_MAX`] ahead of `now_ms`,
@@ -532,13 +543,12 @@ pub enum HeaderFault {
 pub fn follows(tip: &Tip, header: &Header, now_ms: u64) -> Result<(), HeaderFault> {
     let expected = tip.height.0.checked_add(1).map(Height);
     let earliest = tip.time_ms.saturating_add(1);
-    let advance = if is_recovery(header) { Ordering::Equal } else { Ordering::Greater };
     let conditions = [
         ("chain", header.chain == tip.chain),
         ("height", Some(header.height) == expected),
         ("parent", header.parent == tip.block),
         ("order_from", header.order_from == tip.order),
-        ("order_to", header.order_to.cmp(&header.order_from) == advance),
+        ("order_to", header.has_valid_advance()),
         ("time_ms", !is_recovery(header) || header.time_ms == earliest),
         ("state_root", header.state_root == tip.state_root),
         ("transactions", header.transactions as usize <= BLOCK_TRANSACTIONS_MAX),

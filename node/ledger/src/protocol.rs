@@ -13,7 +13,8 @@ impl Protocol {
     pub const V1: Self = Self(1);
     /// Validators and keys change, and a chain can be recovered.
     pub const V2: Self = Self(2);
-    /// Governance names its chain and has a rate, headers commit to all recoveries, and payments have keys.
+    /// Governance names its chain and has a rate, headers commit to all recoveries, payments have keys, and
+    /// the ordered log is not needed for progress.
     pub const V3: Self = Self(3);
     /// The protocol of new chains, and the last one that this program supports.
     pub const NEWEST: Self = Self::V3;
@@ -84,6 +85,16 @@ impl Protocol {
 
     /// `metadata.$cairn` can have an idempotency key, of which one transaction is committed.
     pub fn has_idempotency_keys(self) -> bool {
+        self >= Self::V3
+    }
+
+    /// Validators send their batches to each other, and no block depends on the ordered log.
+    pub fn has_direct_path(self) -> bool {
+        self >= Self::V3
+    }
+
+    /// Headers record which proposers have failed, and those that keep failing are passed over.
+    pub fn passes_over_proposers(self) -> bool {
         self >= Self::V3
     }
 

@@ -90,6 +90,9 @@ pub enum Channel {
     Blocks = 3,
     /// Registrations and signatures for the recovery of a chain, on request.
     Recovery = 4,
+    /// Batches of transactions on the direct path. Only for chains that have it: earlier programs close a
+    /// connection on which it is used.
+    Batches = 5,
 }
 
 /// Receives the frames of a channel. The task that reads a connection calls it and waits.
@@ -174,7 +177,7 @@ const EVENTS: usize = 1024;
 /// The receivers of each channel's frames, and of reports that another process runs as this validator.
 #[derive(Default)]
 struct Services {
-    channels: [OnceLock<Arc<dyn Service>>; 4],
+    channels: [OnceLock<Arc<dyn Service>>; 5],
     notices: Notices,
 }
 
@@ -185,6 +188,7 @@ impl Services {
             Channel::Order => &self.channels[1],
             Channel::Blocks => &self.channels[2],
             Channel::Recovery => &self.channels[3],
+            Channel::Batches => &self.channels[4],
         }
     }
 

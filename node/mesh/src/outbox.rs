@@ -97,7 +97,9 @@ impl Outbox {
             }
             match frame.channel {
                 Channel::Chain | Channel::Order => queues.urgent.push(frame)?,
-                Channel::Blocks | Channel::Recovery => queues.bulk.push(frame)?,
+                Channel::Blocks | Channel::Recovery | Channel::Batches => {
+                    queues.bulk.push(frame)?
+                }
             }
         }
         self.changed.notify_one();

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 
 use cairn_mesh::Peer;
 
+pub mod absent;
 pub mod continued;
 pub mod forward;
 pub mod memory;
@@ -157,6 +158,16 @@ pub trait Order: Send + Sync + 'static {
     /// Whether the batches that [`Order::read`] returns are already synced to this validator's
     /// disk, so that it may vote for them without writing them again.
     fn is_durable_here(&self) -> bool;
+
+    /// Whether there is no log at all, so that nothing waits for it.
+    fn is_absent(&self) -> bool {
+        false
+    }
+
+    /// The validators that may not lead for a while, because they did not serve.
+    fn deposed(&self) -> Vec<Peer> {
+        Vec::new()
+    }
 
     /// The leader, given the reachable validators. It uses local information only.
     fn lead(&self, reachable: &[Peer]) -> Lead;

@@ -36,6 +36,8 @@ pub enum OrderKind {
     Memory,
     /// In a TiKV cluster, for ledgers that are too large for one machine.
     Tikv,
+    /// No log: the proposer of each block orders the batches. For members that are far apart.
+    Direct,
 }
 
 impl fmt::Display for OrderKind {
@@ -43,6 +45,7 @@ impl fmt::Display for OrderKind {
         f.write_str(match self {
             Self::Raft => "raft",
             Self::Memory => "memory",
+            Self::Direct => "direct",
             Self::Tikv => "tikv",
         })
     }

@@ -122,6 +122,10 @@ cairn_metrics::metrics! {
     order_term: Gauge = gauge("cairn_order_term", "terms");
     /// Log entries after the last stored block.
     order_backlog: Gauge = gauge("cairn_order_backlog", "entries");
+    /// Batches in stored blocks, by whether the log had ordered them here by then.
+    batches: Counters = counters(
+        "cairn_batches_total", "batches", &[("path", Values::Of(&["log", "direct"]))]
+    );
     /// Appends to the log by this validator.
     appends: Counters = counters(
         "cairn_appends_total", "batches",

@@ -179,6 +179,8 @@ mod tests {
         for (round, signing, says) in table {
             let tip = Tip::genesis(ChainId([7; 32]));
             let status = ChainStatus {
+                passed_over: Vec::new(),
+                ordered_batches: 0,
                 tip,
                 round,
                 best_peer: Height(9),

@@ -6,6 +6,7 @@ use cairn_ledger::ids::{ChainId, Height, Position};
 use cairn_mesh::{Channel, Mesh, Peer};
 use cairn_order::{
     Order,
+    absent::Absent,
     continued::Continued,
     forward::Transport,
     memory::Memory,
@@ -61,6 +62,14 @@ impl LogOpener<'_> {
         let set = &self.history.epoch().set;
         let validators = set.validators().len();
         match self.node.config.order {
+            OrderKind::Direct if !self.history.rules().has_direct_path() => Err(Failure::new(
+                ExitCode::Config,
+                format!(
+                    "order \"direct\" needs protocol 3, and this chain has {}: keep the log until the chain is upgraded",
+                    self.history.protocol()
+                ),
+            )),
+            OrderKind::Direct => Ok((Arc::new(Absent::default()), watch::channel(None).1)),
             OrderKind::Tikv => {
                 let tikv = self.node.tikv.as_ref().expect("the configuration was checked");
                 let order = tikv.order(set, self.me, tip, self.mesh);
