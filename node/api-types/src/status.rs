@@ -90,8 +90,8 @@ pub struct NodeStatus {
     #[serde(default)]
     pub lag_known: bool,
     /// Whether the federation can decide blocks, as seen from this validator: the reachable
-    /// validators that vote have more than two thirds of the voting power, and the leader of the
-    /// log is reachable.
+    /// validators that vote have more than two thirds of the voting power. Before protocol 3, the
+    /// leader of the log must be reachable too.
     pub quorum: bool,
     /// Why there is no quorum, in one sentence; `None` if there is one.
     pub no_quorum_because: Option<String>,
@@ -122,6 +122,9 @@ pub struct NodeStatus {
     pub recoveries: Vec<u64>,
     /// Whether this validator leads the log: as Raft's leader, or as the writer in TiKV.
     pub leads: bool,
+    /// Why the log has no leader that this validator can reach; `None` if it has one, or with
+    /// `order = "direct"`. From protocol 3 on, blocks are decided without it.
+    pub no_leader_because: Option<String>,
     /// Role, leader and term of the log, in one line.
     pub order: String,
     /// Offset of this machine's clock from the median of its peers' clocks, in milliseconds;
@@ -199,7 +202,7 @@ pub struct Status {
     /// Why it does not vote.
     pub not_voting_because: Option<String>,
     /// Whether the federation can decide blocks, as seen from here: the reachable validators that
-    /// vote have enough voting power, and the leader of the log is reachable.
+    /// vote have enough voting power. Before protocol 3, the leader of the log must be reachable too.
     pub quorum: bool,
     /// Why there is no quorum.
     pub no_quorum_because: Option<String>,
@@ -213,6 +216,9 @@ pub struct Status {
     pub voting_validators: Vec<String>,
     /// Whether this validator leads the log.
     pub leads: bool,
+    /// Why the log has no leader that this validator can reach; null if it has one, or if the
+    /// validator uses no log. From protocol 3 on, blocks are decided without it.
+    pub no_leader_because: Option<String>,
     /// Round of the height that is being decided.
     pub round: u32,
     /// Role, leader and term of the ordered log, in one line.

@@ -105,6 +105,9 @@ fn cells(status: &Json) -> Vec<String> {
     if let Some(why) = status["reads_only_because"].as_str() {
         cells.push(format!("(takes no transactions: {why})"));
     }
+    if let Some(why) = status["no_leader_because"].as_str().filter(|_| status["quorum"] == true) {
+        cells.push(format!("(decides without the log: {why})"));
+    }
     if let Some(why) = status["no_election_because"].as_str() {
         cells.push(format!("(a change waits: {why})"));
     }
@@ -166,6 +169,16 @@ mod tests {
             cells(&released.into())[3..10],
             ["0", "0", "yes", "yes", "-", "-", "yes", "1"][..7]
         );
+    }
+
+    #[test]
+    fn a_missing_leader_is_a_note_while_blocks_are_decided() {
+        let notes = |quorum: bool| {
+            let status = json!({ "quorum": quorum, "no_leader_because": "the log has no leader" });
+            cells(&status.into()).split_off(HEAD.len())
+        };
+        assert_eq!(notes(true), ["(decides without the log: the log has no leader)"]);
+        assert_eq!(notes(false), [""; 0]);
     }
 
     #[test]

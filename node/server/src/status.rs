@@ -1,9 +1,10 @@
 //! The status of a validator, for its ports and its metrics.
 //!
-//! [`reporter`] gathers it while an epoch runs. [`quorum`] and [`voting`] judge the facts,
+//! [`reporter`] gathers it while an epoch runs. [`quorum`], [`voting`] and [`log`] judge the facts,
 //! [`known_height`] remembers the chain's height across a restart, and [`volume`] measures the disk.
 
 mod known_height;
+mod log;
 mod quorum;
 mod reporter;
 pub(crate) mod volume;

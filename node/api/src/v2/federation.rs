@@ -162,6 +162,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         quorum_margin,
         voting_validators,
         leads,
+        no_leader_because: current.no_leader_because,
         round,
         order,
         clock_offset_ms,

@@ -4,7 +4,6 @@
 use cairn_ledger::{genesis::Validator, validator_set::ValidatorSet, vote::is_quorum};
 
 use cairn_mesh::Peer;
-use cairn_order::Lead;
 
 fn power_of(set: &ValidatorSet, some: &[Peer]) -> u64 {
     let some = (0..).zip(set.validators()).filter(|(peer, _)| some.contains(peer));
@@ -25,7 +24,8 @@ pub(super) struct QuorumView<'s> {
     pub(super) reachable: &'s [Peer],
     /// Those of them that vote.
     pub(super) voting: &'s [Peer],
-    pub(super) lead: &'s Lead,
+    /// Why the log has no leader, if the chain's protocol needs the log for progress.
+    pub(super) no_leader_because: Option<&'s str>,
     /// Why it cannot read and write blocks.
     pub(super) unavailable_because: Option<&'s str>,
 }
@@ -88,21 +88,12 @@ impl QuorumView<'_> {
                 "{power} of {total} voting power votes, more than two thirds are needed{missing}{silent}"
             ));
         }
-        match self.lead {
-            Lead::Here => None,
-            Lead::There(leader) if self.reachable.contains(leader) => None,
-            Lead::There(leader) => {
-                let leader = self.set.validators().get(usize::from(*leader));
-                let name = leader.map_or("?", |leader| &leader.name);
-                Some(format!("{name} leads the log and cannot be reached"))
-            }
-            Lead::Unknown(why) => Some(why.clone()),
-        }
+        self.no_leader_because.map(str::to_owned)
     }
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::sync::Arc;
 
     use cairn_ledger::{
@@ -112,7 +103,7 @@ mod tests {
 
     use super::*;
 
-    fn set(powers: &[u64]) -> Arc<ValidatorSet> {
+    pub(in crate::status) fn set(powers: &[u64]) -> Arc<ValidatorSet> {
         let validators = (0..).zip(powers).map(|(n, power)| Validator {
             name: char::from(b'a' + n).to_string(),
             consensus_key: SigningKey::from_seed([n + 1; 32]).public(),
@@ -123,43 +114,41 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_is_power_that_votes_and_a_log_that_somebody_leads() {
+    fn a_quorum_is_power_that_votes_and_a_leader_if_one_is_needed() {
         let (four, heavy, one) = (&[1, 1, 1, 1][..], &[1, 5, 1, 1][..], &[1][..]);
-        let (there, all) = (Lead::There, vec![0, 1, 2, 3]);
-        let nobody = || Lead::Unknown("the log has no leader".to_owned());
+        let all = vec![0, 1, 2, 3];
+        let nobody = Some("the log has no leader");
         #[rustfmt::skip]
         let table = [
-            // powers, reachable, of those not voting; lead, what is missing, how many may be lost
-            (four,  all.clone(),   vec![],     Lead::Here, "",               1,  "all, and it leads"),
-            (four,  vec![0, 1, 2], vec![],     there(2),   "",               0,  "three of four"),
-            (four,  vec![0, 1, 3], vec![],     Lead::Here, "",               0,  "any three of four"),
-            (four,  vec![0, 1],    vec![],     there(1),   "2 of 4",         -1, "half is not enough"),
-            (four,  vec![0, 3],    vec![],     Lead::Here, "missing: b, c",  -1, "who is missing is named"),
-            (four,  all.clone(),   vec![0],    there(1),   "",               0,  "the others can without it"),
-            (four,  vec![0, 1, 2], vec![0],    there(1),   "not voting: a",  -1, "its own vote does not come"),
-            (four,  all.clone(),   vec![3],    there(1),   "",               0,  "one that only follows may be lost, and nobody else"),
-            (four,  all.clone(),   vec![2, 3], there(1),   "not voting: c, d", -1, "two that only follow"),
-            (four,  vec![0, 1, 2], vec![2],    there(1),   "missing: d; not voting: c", -1, "one of each"),
-            (four,  vec![0, 1, 2], vec![],     there(3),   "d leads",        0,  "the leader is out of reach"),
-            (four,  all.clone(),   vec![3],    there(3),   "",               0,  "who only follows may lead the log"),
-            (four,  vec![0, 1, 2], vec![],     nobody(),   "no leader",      0,  "votes alone order nothing"),
-            (heavy, vec![0, 1],    vec![],     there(1),   "",               0,  "power, not heads"),
-            (heavy, all.clone(),   vec![],     there(1),   "",               0,  "the strongest is lost first"),
-            (heavy, vec![0, 2, 3], vec![],     there(2),   "3 of 8",         -1, "heads, not power"),
-            (one,   vec![0],       vec![],     Lead::Here, "",               0,  "alone"),
-            (one,   vec![0],       vec![0],    Lead::Here, "0 of 1",         -1, "alone, without a key"),
-            (&[1; 7], (0..7).collect(), vec![], there(1),  "",               2,  "two of seven"),
+            // powers, reachable, of those not voting; why no leader, what is missing, how many may be lost
+            (four,  all.clone(),   vec![],     None,   "",               1,  "all"),
+            (four,  vec![0, 1, 2], vec![],     None,   "",               0,  "three of four"),
+            (four,  vec![0, 1, 3], vec![],     None,   "",               0,  "any three of four"),
+            (four,  vec![0, 1],    vec![],     None,   "2 of 4",         -1, "half is not enough"),
+            (four,  vec![0, 3],    vec![],     None,   "missing: b, c",  -1, "who is missing is named"),
+            (four,  all.clone(),   vec![0],    None,   "",               0,  "the others can without it"),
+            (four,  vec![0, 1, 2], vec![0],    None,   "not voting: a",  -1, "its own vote does not come"),
+            (four,  all.clone(),   vec![3],    None,   "",               0,  "one that only follows may be lost, and nobody else"),
+            (four,  all.clone(),   vec![2, 3], None,   "not voting: c, d", -1, "two that only follow"),
+            (four,  vec![0, 1, 2], vec![2],    None,   "missing: d; not voting: c", -1, "one of each"),
+            (four,  vec![0, 1, 2], vec![],     nobody, "no leader",      0,  "votes alone order nothing"),
+            (heavy, vec![0, 1],    vec![],     None,   "",               0,  "power, not heads"),
+            (heavy, all.clone(),   vec![],     None,   "",               0,  "the strongest is lost first"),
+            (heavy, vec![0, 2, 3], vec![],     None,   "3 of 8",         -1, "heads, not power"),
+            (one,   vec![0],       vec![],     None,   "",               0,  "alone"),
+            (one,   vec![0],       vec![0],    None,   "0 of 1",         -1, "alone, without a key"),
+            (&[1; 7], (0..7).collect(), vec![], None,   "",               2,  "two of seven"),
         ];
-        for (powers, reachable, silent, lead, what, margin, why) in table {
+        for (powers, reachable, silent, no_leader_because, what, margin, why) in table {
             let set = &set(powers);
             let voting: Vec<_> =
                 reachable.iter().copied().filter(|peer| !silent.contains(peer)).collect();
-            let (reachable, voting, lead) = (&reachable[..], &voting[..], &lead);
+            let (reachable, voting) = (&reachable[..], &voting[..]);
             let view = |unavailable_because| QuorumView {
                 set,
                 reachable,
                 voting,
-                lead,
+                no_leader_because,
                 unavailable_because,
             };
             assert_eq!(view(None).margin(), margin, "{why}");

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use super::{
     known_height::KnownHeight,
+    log,
     quorum::{self, QuorumView},
     volume,
     voting::VotingFacts,
@@ -239,11 +240,13 @@ impl StatusReporter {
         };
         let voting: Vec<Peer> = reachable.iter().copied().filter(votes).collect();
         let set = Arc::clone(&self.set);
+        let no_leader_because =
+            log::no_leader_because(&set, &reachable, &lead).filter(|_| !self.order.is_absent());
         let view = QuorumView {
             set: &set,
             reachable: &reachable,
             voting: &voting,
-            lead: &lead,
+            no_leader_because: no_leader_because.as_deref().filter(|_| self.needs_log()),
             unavailable_because: unavailable_because.as_deref(),
         };
         self.measure(chain, &view);
@@ -270,12 +273,7 @@ impl StatusReporter {
             quorum: no_quorum_because.is_none(),
             quorum_margin: view.margin(),
             voting_validators: view.voting_names(),
-            voting_power: self
-                .set
-                .validators()
-                .iter()
-                .map(|it| (it.name.clone(), it.power))
-                .collect(),
+            voting_power: self.voting_power(),
             protocol: self.history.protocol(),
             joining: self.joining(),
             elections: self.elections(),
@@ -283,6 +281,7 @@ impl StatusReporter {
             no_quorum_because,
             recoveries: self.history.recoveries().iter().map(|height| height.0).collect(),
             leads: lead == Lead::Here,
+            no_leader_because,
             order: self.order.describe(),
             clock_offset_ms: self.reports.clock_offset().map(|offset| offset.ms),
             certificate_expiry: self.metrics.tls_certificate_expiry.get(),
@@ -301,6 +300,15 @@ impl StatusReporter {
         let others = self.metrics.log_recoveries.get() + self.metrics.search_repairs.get();
         let (damaged, repaired) = (damaged + others, repaired + others);
         DamageCounts { damaged, repaired, ..self.store.damage_counts() }
+    }
+
+    /// Whether the chain decides only what the log has ordered.
+    fn needs_log(&self) -> bool {
+        !self.history.rules().has_direct_path()
+    }
+
+    fn voting_power(&self) -> BTreeMap<String, u64> {
+        self.set.validators().iter().map(|it| (it.name.clone(), it.power)).collect()
     }
 
     fn joining(&self) -> BTreeMap<String, PublicKey> {
@@ -335,13 +343,23 @@ impl StatusReporter {
         self.undecided.take_if(|(_, since)| !waits || *since != height);
         let since = waits.then(|| self.undecided.get_or_insert((Stopwatch::start(), height)).0);
         let is_stalled = since.is_some_and(|since| since.elapsed() >= DECIDED_WITHIN);
-        let why = missing.or_else(|| {
+        let stalled_log = since.filter(|_| self.waits_for_log(chain));
+        let stalled_log = stalled_log.and_then(|since| log::stalled_because(since.elapsed()));
+        let why = missing.or(stalled_log).or_else(|| {
             is_stalled.then(|| {
                 let (next, seconds) = (height.next(), DECIDED_WITHIN.as_secs());
                 format!("block {next} was not decided within {seconds} s, although enough validators say that they vote")
             })
         })?;
         Some(self.recovery.notice(height).map_or(why.clone(), |notice| format!("{why}; {notice}")))
+    }
+
+    /// Whether the next block needs an entry that the log lacks, and this validator may append one.
+    fn waits_for_log(&self, chain: &ChainStatus) -> bool {
+        self.needs_log()
+            && chain.round.is_none()
+            && *self.order.end().borrow() <= chain.tip.order
+            && self.mempool.admission_mode() != AdmissionMode::Held
     }
 
     fn not_voting_because(
@@ -353,7 +371,7 @@ impl StatusReporter {
         let end = *self.order.end().borrow();
         // Without a leader the log grows nowhere. One that has no copy of it sees no leader either.
         let grows = !matches!(lead, Lead::Unknown(_)) || end.0 == 0;
-        if end < chain.tip.order && grows {
+        if self.needs_log() && end < chain.tip.order && grows {
             self.log_behind.get_or_insert_with(|| (Stopwatch::start(), chain.tip.height));
         } else {
             self.log_behind = None;
@@ -420,8 +438,10 @@ impl StatusReporter {
         metrics.voting_power.set(value_of(self.set.total_power()));
         metrics.validators.set(value_of(self.set.validators().len()));
         metrics.recoveries.set(value_of(self.history.recoveries().len()));
-        let end = self.order.end().borrow().0;
-        metrics.order_backlog.set(value_of(end.saturating_sub(chain.tip.order.0)));
+        metrics.order_backlog.set(match self.needs_log() {
+            true => value_of(self.order.end().borrow().0.saturating_sub(chain.tip.order.0)),
+            false => value_of(chain.ordered_batches),
+        });
         if let Some(offset) = self.reports.clock_offset() {
             #[expect(clippy::cast_precision_loss, reason = "2^53 ms are 285,000 years")]
             metrics.clock_offset.set(offset.ms as f64 / 1000.0);
