@@ -40,6 +40,7 @@ Examples:
   cairn dev
   cairn dev --validators 7 --data ./seven --base-port 20000
   cairn dev stop                                             ends it, from another terminal
+  cairn dev --order direct                                   no log: proposers order the batches
   cairn dev --order tikv --store tikv                        log and state in TiKV
   CAIRN_TRACES_ENDPOINT=http://127.0.0.1:4318 cairn dev      sends traces to OpenTelemetry
   kill -9 $(cat DIR/validator-2/pid)                         kills one; the others continue

@@ -74,6 +74,10 @@ impl Order for Continued {
         self.log.is_durable_here()
     }
 
+    fn deposed(&self) -> Vec<Peer> {
+        self.log.deposed()
+    }
+
     fn lead(&self, reachable: &[Peer]) -> Lead {
         self.log.lead(reachable)
     }

@@ -4,7 +4,12 @@
 //! on the hash of each block.
 //!
 //! [`raft`] replicates the log among the validators and suits most federations; `tikv` keeps it in
-//! a TiKV cluster; [`memory`] is for tests, simulation and chains of one validator.
+//! a TiKV cluster; [`memory`] is for tests, simulation and chains of one validator; [`absent`]
+//! stands for no log.
+//!
+//! Up to protocol 2, blocks are slices of the log. From protocol 3 on the log is *independent*: no
+//! block names its positions, and entries may be lost. Its reader begins at the end that the log had
+//! when it was opened, and releases what it has read.
 
 use std::sync::Arc;
 
@@ -115,8 +120,8 @@ pub enum AppendError {
 /// Why a part of the log cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// It was released, because blocks contain it. The log begins after this position.
-    #[error("the log begins after position {0}; earlier entries are in blocks")]
+    /// It was released or skipped. The log begins after this position.
+    #[error("the log begins after position {0}")]
     Released(Position),
     /// This validator has no log, or cannot read it at the moment.
     #[error("the log cannot be read: {0}")]
@@ -152,7 +157,7 @@ pub trait Order: Send + Sync + 'static {
     fn end(&self) -> watch::Receiver<Position>;
 
     /// Allows the log to delete all entries up to a position, because the blocks on this
-    /// validator's disk contain them.
+    /// validator's disk contain them, or because they were read from an independent log.
     async fn release(&self, up_to: Position);
 
     /// Whether the batches that [`Order::read`] returns are already synced to this validator's

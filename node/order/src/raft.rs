@@ -8,6 +8,7 @@
 //!   Entries that are in blocks are released. A follower that needs a released entry gets a pointer
 //!   to that position, and fetches blocks.
 //! * [`succession`] replaces a leader that is gone. openraft's own election timers are off.
+//! * [`divergence`] discards an independent log that the other members have replaced by a new one.
 //! * openraft does not combine concurrent writes: each append is an entry with a sync of its own,
 //!   so callers should gather transactions first. Followers learn of a commit at once: with the
 //!   next entries, or in a message of its own if there are none.
@@ -35,6 +36,7 @@ use tokio::{sync::watch, task::AbortHandle};
 
 use self::{
     directory::Opened,
+    divergence::Divergence,
     log::{Log, Sizes},
     machine::Machine,
     network::{Acknowledged, Network},
@@ -52,6 +54,7 @@ use super::{
 
 mod after_blocks;
 mod directory;
+mod divergence;
 mod high_water;
 mod log;
 mod machine;
@@ -98,8 +101,8 @@ pub struct RaftConfig {
     pub member: bool,
     /// Whether this node was a member before, so that its log should be there.
     pub expected: bool,
-    /// The last position that is in this node's blocks.
-    pub blocks: Position,
+    /// The last position that is in this node's blocks. `None` if the log is independent of blocks.
+    pub blocks: Option<Position>,
     /// The connections to the other members.
     pub transport: Arc<dyn Transport>,
     /// Counts the starts at which this node's log had lost entries.
@@ -142,15 +145,25 @@ struct Member {
     leader_contact: LeaderContact,
     participation: Participation,
     acknowledged: Arc<Acknowledged>,
+    /// Set if the log is independent of blocks.
+    divergence: Option<Divergence>,
+    /// The reader of an independent log begins after this position.
+    skipped: u64,
 }
 
 impl Member {
+    fn is_independent(&self) -> bool {
+        self.divergence.is_some()
+    }
+
     /// Whether the log ends before the blocks do, so that new entries would get positions that
     /// blocks already contain.
     fn is_behind_blocks(&self) -> bool {
         let in_blocks = self.machine.in_blocks();
         let last = self.log.last();
-        in_blocks > last.map_or(0, |last| last.index) && in_blocks < NUMBER_MAX
+        !self.is_independent()
+            && in_blocks > last.map_or(0, |last| last.index)
+            && in_blocks < NUMBER_MAX
     }
 
     /// Appends a batch on this node, if it leads.
@@ -284,6 +297,15 @@ impl Raft {
         std::future::pending().await
     }
 
+    /// Waits until an independent log must be discarded, because the leader has another one.
+    /// [`Order::stop`] then removes its files.
+    pub async fn diverged(&self) {
+        match self.member.as_ref().and_then(|member| member.divergence.as_ref()) {
+            Some(divergence) => divergence.due().await,
+            None => std::future::pending().await,
+        }
+    }
+
     /// Waits until the log fails, and returns the error. With [`io::ErrorKind::InvalidData`], the
     /// log is damaged and can be opened again. A failed write is never retried: the process must
     /// end. Never returns after [`Order::stop`], or on a node that is not a member.
@@ -338,7 +360,10 @@ async fn join(
     let opening = Arc::clone(config);
     let opened = log::blocking(move || directory::open(&opening, tuning.sizes)).await?;
     let Opened { log, machine, has_record, had, loss } = opened;
-    machine.release(config.blocks.0);
+    machine.release(config.blocks.unwrap_or_default().0);
+    let is_independent = config.blocks.is_none();
+    let is_empty = log.last().is_none_or(|last| last.index == 0);
+    let committed = log.slots().committed().min(log.last());
     if let Some(why) = &loss {
         restart::report_loss(&config.recoveries, why);
     }
@@ -358,6 +383,8 @@ async fn join(
         leader_contact: LeaderContact::new(),
         participation: Participation::new(Recovery::begin(validators, has_record, had)),
         acknowledged,
+        divergence: is_independent.then(|| Divergence::new(is_empty)),
+        skipped: committed.filter(|_| is_independent).map_or(0, |id| id.index),
     });
     let others = Others { chain, transport: Arc::clone(&config.transport), me, validators };
     let inquiry = Inquiry {
@@ -365,6 +392,7 @@ async fn join(
         others: others.clone(),
         recoveries: config.recoveries.clone(),
         is_counted: loss.is_some(),
+        is_new: is_independent && is_empty && loss.is_none(),
     };
     let candidate = Candidate { member: Arc::clone(&member), others };
     let tasks = vec![
@@ -388,6 +416,9 @@ impl Order for Raft {
         let Some(member) = &self.member else {
             return Err(ReadError::Unavailable("this node is not a raft member".to_owned()));
         };
+        if after.0 < member.skipped {
+            return Err(ReadError::Released(Position(member.skipped)));
+        }
         let before = member.machine.applied().saturating_add(1);
         let mut from = after.0.saturating_add(1);
         loop {
@@ -498,6 +529,10 @@ impl Order for Raft {
                 tracing::warn!(target: "cairn_node::order::raft", %error, "raft did not stop in order");
             }
             member.log.close().await;
+            if member.divergence.as_ref().is_some_and(Divergence::was_found) {
+                let directory = self.directory.clone();
+                log::blocking(move || directory::discard(&directory)).await;
+            }
         }
     }
 }

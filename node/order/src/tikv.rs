@@ -15,6 +15,9 @@
 //! * [`retention`]: each validator records up to which position its blocks contain the log. Slots that
 //!   are no longer needed are deleted.
 //!
+//! An independent log waits for no block and for no other validator. Its reader begins at the end,
+//! damaged slots are skipped, and the writer deletes what it has read itself.
+//!
 //! TiKV is trusted to keep what it acknowledged; its administrator is not trusted. Changed slots
 //! are detected and reported by key, and blocks are decided by votes in any case.
 //!
@@ -47,9 +50,10 @@ use tokio::{
     time::Instant,
 };
 
+pub use self::prefix::Prefix;
 use self::{
     append_queue::AppendQueue,
-    keys::Keys,
+    keys::{ChainKeys, Keys},
     slot::{NUMBER_MAX, SLOT_BYTES_MAX, Slot, SlotError},
     view::LogView,
 };
@@ -63,6 +67,7 @@ mod append_queue;
 mod follow;
 mod keys;
 mod lease;
+mod prefix;
 mod read;
 mod retention;
 mod slot;
@@ -91,6 +96,20 @@ pub struct TikvConfig {
     pub validators: u16,
     /// The last position that this validator's blocks contain.
     pub after: Position,
+    /// The connections to the other validators.
+    pub transport: Arc<dyn Transport>,
+}
+
+/// The settings of a log that is independent of blocks.
+pub struct IndependentConfig {
+    /// The prefix of the chain. The log claims it when TiKV answers.
+    pub prefix: Arc<Prefix>,
+    /// The chain. Slots and requests of other chains are rejected.
+    pub chain: ChainId,
+    /// The index of this validator in the current validator set.
+    pub me: Peer,
+    /// The number of validators.
+    pub validators: u16,
     /// The connections to the other validators.
     pub transport: Arc<dyn Transport>,
 }
@@ -180,6 +199,8 @@ struct Inner {
     keys: Box<dyn Keys>,
     tuning: Tuning,
     forwarder: Forwarder,
+    /// Whether no block names the positions of the log.
+    is_independent: bool,
     view: LogView,
     append_queue: AppendQueue,
     known: Mutex<WriterInfo>,
@@ -273,24 +294,35 @@ impl Tikv {
     /// Begins to follow the log, and to write it if no other validator does. The service handles
     /// [`cairn_mesh::Channel::Order`]; register it before the mesh starts. TiKV may be unreachable.
     pub fn open(config: TikvConfig) -> (Arc<Self>, Arc<dyn Service>) {
-        let keys = Box::new(config.space.below("log"));
-        let TikvConfig { space: _, chain, me, validators, after, transport } = config;
+        let TikvConfig { space, chain, me, validators, after, transport } = config;
+        let keys = Box::new(ChainKeys::Claimed(space));
         let forwarder = Forwarder { chain, me, validators, transport };
-        let (tikv, receiver) = Self::open_tuned(keys, forwarder, after, TUNING);
+        let (tikv, receiver) = Self::open_tuned(keys, forwarder, Some(after), TUNING);
         (tikv, receiver)
     }
 
+    /// Like [`Tikv::open`], for a log that is independent of blocks.
+    pub fn open_independent(config: IndependentConfig) -> (Arc<Self>, Arc<dyn Service>) {
+        let IndependentConfig { prefix, chain, me, validators, transport } = config;
+        let keys = Box::new(ChainKeys::Unclaimed(prefix));
+        let forwarder = Forwarder { chain, me, validators, transport };
+        let (tikv, receiver) = Self::open_tuned(keys, forwarder, None, TUNING);
+        (tikv, receiver)
+    }
+
+    /// `blocks` is the last position in this validator's blocks; `None` for an independent log.
     fn open_tuned(
         keys: Box<dyn Keys>,
         forwarder: Forwarder,
-        after: Position,
+        blocks: Option<Position>,
         tuning: Tuning,
     ) -> (Arc<Self>, Arc<Receiver>) {
         let inner = Arc::new(Inner {
             keys,
             tuning,
             forwarder,
-            view: LogView::after(after.0),
+            is_independent: blocks.is_none(),
+            view: LogView::after(blocks.unwrap_or_default().0),
             append_queue: AppendQueue::default(),
             known: Mutex::default(),
             hint: Mutex::default(),

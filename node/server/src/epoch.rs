@@ -52,7 +52,7 @@ use self::{
     signing::{Signing, open_signing},
 };
 pub(crate) use self::{
-    log::{LogEnd, raft_of},
+    log::{LogEnd, check_order, raft_of},
     mesh::Peers,
 };
 use crate::{

@@ -155,6 +155,10 @@ pub(super) fn check(validators: u16, plan: &DevOptions<'_>) -> Result<(), Failur
             ),
         ));
     }
+    if let (OrderKind::Direct, Some(protocol @ (1 | 2))) = (plan.order, plan.protocol) {
+        let why = format!("--order direct needs protocol 3, and --protocol is {protocol}");
+        return Err(Failure::new(ExitCode::Usage, why));
+    }
     let last = u32::from(plan.base_port) + u32::from(PORT_STEP) * (u32::from(validators) - 1) + 3;
     if last > u32::from(u16::MAX) {
         return Err(Failure::new(
@@ -532,5 +536,8 @@ mod tests {
             let plan = DevOptions { base_port, order, ..PLAN };
             assert_eq!(check(validators, &plan).is_ok(), fine, "{why}");
         }
+        let direct = |protocol| DevOptions { order: OrderKind::Direct, protocol, ..PLAN };
+        let is_fine = [None, Some(2), Some(3)].map(|it| check(4, &direct(it)).is_ok());
+        assert_eq!(is_fine, [true, false, true], "earlier protocols need a log");
     }
 }

@@ -61,7 +61,7 @@ pub(super) fn open(config: &RaftConfig, sizes: Sizes) -> Result<Opened, OrderOpe
     let last = log.last().max(machine.pointed());
     let had = recorded.and_then(|newest| newest.entry).max(log.slots().committed());
     let had = had.filter(|had| Some(*had) > last);
-    let reaches_blocks = last.map_or(0, |last| last.index) >= config.blocks.0;
+    let reaches_blocks = last.map_or(0, |last| last.index) >= config.blocks.unwrap_or_default().0;
     let is_whole = why.is_none() && !is_missing && had.is_none() && reaches_blocks;
     let loss = why
         .or_else(|| {
@@ -69,7 +69,7 @@ pub(super) fn open(config: &RaftConfig, sizes: Sizes) -> Result<Opened, OrderOpe
         })
         .or_else(|| had.map(|had| gone_back(had, last)));
     prepare(config, &log, recorded, had).map_err(failed)?;
-    let has_record = recorded.is_some() || !was_member || is_whole;
+    let has_record = recorded.is_some() || !was_member || is_whole || config.blocks.is_none();
     Ok(Opened { log, machine, has_record, had, loss })
 }
 
@@ -84,6 +84,13 @@ pub(super) fn repair(directory: &Path, chain: ChainId) -> Result<Option<String>,
     let aside =
         set_aside(directory).map_err(|error| OrderOpenError::Io(in_file(directory)(error)))?;
     Ok(Some(format!("{why}; the old directory is now {}", aside.display())))
+}
+
+/// Removes a closed log and its record, so that the next one begins empty.
+pub(super) fn discard(directory: &Path) {
+    // Ignore errors: a log that remains is found to diverge again.
+    let _ = fs::remove_file(high_water::path(directory));
+    let _ = fs::remove_dir_all(directory);
 }
 
 /// Compares the files of an open log with what was written. Returns what is damaged or missing.

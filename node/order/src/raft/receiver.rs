@@ -8,7 +8,7 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election. A leader can drop batches, or give members different entries. |
+//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election. A leader can drop batches, or give members different entries. By contradicting an independent log it has that log discarded and opened again, once in ten minutes. |
 //! | `Vote` | A higher term deposes the leader. One request raises the term by at most [`TERM_JUMP_MAX`]. |
 //! | `WouldVote`, `Recover` | None: they change nothing. |
 //! | `Forward` | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
@@ -28,7 +28,7 @@ use cairn_mesh::{Peer, Service};
 use openraft::raft::{VoteRequest, VoteResponse};
 
 use super::{
-    Member, after_blocks,
+    Member, after_blocks, divergence,
     network::{Request, encode_append_answer, encode_vote_answer},
     node_of,
     recovery::Answer,
@@ -139,6 +139,8 @@ impl Service for Receiver {
             Request::Append(request) => {
                 vouch(from, &request.vote, current)?;
                 may_follow(member, from)?;
+                let ids = request.entries.iter().map(|entry| entry.log_id);
+                divergence::check(member, &request.vote, ids.chain(request.prev_log_id))?;
                 if request.vote.leader_id.term >= current {
                     member.leader_contact.record(from);
                 }
@@ -151,6 +153,7 @@ impl Service for Receiver {
             Request::Snapshot(vote, snapshot) => {
                 vouch(from, &vote, current)?;
                 may_follow(member, from)?;
+                divergence::check(member, &vote, snapshot.meta.last_log_id.into_iter())?;
                 let vote = after_blocks::install(member, vote, *snapshot).await?;
                 let mut writer = Writer::default();
                 write_vote(&mut writer, &vote);

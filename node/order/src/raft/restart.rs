@@ -114,6 +114,8 @@ pub(super) struct Inquiry {
     pub(super) recoveries: Counter,
     /// Whether the current loss has been counted.
     pub(super) is_counted: bool,
+    /// Whether an independent log began empty. It has lost nothing, whatever the others remember.
+    pub(super) is_new: bool,
 }
 
 impl Inquiry {
@@ -125,7 +127,7 @@ impl Inquiry {
             let compared = self.with(|recovery| recovery.answered_by()).unwrap_or_default();
             self.look(has_waited);
             self.adopt_newest_vote(has_waited, compared).await;
-            if self.is_over() {
+            if self.is_over(has_waited) {
                 return;
             }
             sleep(if has_waited { LONG_PAUSE } else { PAUSE }).await;
@@ -147,7 +149,9 @@ impl Inquiry {
                     }
                 }
                 Ok((peer, Err(AskError::Declined { .. }))) => {
-                    self.with(|recovery| recovery.answered(peer, None));
+                    // Beside an independent log, a validator that declines uses another order.
+                    let answer = self.member.is_independent().then(Answer::default);
+                    self.with(|recovery| recovery.answered(peer, answer));
                 }
                 Ok((_, Err(AskError::Disconnected(_) | AskError::Silent(_)))) | Err(_) => {}
             }
@@ -173,6 +177,9 @@ impl Inquiry {
                 (recovery.had(), recovery.give_up_lost(), recovery.had())
             })
             .unwrap_or_default();
+        if self.is_new {
+            return;
+        }
         if let Some(had) = had.filter(|had| Some(*had) > last && !self.is_counted) {
             self.is_counted = true;
             report_loss(&self.recoveries, &gone_back(had, last));
@@ -211,10 +218,13 @@ impl Inquiry {
         state.compared.extend(compared);
     }
 
-    fn is_over(&self) -> bool {
+    fn is_over(&self, has_waited: bool) -> bool {
         let last = self.member.log.last();
+        // No block needs the entries of an independent log, so they are not worth a longer wait.
+        let gives_up = has_waited && self.member.is_independent();
         let mut state = self.member.participation.0.lock();
-        let is_over = state.may_vote && state.recovery.as_ref().is_none_or(|it| it.is_over(last));
+        let is_over =
+            state.may_vote && state.recovery.as_ref().is_none_or(|it| gives_up || it.is_over(last));
         if is_over {
             state.recovery = None;
         }

@@ -192,7 +192,9 @@ impl Candidate {
                     agree += u16::from(*answer == *YES);
                     free |= Some(peer) == leader;
                 }
-                Some(Ok((peer, Err(AskError::Disconnected(_))))) => free |= Some(peer) == leader,
+                Some(Ok((peer, Err(AskError::Disconnected(_) | AskError::Declined { .. })))) => {
+                    free |= Some(peer) == leader;
+                }
                 Some(_) => {}
                 None => return false,
             }

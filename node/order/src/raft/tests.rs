@@ -22,6 +22,7 @@ use super::{
 use crate::{contract::TIMEOUT, forward::PAUSE};
 use cairn_mesh::AskError;
 
+mod independent;
 mod losses;
 
 const CHAIN: ChainId = ChainId([7; 32]);
@@ -58,6 +59,8 @@ struct Router {
     cut: Mutex<BTreeSet<Peer>>,
     /// Connected, but silent.
     hung: Mutex<BTreeSet<Peer>>,
+    /// Connected, with another order.
+    declining: Mutex<BTreeSet<Peer>>,
 }
 
 struct Line {
@@ -72,6 +75,9 @@ impl Transport for Line {
         if is_hung(&to) || is_hung(&self.me) {
             tokio::time::sleep(within).await;
             return Err(AskError::Silent(to));
+        }
+        if self.router.declining.lock().contains(&to) {
+            return Err(AskError::Declined { peer: to, reason: "no service".to_owned() });
         }
         let cut = |router: &Router| {
             let cut = router.cut.lock();
@@ -97,18 +103,21 @@ struct Cluster {
     /// For each node, how often its log had lost entries.
     recoveries: Vec<Counter>,
     /// For each node, the last position in its blocks.
-    blocks: Position,
+    blocks: Option<Position>,
     nodes: Vec<Option<Arc<Raft>>>,
 }
 
 impl Cluster {
     async fn new(count: u16) -> Self {
+        Self::with(count, Some(Position(0))).await
+    }
+
+    async fn with(count: u16, blocks: Option<Position>) -> Self {
         let directories = (0..count).map(|_| Directory::new()).collect();
         let recoveries =
             (0..count).map(|_| Counter::new("recoveries", "of logs").unwrap()).collect();
         let nodes = (0..count).map(|_| None).collect();
-        let mut cluster =
-            Self { router: Arc::default(), directories, recoveries, blocks: Position(0), nodes };
+        let mut cluster = Self { router: Arc::default(), directories, recoveries, blocks, nodes };
         for peer in 0..count {
             cluster.start(peer, false).await;
         }

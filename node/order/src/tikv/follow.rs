@@ -87,6 +87,11 @@ impl Follower<'_> {
     /// Makes the reads that are due. Returns the lease if it was acquired.
     async fn round(&mut self) -> Result<Option<AcquiredLease>, CallError> {
         let view = &self.inner.view;
+        // Nothing of the log is known yet, or its next slot cannot be read.
+        if self.inner.is_independent && (!self.placed && view.next() == 1 || view.alarm().is_some())
+        {
+            self.skip_to_end().await?;
+        }
         if !self.placed || view.released() >= view.next() {
             self.placed = self.locate(view.released()).await?;
             if !self.placed {
@@ -114,6 +119,19 @@ impl Follower<'_> {
             return self.acquire_lease().await;
         }
         Ok(None)
+    }
+
+    /// Releases an independent log up to its end in TiKV, unless the last slot is damaged.
+    async fn skip_to_end(&self) -> Result<(), CallError> {
+        let Inner { keys, view, .. } = self.inner;
+        let last = keys.last(slot::key(view.next()), slot::key(NUMBER_MAX)).await?;
+        let decode = |(key, value): (Vec<u8>, _)| {
+            Slot::decode(self.inner.chain(), slot::position(&key)?, value).ok()
+        };
+        if let Some(slot) = last.and_then(decode) {
+            view.release(slot.last());
+        }
+        Ok(())
     }
 
     /// Reads the lease and the next slot in one call.

@@ -1,9 +1,11 @@
 //! The calls to TiKV that the log needs, as a trait, so that tests can replace TiKV by a faulty
 //! store.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
-use cairn_tikv::{CallError, Inserted, Pair, Space, Write};
+use cairn_tikv::{CallError, ClaimError, Inserted, Pair, Space, Write};
+
+use super::Prefix;
 
 /// The keys of the log. The guarantees are those of [`cairn_tikv::Client`].
 #[async_trait::async_trait]
@@ -36,22 +38,44 @@ pub(super) trait Keys: Send + Sync + 'static {
     async fn write(&self, writes: Vec<Write>) -> Result<(), CallError>;
 }
 
+/// The keys of a chain in a TiKV cluster. The log uses a part of them.
+pub(super) enum ChainKeys {
+    Claimed(Space),
+    Unclaimed(Arc<Prefix>),
+}
+
+impl ChainKeys {
+    async fn space(&self) -> Result<Space, CallError> {
+        let chain = match self {
+            Self::Claimed(space) => space,
+            Self::Unclaimed(prefix) => prefix.space().await.map_err(|error| match error {
+                ClaimError::Call(error) => error,
+                refused => CallError::Refused(refused.to_string()),
+            })?,
+        };
+        Ok(chain.below("log"))
+    }
+}
+
 #[async_trait::async_trait]
-impl Keys for Space {
+impl Keys for ChainKeys {
     async fn get(&self, keys: Vec<Vec<u8>>) -> Result<HashMap<Vec<u8>, Vec<u8>>, CallError> {
-        let keys = keys.iter().map(|key| self.key(key)).collect();
-        let found = self.client().get_many(keys).await?;
-        Ok(found.into_iter().filter_map(|pair| below(self, pair)).collect())
+        let space = self.space().await?;
+        let keys = keys.iter().map(|key| space.key(key)).collect();
+        let found = space.client().get_many(keys).await?;
+        Ok(found.into_iter().filter_map(|pair| below(&space, pair)).collect())
     }
 
     async fn scan(&self, from: Vec<u8>, to: Vec<u8>, most: u32) -> Result<Vec<Pair>, CallError> {
-        let pairs = self.client().scan(self.key(&from)..self.key(&to), most, false).await?;
-        Ok(pairs.into_iter().filter_map(|pair| below(self, pair)).collect())
+        let space = self.space().await?;
+        let pairs = space.client().scan(space.key(&from)..space.key(&to), most, false).await?;
+        Ok(pairs.into_iter().filter_map(|pair| below(&space, pair)).collect())
     }
 
     async fn last(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Option<Pair>, CallError> {
-        let pairs = self.client().scan(self.key(&from)..self.key(&to), 1, true).await?;
-        Ok(pairs.into_iter().find_map(|pair| below(self, pair)))
+        let space = self.space().await?;
+        let pairs = space.client().scan(space.key(&from)..space.key(&to), 1, true).await?;
+        Ok(pairs.into_iter().find_map(|pair| below(&space, pair)))
     }
 
     async fn names(
@@ -60,12 +84,14 @@ impl Keys for Space {
         to: Vec<u8>,
         most: u32,
     ) -> Result<Vec<Vec<u8>>, CallError> {
-        let keys = self.client().scan_keys(self.key(&from)..self.key(&to), most).await?;
-        Ok(keys.iter().filter_map(|key| self.rest(key).map(<[u8]>::to_vec)).collect())
+        let space = self.space().await?;
+        let keys = space.client().scan_keys(space.key(&from)..space.key(&to), most).await?;
+        Ok(keys.iter().filter_map(|key| space.rest(key).map(<[u8]>::to_vec)).collect())
     }
 
     async fn insert(&self, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, CallError> {
-        self.client().insert(self.key(&key), value).await
+        let space = self.space().await?;
+        space.client().insert(space.key(&key), value).await
     }
 
     async fn replace(
@@ -74,8 +100,10 @@ impl Keys for Space {
         expected: Option<Vec<u8>>,
         value: Vec<u8>,
     ) -> Result<Result<(), Option<Vec<u8>>>, CallError> {
-        let key = self.key(&key);
-        self.client()
+        let space = self.space().await?;
+        let key = space.key(&key);
+        space
+            .client()
             .update(vec![key.clone()], move |found| {
                 let found = found.first().cloned().flatten();
                 // An earlier attempt of the same call may have written it.
@@ -91,11 +119,12 @@ impl Keys for Space {
     }
 
     async fn write(&self, writes: Vec<Write>) -> Result<(), CallError> {
+        let space = self.space().await?;
         let ours = writes.into_iter().map(|write| match write {
-            Write::Put(key, value) => Write::Put(self.key(&key), value),
-            Write::Delete(key) => Write::Delete(self.key(&key)),
+            Write::Put(key, value) => Write::Put(space.key(&key), value),
+            Write::Delete(key) => Write::Delete(space.key(&key)),
         });
-        self.client().write(ours.collect()).await
+        space.client().write(ours.collect()).await
     }
 }
 

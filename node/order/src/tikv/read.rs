@@ -93,7 +93,10 @@ impl Inner {
             Ok(floor) if floor >= position => ReadError::Released(Position(floor)),
             Ok(_) => {
                 tracing::error!(target: "cairn_node::order::tikv::read", alarm = why, "the log in TiKV is not what was written");
-                unreadable(why)
+                match self.is_independent {
+                    true => ReadError::Released(*self.view.end().borrow()),
+                    false => unreadable(why),
+                }
             }
             Err(error) => unreadable(error),
         }

@@ -2,6 +2,9 @@
 //! log. The writer deletes what all validators have and, when much is retained, what more than two
 //! thirds have: the others fetch blocks from their peers. The floor is the position up to which
 //! slots were deleted.
+//!
+//! An independent log has no marks, because validators with another order would never move theirs. Its
+//! writer deletes what it has read itself.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -88,11 +91,11 @@ impl Retention {
     async fn round(&mut self, inner: &Inner) -> Result<(), CallError> {
         let released = inner.view.released();
         let news = released > self.marked;
-        if news {
+        if news && !inner.is_independent {
             let value = released.to_be_bytes().to_vec();
             inner.keys.write(vec![Write::Put(mark(inner.me()), value)]).await?;
-            self.marked = released;
         }
+        self.marked = released;
         let leading = inner.known.lock().leading;
         if !leading {
             *self = Self { marked: self.marked, ..Self::default() };
@@ -148,6 +151,9 @@ impl Retention {
 
 /// The position up to which slots are not needed any more.
 async fn releasable(inner: &Inner) -> Result<u64, CallError> {
+    if inner.is_independent {
+        return Ok(inner.view.released());
+    }
     let marks: Vec<Vec<u8>> = (0..inner.forwarder.validators).map(mark).collect();
     let found = inner.keys.get(marks.clone()).await?;
     let mut marks: Vec<u64> = marks.iter().map(|key| number(found.get(key))).collect();

@@ -19,6 +19,7 @@ use cairn_mesh::AskError;
 mod broadcast;
 mod cluster;
 mod fake_keys;
+mod independent;
 mod races;
 mod schedules;
 
@@ -101,9 +102,13 @@ impl Nodes {
     }
 
     fn start(&mut self, me: Peer, keys: Box<dyn Keys>, after: u64) -> Arc<dyn Order> {
+        self.open(me, keys, Some(Position(after)))
+    }
+
+    fn open(&mut self, me: Peer, keys: Box<dyn Keys>, blocks: Option<Position>) -> Arc<dyn Order> {
         let transport = Arc::new(RouterTransport { router: Arc::clone(&self.router), me });
         let forwarder = Forwarder { chain: CHAIN, me, validators: self.validators, transport };
-        let (tikv, receiver) = Tikv::open_tuned(keys, forwarder, Position(after), self.tuning);
+        let (tikv, receiver) = Tikv::open_tuned(keys, forwarder, blocks, self.tuning);
         self.router.services.lock().insert(me, receiver);
         self.nodes.insert(me, Arc::clone(&tikv));
         tikv

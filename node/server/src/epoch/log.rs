@@ -2,7 +2,11 @@
 
 use std::{io::ErrorKind, sync::Arc};
 
-use cairn_ledger::ids::{ChainId, Height, Position};
+use cairn_ledger::{
+    ids::{ChainId, Height, Position},
+    protocol::Protocol,
+    validator_set::ValidatorSet,
+};
 use cairn_mesh::{Channel, Mesh, Peer};
 use cairn_order::{
     Order,
@@ -17,7 +21,10 @@ use tokio::sync::watch;
 use sha2::{Digest, Sha256};
 
 use super::{Node, signing::Signing};
-use crate::config::OrderKind;
+use crate::{
+    LOG_TARGET,
+    config::{Config, OrderKind},
+};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::role::Role;
 use cairn_history::{Epoch, History};
@@ -53,63 +60,99 @@ pub(crate) fn raft_of(history: &History) -> (String, ChainId) {
     (name, ChainId(chain.into()))
 }
 
+/// Refuses `order = "direct"` for a validator of `set` whose protocol needs a log. A process without a
+/// consensus key of `set` only fetches blocks, and a later one may upgrade the chain.
+pub(crate) fn check_order(
+    config: &Config,
+    protocol: Protocol,
+    set: &ValidatorSet,
+) -> Result<(), Failure> {
+    if config.order != OrderKind::Direct || protocol.has_direct_path() {
+        return Ok(());
+    }
+    let key = cairn_keys::read(&config.data.join("consensus.key"));
+    if key.is_ok_and(|key| set.index_of(&key.public()).is_some()) {
+        let why = format!(
+            "order \"direct\" needs protocol 3, and this chain has protocol {protocol}: keep the log until the chain is upgraded"
+        );
+        return Err(Failure::new(ExitCode::Config, why));
+    }
+    Ok(())
+}
+
 impl LogOpener<'_> {
+    /// `tip` is the position of the log in the last block.
     pub(super) async fn order(
         &self,
         signing: &Signing,
         tip: Position,
     ) -> Result<OpenedOrder, Failure> {
+        let (config, protocol) = (&self.node.config, self.history.rules());
         let set = &self.history.epoch().set;
         let validators = set.validators().len();
-        match self.node.config.order {
-            OrderKind::Direct if !self.history.rules().has_direct_path() => Err(Failure::new(
-                ExitCode::Config,
-                format!(
-                    "order \"direct\" needs protocol 3, and this chain has {}: keep the log until the chain is upgraded",
-                    self.history.protocol()
-                ),
-            )),
-            OrderKind::Direct => Ok((Arc::new(Absent::default()), watch::channel(None).1)),
+        check_order(config, protocol, set)?;
+        let blocks = (!protocol.has_direct_path()).then_some(tip);
+        let order: Arc<dyn Order> = match config.order {
+            OrderKind::Raft => return self.raft_of_epoch(signing, blocks).await,
+            OrderKind::Direct => {
+                if blocks.is_some() {
+                    tracing::warn!(target: LOG_TARGET, protocol = self.history.protocol(), "order \"direct\" needs protocol 3: only fetches blocks until one upgrades the chain");
+                }
+                Arc::new(Absent::default())
+            }
             OrderKind::Tikv => {
                 let tikv = self.node.tikv.as_ref().expect("the configuration was checked");
-                let order = tikv.order(set, self.me, tip, self.mesh);
-                Ok((order, watch::channel(None).1))
+                tikv.order(set, self.me, blocks, self.mesh)?
             }
-            OrderKind::Memory if validators > 1 => Err(Failure::new(
-                ExitCode::Config,
-                format!(
+            OrderKind::Memory if validators > 1 => {
+                let why = format!(
                     "order \"memory\" is for a chain of one validator, and this one has {validators}: set order = \"raft\""
-                ),
-            )),
-            OrderKind::Memory => Ok((Arc::new(Memory::after(tip)), watch::channel(None).1)),
-            OrderKind::Raft => {
-                let Epoch { made, order_to: before, .. } = *self.history.epoch();
-                let (name, chain) = raft_of(self.history);
-                // A validator that lost its volume is no member of the log either, because it lost
-                // entries that it had acknowledged.
-                let (member, has_journal) = match signing.role {
-                    Role::Voter(..) => (true, true),
-                    Role::WithoutJournal(_) => (true, false),
-                    Role::WithoutKey(_) | Role::Removed | Role::Guest => (false, false),
-                };
-                if made == Height(0) {
-                    let expected = tip > Position(0)
-                        || signing.highest_stored_height > Height(0)
-                        || !has_journal;
-                    return self.raft(&name, chain, member, expected, tip).await;
-                }
-                // Each set of validators has a log of its own, which begins after the last block of
-                // the set before it.
-                let blocks = Position(tip.0.saturating_sub(before.0));
-                let expected = blocks > Position(0) || signing.highest_stored_height > made;
-                let opened = self.raft(&name, chain, member, expected, blocks).await?;
-                self.remove_logs_before(made);
-                Ok((Arc::new(Continued::after(before, opened.0)), opened.1))
+                );
+                return Err(Failure::new(ExitCode::Config, why));
             }
+            OrderKind::Memory => Arc::new(Memory::after(blocks.unwrap_or_default())),
+        };
+        if blocks.is_none() {
+            // A later Raft log begins empty.
+            self.remove_logs_before(Height(u64::MAX));
         }
+        Ok((order, watch::channel(None).1))
     }
 
-    /// Removes the logs of earlier sets of validators.
+    /// Opens the Raft log of this set of validators. Without `blocks`, it is independent of them.
+    async fn raft_of_epoch(
+        &self,
+        signing: &Signing,
+        blocks: Option<Position>,
+    ) -> Result<OpenedOrder, Failure> {
+        let Epoch { made, order_to: before, .. } = *self.history.epoch();
+        // A validator that lost its volume is no member of the log either, because it lost
+        // entries that it had acknowledged.
+        let (member, has_journal) = match signing.role {
+            Role::Voter(..) => (true, true),
+            Role::WithoutJournal(_) => (true, false),
+            Role::WithoutKey(_) | Role::Removed | Role::Guest => (false, false),
+        };
+        let opened = match blocks {
+            None => self.raft(member, false, None).await?,
+            Some(tip) if made == Height(0) => {
+                let expected =
+                    tip > Position(0) || signing.highest_stored_height > made || !has_journal;
+                self.raft(member, expected, blocks).await?
+            }
+            // The log begins after the last block of the set before it.
+            Some(tip) => {
+                let blocks = Position(tip.0.saturating_sub(before.0));
+                let expected = blocks > Position(0) || signing.highest_stored_height > made;
+                let (raft, ended) = self.raft(member, expected, Some(blocks)).await?;
+                (Arc::new(Continued::after(before, raft)) as Arc<dyn Order>, ended)
+            }
+        };
+        self.remove_logs_before(made);
+        Ok(opened)
+    }
+
+    /// Removes the Raft logs of the sets of validators before a height, and their records.
     fn remove_logs_before(&self, made: Height) {
         let Ok(entries) = std::fs::read_dir(&self.node.config.data) else { return };
         for entry in entries.flatten() {
@@ -122,7 +165,7 @@ impl LogOpener<'_> {
             };
             if of.is_some_and(|of: u64| of < made.0) {
                 let path = entry.path();
-                // What cannot be removed takes space only.
+                // Ignore errors: a leftover log only wastes space.
                 let _ = std::fs::remove_dir_all(&path).or_else(|_| std::fs::remove_file(&path));
             }
         }
@@ -130,12 +173,11 @@ impl LogOpener<'_> {
 
     async fn raft(
         &self,
-        directory: &str,
-        chain: ChainId,
         member: bool,
         expected: bool,
-        blocks: Position,
+        blocks: Option<Position>,
     ) -> Result<OpenedOrder, Failure> {
+        let (directory, chain) = raft_of(self.history);
         let config = RaftConfig {
             directory: self.node.config.data.join(directory),
             chain,
@@ -161,6 +203,7 @@ impl LogOpener<'_> {
         tokio::spawn(async move {
             let end = tokio::select! {
                 damage = watched.damaged(period) => LogEnd::Damaged(damage),
+                () = watched.diverged() => LogEnd::Damaged("the leader has another log".to_owned()),
                 error = watched.failed() => match error.kind() {
                     ErrorKind::InvalidData => LogEnd::Damaged(error.to_string()),
                     _ => LogEnd::Failed(Failure::new(ExitCode::StorageFailed.or_full(&error), error)),

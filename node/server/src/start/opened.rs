@@ -16,7 +16,7 @@ use crate::{
     CannotStart, Problem,
     config::{Config, OrderKind, StoreKind},
     epoch::{
-        Peers,
+        Peers, check_order,
         signing::{Signing, check_not_misplaced, open_signing, set_aside_replaced_key},
     },
     failures::create_dir_failure,
@@ -54,6 +54,9 @@ impl OpenedNode {
                 founding::check_named(config, &genesis, me)?;
             }
         }
+        if !config.data.join("store.json").exists() && !History::was_changed(&config.data) {
+            check_order(config, genesis.rules(), genesis.set())?;
+        }
         let http = http.map_or_else(|| HttpServices::open(config), Ok)?;
         std::fs::create_dir_all(&config.data)
             .map_err(|error| create_dir_failure(&config.data, error))?;
@@ -73,6 +76,12 @@ impl OpenedNode {
             founding::pin(config, &genesis)?;
         }
         let history = read_history(config, &genesis, &*store)?;
+        check_order(config, history.rules(), &history.epoch().set)?;
+        match &tikv {
+            Some(tikv) if history.rules().has_direct_path() => tikv.try_claim()?,
+            Some(tikv) => drop(tikv.claim()?),
+            None => {}
+        }
         let role = Peers::of(config, &genesis, &history, &member_key)?.role;
         Ok(Self { genesis, history, role, member_key, store, tikv, http })
     }

@@ -17,7 +17,7 @@ use cairn_mesh::{Channel, Mesh, Peer};
 use cairn_order::{
     Order,
     forward::Transport,
-    tikv::{Tikv as TikvOrder, TikvConfig as OrderConfig},
+    tikv::{IndependentConfig, Prefix, Tikv as TikvOrder, TikvConfig as OrderConfig},
 };
 use cairn_store::{Findings, Store, StoreError, tikv::TikvStore};
 use cairn_telemetry::metrics::Metrics;
@@ -27,6 +27,8 @@ const LOG_TARGET: &str = "cairn_node::node::tikv";
 /// How long a starting node waits for a cluster that does not answer, before it ends and leaves
 /// it to whoever starts it to try again. After a restart of PD, stores report only once a minute.
 const START_TIMEOUT: Duration = Duration::from_secs(200);
+/// How long a starting node waits for a cluster that it can do without.
+const BRIEF_TIMEOUT: Duration = Duration::from_secs(1);
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(500);
 /// How often old versions are looked after, by one validator for all.
@@ -37,11 +39,14 @@ const COLLECT_AFTER: Duration = Duration::from_secs(600);
 /// The keys of this federation's chain in a TiKV cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Tikv {
-    space: Space,
+    client: Client,
+    prefix: Arc<Prefix>,
+    /// The endpoints of PD, for log lines.
+    pd: String,
 }
 
 impl Tikv {
-    /// Connects, and takes the prefix for the chain.
+    /// Makes no call to TiKV.
     pub(crate) fn open(
         config: &TikvConfig,
         chain: ChainId,
@@ -59,19 +64,35 @@ impl Tikv {
         };
         let client = Client::open_observed(settings, Arc::new(observer))
             .map_err(|error| Failure::new(ExitCode::Config, format!("[tikv]: {error}")))?;
+        let prefix = Arc::new(Prefix::new(client.clone(), config.prefix.clone(), chain));
+        Ok(Self { client, prefix, pd: config.pd.join(",") })
+    }
+
+    /// Takes the prefix for the chain, if TiKV answers at once. Otherwise the log takes it later.
+    pub(crate) fn try_claim(&self) -> Result<(), Failure> {
+        let prefix = Arc::clone(&self.prefix);
+        let claim = async move {
+            tokio::time::timeout(BRIEF_TIMEOUT, prefix.space()).await.map(|it| it.map(drop))
+        };
+        match self.client.wait(|_| claim) {
+            Ok(Ok(()) | Err(ClaimError::Call(_))) | Err(_) => Ok(()),
+            Ok(Err(error)) => Err(claim_failure(&error)),
+        }
+    }
+
+    /// Waits for TiKV, and takes the prefix for the chain.
+    pub(crate) fn claim(&self) -> Result<Space, Failure> {
         let (started, mut said) = (Stopwatch::start(), false);
         loop {
-            let prefix = config.prefix.clone();
-            let claimed = client
-                .wait(move |client| async move { Space::claim(client, &prefix, chain.0).await });
-            match claimed {
-                Ok(space) => return Ok(Self { space }),
+            let prefix = Arc::clone(&self.prefix);
+            match self.client.wait(|_| async move { prefix.space().await.cloned() }) {
+                Ok(space) => return Ok(space),
                 Err(ClaimError::Call(CallError::Unreachable(why)))
                     if started.elapsed() < START_TIMEOUT =>
                 {
                     if !std::mem::replace(&mut said, true) {
                         tracing::warn!(
-                            target: LOG_TARGET, pd = config.pd.join(","), why, "waits for TiKV"
+                            target: LOG_TARGET, pd = self.pd, why, "waits for TiKV"
                         );
                     }
                     std::thread::sleep(PAUSE);
@@ -89,11 +110,11 @@ impl Tikv {
         validator: &str,
         findings: &Findings,
     ) -> Result<Arc<dyn Store>, CannotStart> {
+        let space = self.claim()?;
         let (started, mut said) = (Stopwatch::start(), false);
         loop {
-            let space = self.space.clone();
             match TikvStore::open_recording(
-                space,
+                space.clone(),
                 directory,
                 Arc::clone(genesis),
                 validator,
@@ -112,25 +133,31 @@ impl Tikv {
         }
     }
 
-    /// The log, served on the mesh. Up to `after` this validator's blocks have it already.
+    /// The log, served on the mesh. `blocks` is its last position in this validator's blocks, or
+    /// `None` if it is independent of them.
     pub(crate) fn order(
         &self,
         set: &ValidatorSet,
         me: Peer,
-        after: Position,
+        blocks: Option<Position>,
         mesh: &Arc<Mesh>,
-    ) -> Arc<dyn Order> {
-        let (order, service) = TikvOrder::open(OrderConfig {
-            space: self.space.clone(),
-            chain: set.chain(),
-            me,
-            validators: u16::try_from(set.validators().len())
-                .expect("a chain has at most 128 validators"),
-            after,
-            transport: Arc::clone(mesh) as Arc<dyn Transport>,
-        });
+    ) -> Result<Arc<dyn Order>, Failure> {
+        let (chain, transport) = (set.chain(), Arc::clone(mesh) as Arc<dyn Transport>);
+        let validators =
+            u16::try_from(set.validators().len()).expect("a chain has at most 128 validators");
+        let (order, service) = match blocks {
+            Some(after) => {
+                let space = self.claim()?;
+                TikvOrder::open(OrderConfig { space, chain, me, validators, after, transport })
+            }
+            None => {
+                let prefix = Arc::clone(&self.prefix);
+                let config = IndependentConfig { prefix, chain, me, validators, transport };
+                TikvOrder::open_independent(config)
+            }
+        };
         mesh.serve(Channel::Order, service);
-        order
+        Ok(order)
     }
 
     /// Has old versions collected now and then, for as long as the node runs.
@@ -138,8 +165,8 @@ impl Tikv {
         let mut has_failed = false;
         loop {
             tokio::time::sleep(COLLECT_EVERY / 10).await;
-            let client = self.space.client();
-            match client.housekeep(&self.space, COLLECT_EVERY, COLLECT_AFTER).await {
+            let Some(space) = self.prefix.claimed() else { continue };
+            match self.client.housekeep(space, COLLECT_EVERY, COLLECT_AFTER).await {
                 Ok(has_collected) => has_failed &= !has_collected,
                 Err(_) if has_failed => {}
                 Err(error) => {

@@ -181,9 +181,9 @@ async fn positions_that_are_in_blocks_are_not_given_again_when_all_lost_the_log(
         for name in ["raft", "raft.newest"] {
             let mut cluster = Cluster::new(count).await;
             for seed in 0..20 {
-                cluster.blocks = append_surely(&cluster.view(0), &batch(seed, 1, 1)).await;
+                cluster.blocks = Some(append_surely(&cluster.view(0), &batch(seed, 1, 1)).await);
             }
-            let blocks = cluster.blocks;
+            let blocks = cluster.blocks.unwrap();
             for peer in 0..count {
                 cluster.kill(peer).await;
                 let directory = &cluster.directories[usize::from(peer)].0;
@@ -230,7 +230,7 @@ async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders()
             cluster.kill(peer).await;
             fs::remove_dir_all(&cluster.directories[usize::from(peer)].0).unwrap();
         }
-        cluster.blocks = Position(20);
+        cluster.blocks = Some(Position(20));
         for peer in 0..3 {
             cluster.start(peer, true).await;
         }
@@ -250,7 +250,7 @@ async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders()
             snapshot_id: String::new(),
         };
         slots::write_pointer(&directory, &CHAIN, &pointer).unwrap();
-        cluster.blocks = Position(its_blocks);
+        cluster.blocks = Some(Position(its_blocks));
         cluster.start(2, true).await;
         let mut last = Position(0);
         for seed in 3..10 {

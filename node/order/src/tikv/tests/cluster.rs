@@ -27,7 +27,7 @@ async fn nodes(client: &Client, name: &str, count: u16) -> Nodes {
     let space = Space::claim(client.clone(), name, CHAIN.0).await.unwrap();
     let mut nodes = Nodes::new(count, TUNING);
     for me in 0..count {
-        nodes.start(me, Box::new(space.below("log")), 0);
+        nodes.start(me, Box::new(ChainKeys::Claimed(space.clone())), 0);
     }
     nodes
 }
@@ -76,7 +76,7 @@ async fn a_killed_writer_loses_nothing(client: &Client) {
             }
         }
         let space = Space::claim(client.clone(), "killed", CHAIN.0).await.unwrap();
-        nodes.start(writer, Box::new(space.below("log")), 0);
+        nodes.start(writer, Box::new(ChainKeys::Claimed(space.clone())), 0);
     }
     let last = append(&nodes.view(1), &batch(999, 1, 1)).await;
     let first = read_up_to(&nodes.view(0), Position(0), last, usize::MAX).await;
@@ -129,12 +129,12 @@ async fn deleted_slots_are_reported(client: &Client) {
     for seed in 0..4 {
         positions.push(append(&nodes.view(0), &batch(seed, 1, 100)).await);
     }
-    let space = Space::claim(client.clone(), "deleted", CHAIN.0).await.unwrap().below("log");
-    let key = space.key(&slot::key(positions[1].0));
+    let space = Space::claim(client.clone(), "deleted", CHAIN.0).await.unwrap();
+    let key = space.below("log").key(&slot::key(positions[1].0));
     client.write(vec![cairn_tikv::Write::Delete(key)]).await.unwrap();
     let other = (nodes.writer().unwrap() + 1) % 2;
     nodes.kill(other);
-    let reader = nodes.start(other, Box::new(space), 0);
+    let reader = nodes.start(other, Box::new(ChainKeys::Claimed(space)), 0);
     reach(&reader, positions[0]).await;
     until("it is named", || reader.describe().contains("is gone")).await;
     reader.release(positions[2]).await;

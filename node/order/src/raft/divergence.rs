@@ -1,0 +1,71 @@
+//! Finds out that an independent log contradicts that of its leader.
+//!
+//! A majority that changes its `order` and returns begins a new, empty log. A member that was away
+//! meanwhile still has the old one, with other committed entries at the same positions. Raft excludes
+//! this, and openraft stops when it happens. So the member declines such a leader, discards its
+//! own log, and begins again with an empty one.
+
+use std::time::Duration;
+
+use tokio::{sync::watch, time::Instant};
+
+use super::{
+    Member,
+    types::{LogId, Vote},
+};
+
+/// A log that began empty is kept at least this long, so that a liar rarely has it opened again.
+const KEPT_AT_LEAST: Duration = Duration::from_secs(600);
+
+/// Whether a leader has contradicted this member's committed entries.
+pub(super) struct Divergence {
+    found: watch::Sender<bool>,
+    not_before: Instant,
+}
+
+impl Divergence {
+    pub(super) fn new(is_empty: bool) -> Self {
+        let kept = if is_empty { KEPT_AT_LEAST } else { Duration::ZERO };
+        Self { found: watch::Sender::new(false), not_before: Instant::now() + kept }
+    }
+
+    pub(super) fn was_found(&self) -> bool {
+        *self.found.borrow()
+    }
+
+    /// Waits until the log is to be discarded.
+    pub(super) async fn due(&self) {
+        // The sender is a field of `self`, so waiting cannot fail.
+        drop(self.found.subscribe().wait_for(|found| *found).await);
+        tokio::time::sleep_until(self.not_before).await;
+    }
+}
+
+/// Declines the entries `ids` of a leader if they contradict a committed entry of an independent log.
+pub(super) fn check(
+    member: &Member,
+    leader: &Vote,
+    mut ids: impl Iterator<Item = LogId>,
+) -> Result<(), String> {
+    let (Some(divergence), Some(applied)) = (&member.divergence, member.machine.applied_id())
+    else {
+        return Ok(());
+    };
+    // An earlier leader may have entries that were never committed. openraft rejects them.
+    let is_current = leader.leader_id >= member.raft.server_metrics().borrow().vote.leader_id;
+    if is_current && ids.any(|id| contradicts(id, applied, member.log.id_at(id.index))) {
+        divergence.found.send_replace(true);
+        return Err("this member has another log".to_owned());
+    }
+    Ok(())
+}
+
+/// Whether no log can have both `theirs` and the committed entry `applied`. `ours` is this member's
+/// entry at the position of `theirs`, unless it was deleted.
+fn contradicts(theirs: LogId, applied: LogId, ours: Option<LogId>) -> bool {
+    if theirs.index > applied.index {
+        return theirs < applied;
+    }
+    let ours = ours.or(Some(applied).filter(|it| it.index == theirs.index));
+    ours.map_or(theirs > applied, |ours| ours != theirs)
+}

@@ -1,0 +1,35 @@
+//! The prefix of a chain's keys, which is claimed when TiKV first answers.
+
+use cairn_ledger::ids::ChainId;
+use cairn_tikv::{ClaimError, Client, Space};
+use tokio::sync::OnceCell;
+
+/// A prefix that a chain may not have claimed yet.
+#[derive(Debug)]
+pub struct Prefix {
+    client: Client,
+    name: String,
+    chain: ChainId,
+    claimed: OnceCell<Space>,
+}
+
+impl Prefix {
+    /// Makes no call to TiKV.
+    pub fn new(client: Client, name: String, chain: ChainId) -> Self {
+        Self { client, name, chain, claimed: OnceCell::new() }
+    }
+
+    /// The keys below the prefix. Claims it for the chain, unless an earlier call has.
+    ///
+    /// # Errors
+    /// [`ClaimError`]. The next call tries again.
+    pub async fn space(&self) -> Result<&Space, ClaimError> {
+        let claim = || Space::claim(self.client.clone(), &self.name, self.chain.0);
+        self.claimed.get_or_try_init(claim).await
+    }
+
+    /// The keys below the prefix, if it is claimed.
+    pub fn claimed(&self) -> Option<&Space> {
+        self.claimed.get()
+    }
+}

@@ -1,0 +1,51 @@
+//! A log that is independent of blocks.
+
+use super::*;
+
+/// Appends ten batches at the first of four validators, which is the only one with this order.
+async fn written(fake_keys: &Arc<FakeKeys>) -> (Nodes, Vec<Position>) {
+    let mut nodes = Nodes::new(4, FAST);
+    let writer = nodes.open(0, fake_keys.line(0), None);
+    let mut positions = Vec::new();
+    for seed in 0..10 {
+        positions.push(append(&writer, &batch(seed, 1, 45)).await);
+    }
+    (nodes, positions)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_starts_skips_the_history() {
+    let fake_keys = FakeKeys::new(1);
+    let (mut nodes, positions) = written(&fake_keys).await;
+    let late = nodes.open(1, fake_keys.line(1), None);
+    reach(&late, positions[9]).await;
+    assert_eq!(late.read(Position(0), usize::MAX).await, Err(ReadError::Released(positions[9])));
+    let next = append(&late, &batch(20, 1, 45)).await;
+    assert_eq!(read_up_to(&late, positions[9], next, usize::MAX).await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_writer_deletes_what_it_has_read_although_the_others_use_another_order() {
+    let fake_keys = FakeKeys::new(2);
+    let (nodes, positions) = written(&fake_keys).await;
+    nodes.view(0).release(positions[7]).await;
+    until("deleted", || fake_keys.slots()[0] == positions[8].0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_slot_is_skipped() {
+    for damage in [Some(b"junk".to_vec()), None] {
+        let fake_keys = FakeKeys::new(3);
+        let (mut nodes, positions) = written(&fake_keys).await;
+        let reader = nodes.open(1, fake_keys.line(1), None);
+        reach(&reader, positions[9]).await;
+        fake_keys.cut(1, true);
+        nodes.router.cut.lock().insert(1);
+        let damaged = append(&nodes.view(0), &batch(20, 1, 45)).await;
+        let last = append(&nodes.view(0), &batch(21, 1, 45)).await;
+        fake_keys.tamper(slot::key(damaged.0), damage);
+        fake_keys.cut(1, false);
+        nodes.router.cut.lock().clear();
+        reach(&reader, last).await;
+    }
+}
