@@ -3,13 +3,14 @@
 //! From this list are generated the rule files for any Prometheus, the PrometheusRule of each
 //! BlockchainCluster, the unit tests for `promtool`, and the table in docs/reference/alerts.md.
 //!
-//! This file has the model of a rule. `chain`, `validators`, `volumes`, `store`, `service` and `operator`
-//! have the rules, `healthy` has series of healthy federations for which no alert may fire, `write`
+//! This file has the model of a rule. `chain`, `order`, `validators`, `volumes`, `store`, `service` and
+//! `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire, `write`
 //! writes the rule files, and `promtool` the unit tests.
 
 mod chain;
 mod healthy;
 mod operator;
+mod order;
 mod promtool;
 mod service;
 mod store;
@@ -179,6 +180,7 @@ pub fn validators() -> Vec<Group> {
     let group = |name, alerts| Group { name, recordings: vec![], alerts };
     vec![
         group("chain", chain::ALERTS),
+        group("order", order::ALERTS),
         Group { recordings: validators::recordings(), ..group("validators", validators::ALERTS) },
         group("volumes", volumes::ALERTS),
         group("store", store::ALERTS),

@@ -30,12 +30,13 @@ groups:
       and on (namespace, cairndb_io_cluster) max by (namespace, cairndb_io_cluster) (cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="demo"}) == 0
       and on (namespace, cairndb_io_cluster) max by (namespace, cairndb_io_cluster) (cairn_quorum_margin{namespace="ledgers",cairndb_io_cluster="demo"}) >= 0
       and on (namespace, cairndb_io_cluster) max by (namespace, cairndb_io_cluster) (cairn_voting_power{namespace="ledgers",cairndb_io_cluster="demo"}) > 0
+      unless on (namespace, cairndb_io_cluster) cairn_protocol{namespace="ledgers",cairndb_io_cluster="demo"} >= 3
     for: 2m
     labels:
       severity: critical
     annotations:
       summary: "The log of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has no leader"
-      description: "Validators with {{ $value }} of the voting power are connected, and none of them sees a leader of the log: new transactions are not ordered, clients cannot write."
+      description: "Validators with {{ $value }} of the voting power are connected, and none of them sees a leader of the log, which protocols 1 and 2 need: new transactions are not ordered, clients cannot write."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnNoLeader.md"
   - alert: CairnQuorumAtRisk
     expr: |-
@@ -62,7 +63,7 @@ groups:
         and on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_quorum_margin{namespace="ledgers",cairndb_io_cluster="demo"}) >= 0
         and on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_store_reachable{namespace="ledgers",cairndb_io_cluster="demo"}) == 1
       )
-      and on (namespace, cairndb_io_cluster) max by (namespace, cairndb_io_cluster) (cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="demo"}) == 1
+      and on (namespace, cairndb_io_cluster) (cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="demo"} == 1 or cairn_protocol{namespace="ledgers",cairndb_io_cluster="demo"} >= 3)
       and on (namespace, cairndb_io_cluster) (
         max by (namespace, cairndb_io_cluster) (cairn_height{namespace="ledgers",cairndb_io_cluster="demo"}) == max by (namespace, cairndb_io_cluster) (cairn_height{namespace="ledgers",cairndb_io_cluster="demo"} offset 2m)
       )
@@ -71,7 +72,7 @@ groups:
       severity: critical
     annotations:
       summary: "The chain of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is stalled"
-      description: "{{ $value }} transactions are pending, there is a quorum and a leader of the log, and no block was decided for five minutes: clients cannot write."
+      description: "{{ $value }} transactions are pending, there is a quorum, and no block was decided for five minutes: clients cannot write."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnChainStalled.md"
   - alert: CairnRoundsHigh
     expr: |-
@@ -106,6 +107,62 @@ groups:
       summary: "A validator of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} signed two conflicting messages"
       description: "Validators hold the proof that a key signed two different votes or proposals where one is allowed: a key was copied, a volume was restored, or a member is malicious. The ledger is correct while less than a third of the voting power does so."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnDoubleSign.md"
+- name: cairn.order
+  rules:
+  - alert: CairnLogUnavailable
+    expr: |-
+      max by (namespace, cairndb_io_cluster) (cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="demo"} unless on (namespace, cairndb_io_cluster, cairndb_io_validator) cairn_order_absent{namespace="ledgers",cairndb_io_cluster="demo"} == 1) == 0
+      and on (namespace, cairndb_io_cluster) max by (namespace, cairndb_io_cluster) (cairn_protocol{namespace="ledgers",cairndb_io_cluster="demo"}) >= 3
+      and on (namespace, cairndb_io_cluster) max by (namespace, cairndb_io_cluster) (cairn_quorum_margin{namespace="ledgers",cairndb_io_cluster="demo"}) >= 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} decides blocks without its log"
+      description: "No validator sees a leader of the log. Clients can write: batches go directly to all validators, and each proposer chooses their order."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLogUnavailable.md"
+  - alert: CairnLogBypassed
+    expr: |-
+      min by (namespace, cairndb_io_cluster) (
+        sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (increase(cairn_batches_total{namespace="ledgers",cairndb_io_cluster="demo",path="direct"}[15m]))
+        / (sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (increase(cairn_batches_total{namespace="ledgers",cairndb_io_cluster="demo"}[15m])) > 20)
+        and on (namespace, cairndb_io_cluster, cairndb_io_validator) cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="demo"} == 1
+      ) > 0.9
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $value | humanizePercentage }} of the batches of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} bypass the log"
+      description: "The log has a leader, and orders almost no batch in time. Clients can write. Most likely the members are too far apart for a log: then the order direct is the remedy. Otherwise the leader or its disk is slow."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLogBypassed.md"
+  - alert: CairnLeaderDeposed
+    expr: |-
+      max by (namespace, cairndb_io_cluster, validator) (max_over_time(cairn_order_deposed{namespace="ledgers",cairndb_io_cluster="demo"}[30m])) == 1
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is deposed as leader again and again"
+      description: "It takes the lead of the log and does not order the batches of the others, who then replace it. Clients can write. Its disk or its line is too slow, or it is malicious."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLeaderDeposed.md"
+  - alert: CairnProposerPassedOver
+    expr: |-
+      max by (namespace, cairndb_io_cluster, validator) (cairn_proposer_passed_over{namespace="ledgers",cairndb_io_cluster="demo"} and on (namespace, cairndb_io_cluster, cairndb_io_validator) cairn_quorum{namespace="ledgers",cairndb_io_cluster="demo"} == 1) == 1
+      and on (namespace, cairndb_io_cluster) (
+        max by (namespace, cairndb_io_cluster) (increase(cairn_certificates_total{namespace="ledgers",cairndb_io_cluster="demo"}[30m])) > 65 * max by (namespace, cairndb_io_cluster) (cairn_validators{namespace="ledgers",cairndb_io_cluster="demo"})
+      )
+      and on (namespace, cairndb_io_cluster, validator) (
+        cairn_peer_round_trip_seconds{namespace="ledgers",cairndb_io_cluster="demo"}
+        or label_replace(cairn_quorum{namespace="ledgers",cairndb_io_cluster="demo"} == 1, "validator", "$1", "cairndb_io_validator", "(.+)")
+      )
+      unless on (namespace, cairndb_io_cluster, validator) label_replace(cairn_voting{namespace="ledgers",cairndb_io_cluster="demo"} == 0, "validator", "$1", "cairndb_io_validator", "(.+)")
+    for: 40m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} keeps failing as proposer"
+      description: "It is connected, and its proposals are late or rejected, so the others take its turns. Clients can write. Its line, its disk or its CPU is too slow, or its clock is off."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnProposerPassedOver.md"
 - name: cairn.validators
   rules:
   - record: cairn:validator_behind:blocks
@@ -239,7 +296,7 @@ groups:
       severity: warning
     annotations:
       summary: "The disk of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is slow"
-      description: "One in a hundred writes takes {{ $value | humanizeDuration }} or longer until it is durable. The validator signs and stores nothing before that: its votes are late, and while it leads the log every client waits for it."
+      description: "One in a hundred writes takes {{ $value | humanizeDuration }} or longer until it is durable. The validator signs and stores nothing before that: its votes and proposals are late, and while it leads the log, the log is."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnDiskSlow.md"
   - alert: CairnDiskFilling
     expr: |-

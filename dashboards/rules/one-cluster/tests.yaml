@@ -88,7 +88,7 @@ tests:
     alertname: CairnNoLeader
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
-      exp_annotations: {"description":"Validators with 3 of the voting power are connected, and none of them sees a leader of the log: new transactions are not ordered, clients cannot write.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnNoLeader.md","summary":"The log of ledgers/demo has no leader"}
+      exp_annotations: {"description":"Validators with 3 of the voting power are connected, and none of them sees a leader of the log, which protocols 1 and 2 need: new transactions are not ordered, clients cannot write.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnNoLeader.md","summary":"The log of ledgers/demo has no leader"}
 - name: "CairnQuorumAtRisk: one of four is down"
   interval: 1m
   input_series:
@@ -195,7 +195,40 @@ tests:
     alertname: CairnChainStalled
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
-      exp_annotations: {"description":"7 transactions are pending, there is a quorum and a leader of the log, and no block was decided for five minutes: clients cannot write.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnChainStalled.md","summary":"The chain of ledgers/demo is stalled"}
+      exp_annotations: {"description":"7 transactions are pending, there is a quorum, and no block was decided for five minutes: clients cannot write.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnChainStalled.md","summary":"The chain of ledgers/demo is stalled"}
+- name: "CairnChainStalled: nothing is decided in protocol 3, which needs no leader"
+  interval: 1m
+  input_series:
+  - series: 'cairn_protocol{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '3+0x20'
+  - series: 'cairn_protocol{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '3+0x20'
+  - series: 'cairn_pending_transactions{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '7+0x20'
+  - series: 'cairn_pending_transactions{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '7+0x20'
+  - series: 'cairn_quorum_margin{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x20'
+  - series: 'cairn_quorum_margin{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1+0x20'
+  - series: 'cairn_store_reachable{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x20'
+  - series: 'cairn_store_reachable{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1+0x20'
+  - series: 'cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '0+0x20'
+  - series: 'cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '0+0x20'
+  - series: 'cairn_height{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '44+0x20'
+  - series: 'cairn_height{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '44+0x20'
+  alert_rule_test:
+  - eval_time: 12m
+    alertname: CairnChainStalled
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
+      exp_annotations: {"description":"7 transactions are pending, there is a quorum, and no block was decided for five minutes: clients cannot write.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnChainStalled.md","summary":"The chain of ledgers/demo is stalled"}
 - name: "CairnRoundsHigh: every other block takes three rounds"
   interval: 1m
   input_series:
@@ -268,6 +301,127 @@ tests:
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
       exp_annotations: {"description":"Validators hold the proof that a key signed two different votes or proposals where one is allowed: a key was copied, a volume was restored, or a member is malicious. The ledger is correct while less than a third of the voting power does so.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnDoubleSign.md","summary":"A validator of ledgers/demo signed two conflicting messages"}
+- name: "CairnLogUnavailable: a quorum without a leader"
+  interval: 1m
+  input_series:
+  - series: 'cairn_protocol{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '3+0x30'
+  - series: 'cairn_protocol{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '3+0x30'
+  - series: 'cairn_quorum_margin{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '0+0x30'
+  - series: 'cairn_quorum_margin{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '0+0x30'
+  - series: 'cairn_order_absent{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '0+0x30'
+  - series: 'cairn_order_absent{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '0+0x30'
+  - series: 'cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x4 0+0x26'
+  - series: 'cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1+0x4 0+0x26'
+  alert_rule_test:
+  - eval_time: 25m
+    alertname: CairnLogUnavailable
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"No validator sees a leader of the log. Clients can write: batches go directly to all validators, and each proposer chooses their order.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLogUnavailable.md","summary":"ledgers/demo decides blocks without its log"}
+- name: "CairnLogBypassed: the log is late for nineteen batches of twenty"
+  interval: 1m
+  input_series:
+  - series: 'cairn_batches_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",path="direct"}'
+    values: '0+95x60'
+  - series: 'cairn_batches_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",path="direct"}'
+    values: '0+95x60'
+  - series: 'cairn_batches_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",path="log"}'
+    values: '0+5x60'
+  - series: 'cairn_batches_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",path="log"}'
+    values: '0+5x60'
+  - series: 'cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x60'
+  - series: 'cairn_order_has_leader{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1+0x60'
+  alert_rule_test:
+  - eval_time: 50m
+    alertname: CairnLogBypassed
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"The log has a leader, and orders almost no batch in time. Clients can write. Most likely the members are too far apart for a log: then the order direct is the remedy. Otherwise the leader or its disk is slow.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLogBypassed.md","summary":"95% of the batches of ledgers/demo bypass the log"}
+- name: "CairnLeaderDeposed: deposed every twenty minutes"
+  interval: 1m
+  input_series:
+  - series: 'cairn_order_deposed{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",validator="dave"}'
+    values: '1+0x4 0+0x14 1+0x4 0+0x14 1+0x4 0+0x14 1+0x4 0+0x14'
+  - series: 'cairn_order_deposed{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",validator="dave"}'
+    values: '1+0x4 0+0x14 1+0x4 0+0x14 1+0x4 0+0x14 1+0x4 0+0x14'
+  alert_rule_test:
+  - eval_time: 70m
+    alertname: CairnLeaderDeposed
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","validator":"dave"}
+      exp_annotations: {"description":"It takes the lead of the log and does not order the batches of the others, who then replace it. Clients can write. Its disk or its line is too slow, or it is malicious.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLeaderDeposed.md","summary":"dave of ledgers/demo is deposed as leader again and again"}
+- name: "CairnProposerPassedOver: a connected peer fails each turn that it gets"
+  interval: 1m
+  input_series:
+  - series: 'cairn_proposer_passed_over{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",validator="bob"}'
+    values: '0+0x60'
+  - series: 'cairn_proposer_passed_over{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",validator="bob"}'
+    values: '0+0x60'
+  - series: 'cairn_proposer_passed_over{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",validator="dave"}'
+    values: '1+0x60'
+  - series: 'cairn_proposer_passed_over{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",validator="dave"}'
+    values: '1+0x60'
+  - series: 'cairn_peer_round_trip_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",validator="bob"}'
+    values: '0.01+0x60'
+  - series: 'cairn_peer_round_trip_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",validator="bob"}'
+    values: '0.01+0x60'
+  - series: 'cairn_peer_round_trip_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",validator="dave"}'
+    values: '0.9+0x60'
+  - series: 'cairn_peer_round_trip_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",validator="dave"}'
+    values: '0.9+0x60'
+  - series: 'cairn_certificates_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '0+100x60'
+  - series: 'cairn_certificates_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '0+100x60'
+  - series: 'cairn_validators{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '4+0x60'
+  - series: 'cairn_validators{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '4+0x60'
+  - series: 'cairn_quorum{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x60'
+  - series: 'cairn_quorum{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1+0x60'
+  alert_rule_test:
+  - eval_time: 50m
+    alertname: CairnProposerPassedOver
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","validator":"dave"}
+      exp_annotations: {"description":"It is connected, and its proposals are late or rejected, so the others take its turns. Clients can write. Its line, its disk or its CPU is too slow, or its clock is off.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnProposerPassedOver.md","summary":"dave of ledgers/demo keeps failing as proposer"}
+- name: "CairnProposerPassedOver: only the failing validator is scraped"
+  interval: 1m
+  input_series:
+  - series: 'cairn_proposer_passed_over{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="dave",job="ledgers/demo",instance="dave",validator="dave"}'
+    values: '1+0x60'
+  - series: 'cairn_proposer_passed_over{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="dave",job="ledgers/other",instance="dave",validator="dave"}'
+    values: '1+0x60'
+  - series: 'cairn_certificates_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="dave",job="ledgers/demo",instance="dave"}'
+    values: '0+100x60'
+  - series: 'cairn_certificates_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="dave",job="ledgers/other",instance="dave"}'
+    values: '0+100x60'
+  - series: 'cairn_validators{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="dave",job="ledgers/demo",instance="dave"}'
+    values: '4+0x60'
+  - series: 'cairn_validators{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="dave",job="ledgers/other",instance="dave"}'
+    values: '4+0x60'
+  - series: 'cairn_quorum{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="dave",job="ledgers/demo",instance="dave"}'
+    values: '1+0x60'
+  - series: 'cairn_quorum{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="dave",job="ledgers/other",instance="dave"}'
+    values: '1+0x60'
+  alert_rule_test:
+  - eval_time: 50m
+    alertname: CairnProposerPassedOver
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","validator":"dave"}
+      exp_annotations: {"description":"It is connected, and its proposals are late or rejected, so the others take its turns. Clients can write. Its line, its disk or its CPU is too slow, or its clock is off.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnProposerPassedOver.md","summary":"dave of ledgers/demo keeps failing as proposer"}
 - name: "cairn:validator_behind:blocks is 30"
   interval: 1m
   input_series:
@@ -624,7 +778,7 @@ tests:
     alertname: CairnDiskSlow
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"warning"}
-      exp_annotations: {"description":"One in a hundred writes takes 950ms or longer until it is durable. The validator signs and stores nothing before that: its votes are late, and while it leads the log every client waits for it.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnDiskSlow.md","summary":"The disk of alice of ledgers/demo is slow"}
+      exp_annotations: {"description":"One in a hundred writes takes 950ms or longer until it is durable. The validator signs and stores nothing before that: its votes and proposals are late, and while it leads the log, the log is.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnDiskSlow.md","summary":"The disk of alice of ledgers/demo is slow"}
 - name: "CairnDiskAlmostFull: five of a hundred gigabytes"
   interval: 1m
   input_series:

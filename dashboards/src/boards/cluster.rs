@@ -54,6 +54,7 @@ pub(super) fn dashboard() -> Dashboard {
     .row(overview::row())
     .row(requests::row())
     .row(consensus::row())
+    .row(consensus::order())
     .row(mempool::row())
     .row(store::row())
     .row(store::tikv())

@@ -3,7 +3,7 @@
 use super::{Alert, AlertTest, ExpectedAlert, Severity};
 
 /// An alert for the whole cluster.
-const fn cluster(value: &'static str) -> ExpectedAlert {
+pub(super) const fn cluster(value: &'static str) -> ExpectedAlert {
     ExpectedAlert { labels: &[], value }
 }
 
@@ -116,15 +116,17 @@ const NO_LEADER: Alert = Alert {
     name: "CairnNoLeader",
     severity: Severity::Critical,
     hold: "2m",
+    // Released programs have no `cairn_protocol`.
     expression: "
         max by (CLUSTER) (cairn_voting_power_reachable{SCOPE})
         and on (CLUSTER) max by (CLUSTER) (cairn_order_has_leader{SCOPE}) == 0
         and on (CLUSTER) max by (CLUSTER) (cairn_quorum_margin{SCOPE}) >= 0
         and on (CLUSTER) max by (CLUSTER) (cairn_voting_power{SCOPE}) > 0
+        unless on (CLUSTER) cairn_protocol{SCOPE} >= 3
     ",
     cluster_expression: None,
     summary: "The log of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has no leader",
-    description: "Validators with {{ $value }} of the voting power are connected, and none of them sees a leader of the log: new transactions are not ordered, clients cannot write.",
+    description: "Validators with {{ $value }} of the voting power are connected, and none of them sees a leader of the log, which protocols 1 and 2 need: new transactions are not ordered, clients cannot write.",
     tests: &[
         AlertTest {
             why: "a quorum without a leader",
@@ -138,6 +140,19 @@ const NO_LEADER: Alert = Alert {
             ],
             at: "10m",
             fires: &[cluster("3")],
+        },
+        AlertTest {
+            why: "protocol 3 decides without a leader",
+            step: "1m",
+            series: &[
+                ("cairn_protocol{alice}", "3+0x20"),
+                ("cairn_voting_power{alice}", "4+0x20"),
+                ("cairn_voting_power_reachable{alice}", "4+0x20"),
+                ("cairn_quorum_margin{alice}", "1+0x20"),
+                ("cairn_order_has_leader{alice}", "0+0x20"),
+            ],
+            at: "10m",
+            fires: &[],
         },
         AlertTest {
             why: "one validator lost its log and sees no leader; the others see one",
@@ -298,14 +313,14 @@ const CHAIN_STALLED: Alert = Alert {
           and on (VALIDATOR) max by (VALIDATOR) (cairn_quorum_margin{SCOPE}) >= 0
           and on (VALIDATOR) max by (VALIDATOR) (cairn_store_reachable{SCOPE}) == 1
         )
-        and on (CLUSTER) max by (CLUSTER) (cairn_order_has_leader{SCOPE}) == 1
+        and on (CLUSTER) (cairn_order_has_leader{SCOPE} == 1 or cairn_protocol{SCOPE} >= 3)
         and on (CLUSTER) (
           max by (CLUSTER) (cairn_height{SCOPE}) == max by (CLUSTER) (cairn_height{SCOPE} offset 2m)
         )
     ",
     cluster_expression: None,
     summary: "The chain of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is stalled",
-    description: "{{ $value }} transactions are pending, there is a quorum and a leader of the log, and no block was decided for five minutes: clients cannot write.",
+    description: "{{ $value }} transactions are pending, there is a quorum, and no block was decided for five minutes: clients cannot write.",
     tests: &[
         AlertTest {
             why: "transactions are pending, and nothing is decided",
@@ -317,6 +332,20 @@ const CHAIN_STALLED: Alert = Alert {
                 ("cairn_order_has_leader{alice}", "1+0x20"),
                 ("cairn_height{alice}", "40+1x4 44+0x20"),
                 ("cairn_height{bob}", "40+1x4 44+0x20"),
+            ],
+            at: "12m",
+            fires: &[cluster("7")],
+        },
+        AlertTest {
+            why: "nothing is decided in protocol 3, which needs no leader",
+            step: "1m",
+            series: &[
+                ("cairn_protocol{alice}", "3+0x20"),
+                ("cairn_pending_transactions{alice}", "7+0x20"),
+                ("cairn_quorum_margin{alice}", "1+0x20"),
+                ("cairn_store_reachable{alice}", "1+0x20"),
+                ("cairn_order_has_leader{alice}", "0+0x20"),
+                ("cairn_height{alice}", "44+0x20"),
             ],
             at: "12m",
             fires: &[cluster("7")],
@@ -348,7 +377,7 @@ const CHAIN_STALLED: Alert = Alert {
             fires: &[],
         },
         AlertTest {
-            why: "the log has no leader, for which there is another alert",
+            why: "the log has no leader before protocol 3, for which there is another alert",
             step: "1m",
             series: &[
                 ("cairn_pending_transactions{alice}", "7+0x20"),

@@ -31,6 +31,7 @@ const ALWAYS: &[Values] = &[
             "cairn_store_repaired_total",
             "cairn_log_recoveries_total",
             "cairn_duplicate_identity",
+            "cairn_order_absent",
             "cairn_clock_offset_seconds",
         ],
     ),
@@ -49,7 +50,7 @@ const FOUNDED: &[Values] = &[
             "cairn_store_reachable",
         ],
     ),
-    ("3", &["cairn_peers_connected"]),
+    ("3", &["cairn_peers_connected", "cairn_protocol"]),
     ("4", &["cairn_validators", "cairn_voting_power", "cairn_voting_power_reachable"]),
     ("50000", &["cairn_pending_transactions_max"]),
     ("67108864", &["cairn_pending_bytes_max"]),
@@ -108,6 +109,8 @@ const BUSY: &[Values] = &[
             "cairn_decision_seconds_bucket{le=\"+Inf\"}",
         ],
     ),
+    ("0+400", &["cairn_batches_total{path=\"log\"}"]),
+    ("0+8", &["cairn_batches_total{path=\"direct\"}"]),
     ("0+132", &["cairn_rounds_sum"]),
     ("0+119", &["cairn_decision_seconds_bucket{le=\"0.5\"}"]),
     (
@@ -128,6 +131,13 @@ const BUSY: &[Values] = &[
     ("12000", &["cairn_pending_transactions"]),
 ];
 
+/// With `order = "direct"`.
+const DIRECT: &[Values] = &[
+    ("1", &["cairn_order_absent"]),
+    ("0", &["cairn_order_has_leader", "cairn_batches_total{path=\"log\"}"]),
+    ("0+400", &["cairn_batches_total{path=\"direct\"}"]),
+];
+
 /// Before the validator has received its genesis: unknown values are 0.
 const FOUNDING: &[Values] = &[(
     "0",
@@ -136,6 +146,7 @@ const FOUNDING: &[Values] = &[(
         "cairn_ready",
         "cairn_quorum",
         "cairn_order_has_leader",
+        "cairn_protocol",
         "cairn_store_reachable",
         "cairn_peers_connected",
         "cairn_validators",
@@ -156,6 +167,10 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     let scenario = |name, series| Scenario { name, series };
     vec![
         scenario("a federation under load", federation(&[ALWAYS, FOUNDED, BUSY], &constant)),
+        scenario(
+            "a federation without a log",
+            federation(&[ALWAYS, FOUNDED, BUSY, DIRECT], &constant),
+        ),
         scenario(
             "a federation without write requests",
             federation(&[ALWAYS, FOUNDED, IDLE], &constant),

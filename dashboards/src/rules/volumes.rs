@@ -27,7 +27,7 @@ const DISK_SLOW: Alert = Alert {
     ",
     cluster_expression: None,
     summary: "The disk of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is slow",
-    description: "One in a hundred writes takes {{ $value | humanizeDuration }} or longer until it is durable. The validator signs and stores nothing before that: its votes are late, and while it leads the log every client waits for it.",
+    description: "One in a hundred writes takes {{ $value | humanizeDuration }} or longer until it is durable. The validator signs and stores nothing before that: its votes and proposals are late, and while it leads the log, the log is.",
     tests: &[
         AlertTest {
             why: "one in ten takes a second",

@@ -3,7 +3,7 @@
 //! A field has a default only if a released version lacks it. `released/` has the responses of those
 //! versions.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use cairn_ledger::{
     federation::Election,
@@ -55,6 +55,24 @@ impl OpenElection {
     }
 }
 
+/// The link to a connected validator, as this validator measures it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Link {
+    /// The last round trip in microseconds; `None` while the peer has not answered.
+    pub round_trip_us: Option<u64>,
+    /// Bytes per second sent to the peer, over the last ten seconds.
+    pub sent_bytes_per_second: u64,
+    /// Bytes per second received from the peer, over the last ten seconds.
+    pub received_bytes_per_second: u64,
+}
+
+impl Link {
+    /// The last round trip.
+    pub fn round_trip(&self) -> Option<Duration> {
+        self.round_trip_us.map(Duration::from_micros)
+    }
+}
+
 /// The status of a validator: the response of `/status` on the admin port.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStatus {
@@ -82,6 +100,9 @@ pub struct NodeStatus {
     pub reads_only_because: Option<String>,
     /// Names of the connected validators.
     pub peers: Vec<String>,
+    /// The links to the connected validators, by name.
+    #[serde(default)]
+    pub links: BTreeMap<String, Link>,
     /// The height that the chain is known to have: by a certificate, or by connected peers with more than a
     /// third of the voting power.
     pub best_peer: u64,
@@ -125,6 +146,18 @@ pub struct NodeStatus {
     /// Why the log has no leader that this validator can reach; `None` if it has one, or with
     /// `order = "direct"`. From protocol 3 on, blocks are decided without it.
     pub no_leader_because: Option<String>,
+    /// Whether this validator has no log: `order = "direct"`.
+    #[serde(default)]
+    pub without_log: bool,
+    /// The share of the batches in the blocks of the last minute that the log had not ordered here;
+    /// `None` without such blocks, and before protocol 3.
+    pub direct_batches_percent: Option<u8>,
+    /// Names of the validators that lose their turns as proposer, because they have failed them.
+    #[serde(default)]
+    pub passed_over_proposers: Vec<String>,
+    /// Names of the validators that may not lead the log for a while, because they did not serve.
+    #[serde(default)]
+    pub deposed_leaders: Vec<String>,
     /// Role, leader and term of the log, in one line.
     pub order: String,
     /// Offset of this machine's clock from the median of its peers' clocks, in milliseconds;
@@ -219,6 +252,14 @@ pub struct Status {
     /// Why the log has no leader that this validator can reach; null if it has one, or if the
     /// validator uses no log. From protocol 3 on, blocks are decided without it.
     pub no_leader_because: Option<String>,
+    /// Names of the validators that lose their turns as proposer, because they have failed them.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub passed_over_proposers: Vec<String>,
+    /// Names of the validators that may not lead the log for a while, because they did not serve.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub deposed_leaders: Vec<String>,
     /// Round of the height that is being decided.
     pub round: u32,
     /// Role, leader and term of the ordered log, in one line.

@@ -71,7 +71,7 @@ mod tests;
 
 pub use admin::{Admin, Identity};
 pub use cairn_api_types::{
-    ApprovalRequest, NodeStatus, OpenElection, Phase, RecoveryRequest, codes, status,
+    ApprovalRequest, Link, NodeStatus, OpenElection, Phase, RecoveryRequest, codes, status,
 };
 pub use files::rejected_files;
 pub use recovery::Recovery;

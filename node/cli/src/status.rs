@@ -108,6 +108,17 @@ fn cells(status: &Json) -> Vec<String> {
     if let Some(why) = status["no_leader_because"].as_str().filter(|_| status["quorum"] == true) {
         cells.push(format!("(decides without the log: {why})"));
     }
+    for (field, note) in [
+        ("passed_over_proposers", "passed over as proposer"),
+        ("deposed_leaders", "deposed as leader"),
+    ] {
+        if let Json::Array(names) = &status[field]
+            && !names.is_empty()
+        {
+            let names: Vec<_> = names.iter().map(cell).collect();
+            cells.push(format!("({note}: {})", names.join(", ")));
+        }
+    }
     if let Some(why) = status["no_election_because"].as_str() {
         cells.push(format!("(a change waits: {why})"));
     }
@@ -179,6 +190,12 @@ mod tests {
         };
         assert_eq!(notes(true), ["(decides without the log: the log has no leader)"]);
         assert_eq!(notes(false), [""; 0]);
+    }
+
+    #[test]
+    fn validators_that_are_passed_over_are_named() {
+        let status = json!({ "passed_over_proposers": ["a", "b"], "deposed_leaders": [] });
+        assert_eq!(cells(&status.into())[HEAD.len()..], ["(passed over as proposer: a, b)"]);
     }
 
     #[test]

@@ -6,6 +6,7 @@ mod histogram;
 mod history;
 mod metrics;
 mod numbers;
+mod peers;
 mod poll;
 mod screen;
 mod terminal;
@@ -261,7 +262,11 @@ fn table(view: &View) -> String {
         ("answering", format!("{} of {all}", federation.answering)),
         ("state", view.quorum_words()),
         ("height", known(federation.height, |it| it.to_string())),
-        ("log led by", known(federation.leader.clone(), |it| it)),
+        match federation.without_log {
+            true => ("order", "direct, without a log".to_owned()),
+            false => ("log led by", known(federation.leader.clone(), |it| it)),
+        },
+        ("direct batches", known(federation.direct_batches_share, numbers::share)),
         ("committed", known(federation.committed_per_second, |it| format!("{}/s", rate(it)))),
         ("refused", known(federation.refused_per_second, |it| format!("{}/s", rate(it)))),
         ("blocks", known(federation.blocks_per_second, |it| format!("{}/s", rate(it)))),
@@ -282,6 +287,13 @@ fn table(view: &View) -> String {
     let blocks: Vec<BlockRow<'_>> =
         blocks.map(|blocks| BlockRow { blocks, unix_ms: view.unix_ms }).collect();
     let mut text = format!("{}\n{}", print::table(&fields), print::table(&validators));
+    for note in view.order_notes() {
+        text.push_str(&format!("{note}\n"));
+    }
+    if !view.peers.is_empty() {
+        let peers = columns::table(&columns::peer_columns(), &view.peers);
+        text.push_str(&format!("\n{}", print::table(&peers)));
+    }
     if !blocks.is_empty() {
         text.push_str(&format!("\n{}", print::table(&columns::table(&block_columns(), &blocks))));
     }

@@ -1,8 +1,8 @@
 //! The validators, and elections.
 
 use axum::{extract::State, http::Uri, response::Response};
-use cairn_api::{ApiState, pages::QueryParameters};
-use maud::html;
+use cairn_api::{ApiState, NodeStatus, pages::QueryParameters};
+use maud::{Markup, html};
 
 use crate::{
     Page, elections,
@@ -29,19 +29,20 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
             },
         }
         table {
-            thead { tr { th { "Validator" } th { "State" } th { "Voting power" } th.extra { "Consensus key" } } }
+            thead { tr { th { "Validator" } th { "State" } th { "Voting power" } th { "Round trip" } th.extra { "Consensus key" } } }
             tbody {
                 @for validator in validators.validators() {
-                    @let votes = status.voting_validators.contains(&validator.name);
                     tr {
                         td { bdi { (validator.name) } }
-                        td { @if votes { span.good { "votes" } } @else { span.bad { "does not vote" } } }
+                        td { (state(&status, &validator.name)) }
                         td { (layout::breakable(&validator.power.to_string())) }
+                        td { (round_trip(&status, &validator.name)) }
                         td.extra { code title=(validator.consensus_key) { (layout::shortened(&validator.consensus_key.to_string())) } }
                     }
                 }
             }
         }
+        (order(&status))
         }
         h2 { "Elections" }
         (elections::list(&api.query, from))
@@ -54,4 +55,36 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
         }
     };
     respond(&api, Ok(Page::new("Federation", height, content)))
+}
+
+fn state(status: &NodeStatus, name: &String) -> Markup {
+    html! {
+        @if status.voting_validators.contains(name) { span.good { "votes" } } @else { span.bad { "does not vote" } }
+        @if status.passed_over_proposers.contains(name) { span.muted { ", passed over as proposer" } }
+        @if status.deposed_leaders.contains(name) { span.muted { ", deposed as leader" } }
+    }
+}
+
+/// The round trip from the validator that serves the page.
+fn round_trip(status: &NodeStatus, name: &String) -> Markup {
+    html! {
+        @match status.links.get(name).and_then(|link| link.round_trip()) {
+            Some(time) => (format!("{:.1}\u{a0}ms", time.as_secs_f64() * 1000.0)),
+            None if *name == status.validator => span.muted { "this validator" },
+            None => span.muted { "unknown" },
+        }
+    }
+}
+
+/// How transactions reach the blocks.
+fn order(status: &NodeStatus) -> Markup {
+    html! {
+        @if status.without_log {
+            p { "This validator sends transactions directly to the others, without a log." }
+        } @else if let Some(why) = status.no_leader_because.as_ref().filter(|_| status.quorum) {
+            p { "Blocks are decided without the log: " (why) "." }
+        } @else if let Some(percent) = status.direct_batches_percent {
+            p { "In the last minute, " (percent) "\u{a0}% of the batches of transactions came directly, without the log." }
+        }
+    }
 }

@@ -94,6 +94,22 @@ async fn pages_show_the_ledger() {
 }
 
 #[tokio::test]
+async fn the_federation_page_shows_round_trips_and_how_batches_are_ordered() {
+    let world = world();
+    let name = world.order.federation.genesis.validators()[1].name.clone();
+    world.status.send_modify(|status| {
+        let link = cairn_api::Link { round_trip_us: Some(31_240), ..Default::default() };
+        status.links.insert(name.clone(), link);
+        (status.quorum, status.passed_over_proposers) = (true, vec![name]);
+        status.no_leader_because = Some("no majority".to_owned());
+    });
+    let page = browse(&world, "/explorer/federation", HTML).await.text;
+    for part in ["31.2\u{a0}ms", "passed over as proposer", "without the log: no majority."] {
+        assert_eq!(page.matches(part).count(), 1, "{part}: {page}");
+    }
+}
+
+#[tokio::test]
 async fn a_printed_receipt_has_the_outcome_and_the_address_that_the_browser_used() {
     let world = world();
     let made = asset("a");

@@ -1,8 +1,9 @@
-//! One authenticated connection: passes received frames to the services, writes what its outbox holds, and
-//! ends when no bytes come for some time.
+//! One authenticated connection: passes received frames to the services, writes what its outbox holds,
+//! measures the round trip, and ends when no bytes come for some time.
 
 use std::{
     collections::HashMap,
+    convert::Infallible,
     io,
     net::IpAddr,
     sync::{
@@ -18,12 +19,12 @@ use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufWriter},
     sync::{Semaphore, oneshot},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 use super::{
     AskError, Channel, Hello, Peer, Service, Services,
-    counters::{Tally, count},
+    counters::{PeerBytes, PeerTraffic, Tally, count},
     duplicate::{self, Notice},
     frame::{self, Frame, FrameError, Kind, PAYLOAD_BYTES_MAX},
     outbox::{Outbox, Unsent},
@@ -32,6 +33,9 @@ use cairn_base::clock::Stopwatch;
 
 /// How often an idle side sends a ping.
 const PING_EVERY: Duration = Duration::from_secs(3);
+
+/// The pause between two measurements of the round trip.
+const MEASURE_EVERY: Duration = Duration::from_secs(5);
 
 /// The connection is closed when no byte came for this long. Bytes count, not frames: a large frame over a
 /// slow line takes long.
@@ -80,6 +84,8 @@ pub(super) struct Connection {
     shares: Arc<Semaphore>,
     services: Arc<Services>,
     tally: Arc<Tally>,
+    bytes: Arc<PeerBytes>,
+    round_trip: Mutex<Option<Duration>>,
     /// Since the last byte was received.
     quiet: Mutex<Stopwatch>,
 }
@@ -118,7 +124,9 @@ impl Connection {
             next_id: AtomicU64::new(1),
             shares: Arc::new(Semaphore::new(SHARES)),
             services,
+            bytes: tally.bytes_of(remote.hello.index),
             tally,
+            round_trip: Mutex::new(None),
             quiet: Mutex::new(Stopwatch::start()),
         }
     }
@@ -126,6 +134,14 @@ impl Connection {
     /// Since the last byte was received.
     pub(super) fn quiet(&self) -> Duration {
         self.quiet.lock().elapsed()
+    }
+
+    pub(super) fn traffic(&self) -> PeerTraffic {
+        PeerTraffic {
+            round_trip: *self.round_trip.lock(),
+            bytes_sent: self.bytes.sent.load(Relaxed),
+            bytes_received: self.bytes.received.load(Relaxed),
+        }
     }
 
     /// Bytes queued to be sent.
@@ -175,9 +191,23 @@ impl Connection {
 
     /// Whether the peer's process answers now.
     pub(super) async fn answers(&self) -> bool {
-        // Every version declines an empty request, which is an answer.
-        let reply = self.ask(Channel::Blocks, Bytes::new(), duplicate::ANSWER_WITHIN).await;
-        matches!(reply, Ok(_) | Err(AskError::Declined { .. }))
+        self.probe(Channel::Blocks, duplicate::ANSWER_WITHIN).await.is_some()
+    }
+
+    /// The time until the peer answers an empty request. Every version declines it, which is an answer.
+    async fn probe(&self, channel: Channel, within: Duration) -> Option<Duration> {
+        let since = Stopwatch::start();
+        let reply = self.ask(channel, Bytes::new(), within).await;
+        matches!(reply, Ok(_) | Err(AskError::Declined { .. })).then(|| since.elapsed())
+    }
+
+    /// Measures on the channel of votes, whose frames are sent before blocks and batches.
+    async fn keep_measuring(&self) -> Infallible {
+        loop {
+            let round_trip = self.probe(Channel::Chain, SILENCE).await;
+            *self.round_trip.lock() = round_trip;
+            sleep(MEASURE_EVERY).await;
+        }
     }
 
     /// Sends the notice that another process runs as the same validator.
@@ -204,6 +234,7 @@ impl Connection {
         let ended = tokio::select! {
             Err(ended) = self.read(reader) => ended,
             ended = self.write(writer) => ended.err().unwrap_or(Ended::Closed),
+            never = self.keep_measuring() => match never {},
         };
         self.outbox.close();
         // Dropping the senders wakes every waiting caller.
@@ -234,7 +265,7 @@ impl Connection {
                 writer.write_all(&frame.payload).await?;
                 count(&self.tally.frames_sent);
                 let bytes = u64::try_from(frame.wire_bytes()).unwrap_or(u64::MAX);
-                self.tally.bytes_sent.fetch_add(bytes, Relaxed);
+                self.bytes.sent.fetch_add(bytes, Relaxed);
                 next = self.outbox.pop();
             }
             writer.flush().await?;
@@ -247,7 +278,7 @@ impl Connection {
     async fn read(
         self: &Arc<Self>,
         mut reader: impl AsyncRead + Unpin,
-    ) -> Result<std::convert::Infallible, Ended> {
+    ) -> Result<Infallible, Ended> {
         let mut arrived = BytesMut::with_capacity(WRITE_BUFFER_BYTES);
         loop {
             while let Some(frame) = frame::take(&mut arrived)? {
@@ -262,7 +293,7 @@ impl Connection {
                 return Err(Ended::Broken(io::ErrorKind::UnexpectedEof.into()));
             }
             *self.quiet.lock() = Stopwatch::start();
-            self.tally.bytes_received.fetch_add(u64::try_from(got).unwrap_or(u64::MAX), Relaxed);
+            self.bytes.received.fetch_add(u64::try_from(got).unwrap_or(u64::MAX), Relaxed);
         }
     }
 
@@ -274,6 +305,10 @@ impl Connection {
                 (None, Some(service)) => service.notify(self.peer, frame.payload),
                 (None, None) => count(&self.tally.dropped),
             },
+            // A measurement of the round trip waits for no service.
+            Kind::Request if frame.channel == Channel::Chain && frame.payload.is_empty() => {
+                self.decline(frame.channel, frame.id, "");
+            }
             Kind::Request => self.serve(frame),
             Kind::Answer => self.answered(frame.id, Ok(frame.payload)),
             Kind::Declined => {

@@ -2,13 +2,17 @@
 //! fill a disk with log lines.
 
 use std::{
-    collections::BTreeSet,
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
 use parking_lot::Mutex;
 
+use super::Peer;
 use cairn_base::clock::Stopwatch;
 
 /// The same warning is logged again after this long.
@@ -46,6 +50,25 @@ pub struct Counters {
     pub bytes_received: u64,
 }
 
+/// The measurements of the link to one peer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PeerTraffic {
+    /// The last round trip, with the wait behind bytes that were already written. `None` before the first
+    /// answer, and while the peer gives none.
+    pub round_trip: Option<Duration>,
+    /// Bytes sent to it since the start, before TLS.
+    pub bytes_sent: u64,
+    /// Bytes received from it since the start, after TLS.
+    pub bytes_received: u64,
+}
+
+/// The running counts of all connections to one peer.
+#[derive(Debug, Default)]
+pub(super) struct PeerBytes {
+    pub(super) sent: AtomicU64,
+    pub(super) received: AtomicU64,
+}
+
 /// The running counts.
 #[derive(Debug)]
 pub(super) struct Tally {
@@ -59,8 +82,7 @@ pub(super) struct Tally {
     pub(super) overloaded: AtomicU64,
     pub(super) frames_sent: AtomicU64,
     pub(super) frames_received: AtomicU64,
-    pub(super) bytes_sent: AtomicU64,
-    pub(super) bytes_received: AtomicU64,
+    bytes: Mutex<BTreeMap<Peer, Arc<PeerBytes>>>,
     logged: Mutex<(Stopwatch, BTreeSet<(&'static str, String)>)>,
 }
 
@@ -78,13 +100,17 @@ impl Tally {
             overloaded: zero(),
             frames_sent: zero(),
             frames_received: zero(),
-            bytes_sent: zero(),
-            bytes_received: zero(),
+            bytes: Mutex::default(),
             logged: Mutex::new((Stopwatch::start(), BTreeSet::new())),
         }
     }
 
+    pub(super) fn bytes_of(&self, peer: Peer) -> Arc<PeerBytes> {
+        Arc::clone(self.bytes.lock().entry(peer).or_default())
+    }
+
     pub(super) fn read(&self) -> Counters {
+        let bytes = self.bytes.lock();
         Counters {
             connects: self.connects.load(Relaxed),
             disconnects: self.disconnects.load(Relaxed),
@@ -96,8 +122,8 @@ impl Tally {
             overloaded: self.overloaded.load(Relaxed),
             frames_sent: self.frames_sent.load(Relaxed),
             frames_received: self.frames_received.load(Relaxed),
-            bytes_sent: self.bytes_sent.load(Relaxed),
-            bytes_received: self.bytes_received.load(Relaxed),
+            bytes_sent: bytes.values().map(|it| it.sent.load(Relaxed)).sum(),
+            bytes_received: bytes.values().map(|it| it.received.load(Relaxed)).sum(),
         }
     }
 

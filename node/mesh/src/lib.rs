@@ -23,6 +23,7 @@
 //! | ping | It counts as reachable while it does nothing else. |
 //! | one-way message, request | What the channel's service grants. At most 128 requests and 64 MiB wait. |
 //! | answer, declined request | It is matched only with requests to the same connection. Callers verify it. |
+//! | late answer to a measurement | Its round trip is shown too long. Nothing is decided by it. |
 //! | malformed frame | It loses its connection. |
 //! | notice of a duplicate | None: the receiver needs more than a third of the power. Guests have none. |
 //! | notice of a preferred process | The same; and the receiver asks it for blocks, which it verifies. |
@@ -61,19 +62,19 @@ use tokio::sync::{broadcast, watch};
 // For `cairn-fuzz`.
 #[doc(hidden)]
 pub use self::frame::{Frame, FrameError, take as take_frame};
-pub use self::{
-    counters::Counters,
-    duplicate::DuplicateReports,
-    frame::PAYLOAD_BYTES_MAX,
-    inquiry::{FORMER_MEMBER, InquiryAnswer},
-    key_proof::ConsensusKeys,
-};
 use self::{
     counters::count,
     duplicate::{Notices, Other},
     hello::Hello,
     links::{Links, Tasks},
     tls::Identity,
+};
+pub use self::{
+    counters::{Counters, PeerTraffic},
+    duplicate::DuplicateReports,
+    frame::PAYLOAD_BYTES_MAX,
+    inquiry::{FORMER_MEMBER, InquiryAnswer},
+    key_proof::ConsensusKeys,
 };
 
 pub use cairn_ledger::ids::Peer;
@@ -372,6 +373,11 @@ impl Mesh {
     /// Bytes queued for all peers together.
     pub fn queued_bytes(&self) -> usize {
         self.links.all().iter().map(|connection| connection.queued_bytes()).sum()
+    }
+
+    /// The measurements of the links to the connected peers.
+    pub fn traffic(&self) -> BTreeMap<Peer, PeerTraffic> {
+        self.links.all().iter().map(|connection| (connection.peer, connection.traffic())).collect()
     }
 
     /// Counts since the start.

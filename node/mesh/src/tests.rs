@@ -425,6 +425,20 @@ async fn only_peers_that_sent_bytes_lately_count_as_heard() {
 }
 
 #[tokio::test]
+async fn each_peer_has_a_round_trip_and_its_own_bytes() {
+    const MESSAGE: u64 = 1 << 20;
+    let (nodes, _) = connected(3).await;
+    let of = |at: usize, peer: Peer| nodes[at].mesh.traffic()[&peer];
+    eventually("measured", || of(0, 1).round_trip.is_some() && of(0, 2).round_trip.is_some()).await;
+    assert!(nodes.iter().all(|node| node.echo.asked.load(Relaxed) == 0), "no service is asked");
+    nodes[0].mesh.send(1, Channel::Chain, Bytes::from(vec![0; MESSAGE as usize]));
+    eventually("counted", || of(0, 1).bytes_sent > MESSAGE && of(1, 0).bytes_received > MESSAGE)
+        .await;
+    assert!(of(0, 2).bytes_sent < MESSAGE && of(0, 1).bytes_received < MESSAGE);
+    assert!(nodes[0].mesh.counters().bytes_sent > MESSAGE);
+}
+
+#[tokio::test]
 async fn a_peer_is_found_by_its_name() {
     let (listeners, at) = listeners(2).await;
     let names: Vec<_> = at.iter().map(|at| at.replace("127.0.0.1", "localhost")).collect();

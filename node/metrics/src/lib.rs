@@ -12,7 +12,7 @@ mod exemplars;
 mod open_metrics;
 
 pub use prometheus::{
-    Gauge as Real, Histogram, HistogramVec as Histograms, IntCounter as Counter,
+    Gauge as Real, GaugeVec as Reals, Histogram, HistogramVec as Histograms, IntCounter as Counter,
     IntCounterVec as Counters, IntGauge as Gauge, IntGaugeVec as Gauges,
 };
 use prometheus::{
@@ -239,6 +239,18 @@ impl MetricList {
     ) -> Gauges {
         let described = Described { labels, ..describe(name, Kind::Gauge, unit, help) };
         self.put(described, Gauges::new(Opts::new(name, help), &names(labels)))
+    }
+
+    /// Creates a gauge of floating-point numbers with labels.
+    pub fn reals(
+        &mut self,
+        name: &'static str,
+        unit: &'static str,
+        labels: &'static [Label],
+        help: &'static str,
+    ) -> Reals {
+        let described = Described { labels, ..describe(name, Kind::Gauge, unit, help) };
+        self.put(described, Reals::new(Opts::new(name, help), &names(labels)))
     }
 
     /// Creates a counter.

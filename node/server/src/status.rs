@@ -1,12 +1,15 @@
 //! The status of a validator, for its ports and its metrics.
 //!
 //! [`reporter`] gathers it while an epoch runs. [`quorum`], [`voting`] and [`log`] judge the facts,
-//! [`known_height`] remembers the chain's height across a restart, and [`volume`] measures the disk.
+//! [`known_height`] remembers the chain's height across a restart, [`traffic`] measures the links with
+//! [`recent`], and [`volume`] measures the disk.
 
 mod known_height;
 mod log;
 mod quorum;
+mod recent;
 mod reporter;
+mod traffic;
 pub(crate) mod volume;
 mod voting;
 
@@ -19,7 +22,7 @@ use cairn_telemetry::metrics::Metrics;
 use tokio::{sync::watch, task::AbortHandle};
 
 pub(crate) use self::reporter::LOOK;
-use self::{known_height::KnownHeight, reporter::StatusReporter};
+use self::{known_height::KnownHeight, reporter::StatusReporter, traffic::Traffic};
 use crate::{
     epoch::{Node, OpenedEpoch},
     governance::ElectionProblem,
@@ -52,8 +55,11 @@ impl StatusPublisher {
         epoch: &OpenedEpoch,
         shell: &Shell,
     ) -> AbortHandle {
+        let set = Arc::clone(&epoch.history.epoch().set);
+        node.metrics.forget_validators();
         let mut reporter = StatusReporter {
-            set: Arc::clone(&epoch.history.epoch().set),
+            traffic: Traffic::new(Arc::clone(&set), Arc::clone(&node.metrics)),
+            set,
             history: Arc::clone(&epoch.history),
             election_problem: Arc::clone(&self.election_problem),
             name: node.config.name.clone(),

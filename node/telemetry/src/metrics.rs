@@ -51,12 +51,14 @@ cairn_metrics::metrics! {
     voting: Gauge = gauge("cairn_voting", "boolean");
     /// 1 when this validator serves requests and is not far behind its peers, else 0.
     ready: Gauge = gauge("cairn_ready", "boolean");
-    /// 1 when this validator sees a quorum and a leader of the log, else 0.
+    /// 1 when this validator sees a quorum, and before protocol 3 a leader of the log, else 0.
     quorum: Gauge = gauge("cairn_quorum", "boolean");
     /// Validators that may fail, greatest voting power first, before the quorum is lost; -1 without a quorum.
     quorum_margin: Gauge = gauge("cairn_quorum_margin", "validators");
     /// How often members continued the chain after the loss of a quorum.
     recoveries: Gauge = gauge("cairn_recoveries", "recoveries");
+    /// Protocol of the next block.
+    protocol: Gauge = gauge("cairn_protocol", "number");
     /// Validators of the federation.
     validators: Gauge = gauge("cairn_validators", "validators");
     /// Voting power of the federation.
@@ -92,6 +94,8 @@ cairn_metrics::metrics! {
     sync_blocks: Counter = counter("cairn_sync_blocks_total", "blocks");
     /// Decided blocks whose certificate lacks the validator's signature.
     votes_missing: Counters = counters("cairn_votes_missing_total", "blocks", &[VALIDATOR]);
+    /// 1 while the validator loses its turns as proposer because it has failed them, else 0.
+    passed_over: Gauges = gauges("cairn_proposer_passed_over", "boolean", &[VALIDATOR]);
     /// Proposals checked; `missing`: the body of the block had not arrived.
     proposals: Counters = counters(
         "cairn_proposals_total", "proposals",
@@ -112,15 +116,19 @@ cairn_metrics::metrics! {
     clock_offset: Real = real("cairn_clock_offset_seconds", "seconds");
 
     // The ordered log
+    /// 1 when this validator has no log (`order = "direct"`), else 0.
+    order_absent: Gauge = gauge("cairn_order_absent", "boolean");
     /// 1 when this validator leads the log, else 0.
     order_leader: Gauge = gauge("cairn_order_leader", "boolean");
     /// 1 when the log has a leader that this validator can reach, else 0.
     order_has_leader: Gauge = gauge("cairn_order_has_leader", "boolean");
     /// Changes of the log's leader that this validator observed.
     order_leader_changes: Counter = counter("cairn_order_leader_changes_total", "changes");
+    /// 1 while the validator may not lead the log because it did not serve, else 0.
+    order_deposed: Gauges = gauges("cairn_order_deposed", "boolean", &[VALIDATOR]);
     /// Term of Raft, or of the writer of the log in TiKV.
     order_term: Gauge = gauge("cairn_order_term", "terms");
-    /// Log entries after the last stored block.
+    /// Batches that the log has ordered and that are in no stored block.
     order_backlog: Gauge = gauge("cairn_order_backlog", "entries");
     /// Batches in stored blocks, by whether the log had ordered them here by then.
     batches: Counters = counters(
@@ -133,9 +141,9 @@ cairn_metrics::metrics! {
     );
     /// Duration of an append to the log.
     append: Histogram = histogram("cairn_append_seconds", "seconds", LATENCY_SECONDS);
-    /// Bytes of transactions that this validator appended.
+    /// Bytes of transactions that this validator sent in batches; before protocol 3, to the log.
     appended_bytes: Counter = counter("cairn_appended_bytes_total", "bytes");
-    /// Transactions appended again because a block omitted them.
+    /// Transactions sent again because a block omitted them.
     appended_again: Counter = counter("cairn_appended_again_transactions_total", "transactions");
     /// Times that this validator's copy of the log was outdated or damaged and was fetched again.
     log_recoveries: Counter = counter("cairn_log_recoveries_total", "recoveries");
@@ -231,6 +239,12 @@ cairn_metrics::metrics! {
     mesh_sent_bytes: Counter = counter("cairn_mesh_sent_bytes_total", "bytes");
     /// Bytes received from validators.
     mesh_received_bytes: Counter = counter("cairn_mesh_received_bytes_total", "bytes");
+    /// Last round trip to a connected validator, measured every five seconds.
+    peer_round_trip: Reals = reals("cairn_peer_round_trip_seconds", "seconds", &[VALIDATOR]);
+    /// Bytes sent to a validator.
+    peer_sent_bytes: Counters = counters("cairn_peer_sent_bytes_total", "bytes", &[VALIDATOR]);
+    /// Bytes received from a validator.
+    peer_received_bytes: Counters = counters("cairn_peer_received_bytes_total", "bytes", &[VALIDATOR]);
     /// Bytes that wait to be sent to validators.
     mesh_queue_bytes: Gauge = gauge("cairn_mesh_queue_bytes", "bytes");
     /// Frames that were not sent to validators, or not accepted from them.
@@ -249,6 +263,15 @@ cairn_metrics::metrics! {
 }
 
 impl Metrics {
+    /// Removes the series that describe the validators of an epoch, so that former ones leave none.
+    pub fn forget_validators(&self) {
+        self.passed_over.reset();
+        self.order_deposed.reset();
+        self.peer_round_trip.reset();
+        self.peer_sent_bytes.reset();
+        self.peer_received_bytes.reset();
+    }
+
     /// Counts a check of transactions that arrived together, in admission or from the log.
     pub fn checked(&self, at: &str, transactions: usize, seconds: f64) {
         #[expect(clippy::cast_precision_loss, reason = "a batch is far below 2^52")]
@@ -278,7 +301,7 @@ mod tests {
         cairn_metrics::assert_sound(metrics.described(), "cairn_");
         // With 31 validators, every route with every status, and every kind of failure of TiKV.
         let series: usize = metrics.described().iter().map(Described::series_max).sum();
-        assert!(series < 2000, "{series} series");
+        assert!(series < 2200, "{series} series");
     }
 
     #[test]

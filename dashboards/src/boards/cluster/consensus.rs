@@ -9,8 +9,13 @@ use crate::boards::{
 pub(super) fn row() -> Row {
     let mut panels = blocks();
     panels.extend(votes());
-    panels.extend(log());
     Row::new("Consensus", panels)
+}
+
+pub(super) fn order() -> Row {
+    let mut panels = paths();
+    panels.extend(log());
+    Row::new("Order", panels)
 }
 
 fn blocks() -> Vec<Panel> {
@@ -49,21 +54,37 @@ fn votes() -> Vec<Panel> {
     ]
 }
 
+fn paths() -> Vec<Panel> {
+    let batches = |matcher: &str| {
+        format!(
+            "sum by (cairndb_io_validator) (rate(cairn_batches_total{{@{matcher}}}[$__rate_interval]))"
+        )
+    };
+    vec![
+        Panel::lines("Batches that came directly", Unit::Ratio, "Share of the batches in blocks that the log had not ordered at each validator, from protocol 3 on. Without a log it is 100 %. With a log, a high share means that it has no leader or is late: see *Leader of the log*. If *Round trip* shows that members are far apart, choose the order `direct`.")
+            .min(0.0)
+            .max(1.0)
+            .query(VALIDATOR, format!("{} / {}", batches(r#",path="direct""#), batches(""))),
+        Panel::states("Passed over", &[(0, "takes its turns", "green"), (1, "as proposer", "orange"), (2, "as leader", "purple"), (3, "as both", "red")], "Validators that lose their turns as proposer because they failed them, or may not lead the log because they did not serve. After a restart that is normal, and ends within 64 of its turns. If it lasts under load, check its *Round trip*, *fsync* and *CPU*.")
+            .query("{{validator}}", "max by (validator) (cairn_proposer_passed_over{@}) + 2 * max by (validator) (cairn_order_deposed{@})"),
+        Panel::lines("Bytes in batches", Unit::BytesPerSecond, "Bytes of transactions per second that each validator sends in batches. They are sent to all validators and written to all disks. Near the capacity of disks or network, only fewer or smaller transactions help.")
+            .query(VALIDATOR, rate_by_validator("cairn_appended_bytes_total")),
+    ]
+}
+
 fn log() -> Vec<Panel> {
     vec![
-        Panel::states("Leader of the log", &[(0, "no leader known", "red"), (1, "follower", "blue"), (2, "leader", "green")], "Which validator is the Raft leader of the ordered log, and which validators know a leader. Without a leader no new transactions are ordered: a majority of the validators must be connected.")
-            .query(VALIDATOR, format!("{} + {}", by_validator("cairn_order_leader"), by_validator("cairn_order_has_leader"))),
+        Panel::states("Leader of the log", &[(0, "no leader known", "orange"), (1, "follower", "blue"), (2, "leader", "green"), (3, "no log", "text")], "Which validator leads the ordered log, and which validators know a leader. Raft needs a majority of the validators. From protocol 3 on, blocks are decided without a leader too; in protocols 1 and 2, clients then cannot write. *no log*: the order is `direct`.")
+            .query(VALIDATOR, format!("3 * ({} == 1) or {} + {}", by_validator("cairn_order_absent"), by_validator("cairn_order_leader"), by_validator("cairn_order_has_leader"))),
         Panel::lines("Leader changes of the log", Unit::Count, "Number of leader changes, and the Raft term. Changes without restarts mean that heartbeats of the leader arrive too late: check its CPU, its disk (*raft* in *fsync*) and its network.")
             .query("changes", "max(increase(cairn_order_leader_changes_total{@}[$__rate_interval]))")
             .query("term", "max(cairn_order_term{@})"),
-        Panel::lines("Log entries not yet in blocks", Unit::Count, "Entries of the log after the last stored block. The number grows when more transactions are ordered than decided: then *Decision* or the CPU of a validator is the bottleneck.")
+        Panel::lines("Ordered batches not yet in blocks", Unit::Count, "Batches that the log has ordered and that are in no stored block. The number grows when more transactions are ordered than decided: then *Decision* or the CPU of a validator is the bottleneck.")
             .query(VALIDATOR, by_validator("cairn_order_backlog")),
-        Panel::lines("Append latency of the log", Unit::Seconds, "Time until a batch is on the disks of a majority. Slow appends are caused by slow disks (*fsync*, raft) or a slow network between validators.")
+        Panel::lines("Append latency of the log", Unit::Seconds, "Time until an entry of the log is on the disks of a majority. Slow appends are caused by slow disks (*fsync*, raft) or a slow network between validators.")
             .query("median", quantile("0.5", "cairn_append_seconds"))
             .query("p99", quantile("0.99", "cairn_append_seconds")),
-        Panel::stack("Appends, by outcome", Unit::PerSecond, "Batches appended to the log. *unavailable* and *unknown*: there was no leader, or it did not answer; such batches are retried automatically. If it lasts, see *Leader of the log*.")
+        Panel::stack("Appends, by outcome", Unit::PerSecond, "Appends to the log. *unavailable* and *unknown*: there was no leader, or it did not answer. Such batches go into blocks directly; protocols 1 and 2 append them again. If it lasts, see *Leader of the log*.")
             .query("{{outcome}}", rate_by("outcome", "cairn_appends_total")),
-        Panel::lines("Bytes appended", Unit::BytesPerSecond, "Bytes per second that each validator appends to the log. They are sent to all validators and written to all disks. Near the capacity of disks or network, only fewer or smaller transactions help.")
-            .query(VALIDATOR, rate_by_validator("cairn_appended_bytes_total")),
     ]
 }

@@ -13,7 +13,7 @@ pub(super) fn row() -> Row {
             Panel::lines("Pending transactions", Unit::Count, "Transactions that wait for a decision at all validators, and the maximum. The number grows when more arrive than are decided; at the maximum, new ones are rejected with 503.")
                 .query("pending", "sum(cairn_pending_transactions{@})")
                 .add(Query::new("at most", "sum(cairn_pending_transactions_max{@})").colour("red").dashed()),
-            Panel::lines("Pending, by validator", Unit::Count, "Transactions that wait, by the validator that received them. If one has many more than the others, clients do not spread their load, or it is disconnected from the log.")
+            Panel::lines("Pending, by validator", Unit::Count, "Transactions that wait, by the validator that received them. If one has many more than the others, clients do not spread their load, or it is disconnected from its peers.")
                 .query(VALIDATOR, by_validator("cairn_pending_transactions")),
             Panel::lines("Mempool usage", Unit::Ratio, "Used share of each validator's mempool, by transactions or bytes, whichever is greater. Near 100 %: spread clients over the validators, or reduce the load.")
                 .max(1.0)
@@ -22,7 +22,7 @@ pub(super) fn row() -> Row {
                 .query(VALIDATOR, by_validator("cairn_pending_bytes")),
             Panel::stack("Refused, by code", Unit::PerSecond, "Refused transactions, by the code that clients get; docs/reference/errors.md explains each. Many of one code usually come from one client. Each validator counts a refusal in a block.")
                 .query("{{code}}", rate_by("code", "cairn_refused_transactions_total")),
-            Panel::lines("Transactions appended again", Unit::PerSecond, "Transactions that a block omitted and that were appended to the log again. Above 0 for long: appends are lost, see *Appends, by outcome*.")
+            Panel::lines("Transactions sent again", Unit::PerSecond, "Transactions that a block omitted and that were sent in another batch. Above 0 for long: batches are lost, see *Dropped frames, by reason* and *Appends, by outcome*.")
                 .query(VALIDATOR, rate_by_validator("cairn_appended_again_transactions_total")),
             Panel::lines("Signatures: transactions per batch", Unit::Count, "Transactions that are checked together: `door` are those of clients, `log` those that other validators received. Larger batches cost less for each. Small batches are normal under low load.")
                 .sized(12, 7)

@@ -32,7 +32,7 @@ fn numbers() -> Vec<Panel> {
             .thresholds(falling(0.0, 1.0))
             .mappings(&[(-1, "none", "red")])
             .query("margin", "max(cairn_quorum_margin{@})"),
-        Panel::stat("Height", Unit::Exact, "The highest block of any validator. It must grow while transactions are pending. If it does not, check *Quorum margin* and *Leader of the log*.")
+        Panel::stat("Height", Unit::Exact, "The highest block of any validator. It must grow while transactions are pending. If it does not, check *Quorum margin*, and in protocols 1 and 2 *Leader of the log*.")
             .query("height", HIGHEST_BLOCK),
         Panel::stat("Committed", Unit::PerSecond, "Committed transactions per second. If it falls while *Pending transactions* grows, the federation decides less than clients send.")
             .query("committed", median_rate("cairn_committed_transactions_total")),
@@ -73,6 +73,7 @@ fn validators() -> Panel {
         .add(Query::new("Data", by_validator("cairn_data_bytes")).unit(Unit::Bytes))
         .add(Query::new("Clock offset", by_validator("cairn_clock_offset_seconds")).unit(Unit::Seconds))
         .add(Query::new("Uptime", "time() - max by (cairndb_io_validator) (process_start_time_seconds{@})").unit(Unit::Seconds))
+        .add(Query::new("Protocol", by_validator("cairn_protocol")).unit(Unit::Exact))
         .add(Query::new("Version", "max by (cairndb_io_validator, version) (cairn_build_info{@})").show_label("version"))
 }
 
@@ -80,7 +81,7 @@ fn over_time() -> Vec<Panel> {
     vec![
         Panel::states("Ready", &[(0, "not ready", "red"), (1, "ready", "green")], "Whether each validator was ready. A gap means that Prometheus could not scrape it. A validator that changes often is short of memory, disk or network: see *Process* and *Mesh*.")
             .query(VALIDATOR, by_validator("cairn_ready")),
-        Panel::states("Sees a quorum", &[(0, "no quorum", "red"), (1, "quorum", "green")], "Whether each validator reaches a quorum and the leader of the log. If one does not, it is disconnected: check *Connected peers* and its network. If none does, nothing is decided.")
+        Panel::states("Sees a quorum", &[(0, "no quorum", "red"), (1, "quorum", "green")], "Whether each validator reaches a quorum, and in protocols 1 and 2 the leader of the log. If one does not, it is disconnected: check *Connected peers* and its network. If none does, nothing is decided.")
             .query(VALIDATOR, by_validator("cairn_quorum")),
         Panel::lines("Blocks behind", Unit::Exact, "Difference between the highest block that a validator has seen at a peer and its own height. If it stays high, the CPU or disk is too slow. A disconnected validator sees no new blocks and shows 0: see *Sees a quorum*.")
             .query(VALIDATOR, format!("max by (cairndb_io_validator) ({BEHIND})")),

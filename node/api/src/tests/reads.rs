@@ -233,6 +233,8 @@ async fn the_federation_and_this_validator_are_described() {
     story.world.status.send_modify(|status| {
         (status.best_peer, status.ready, status.voting) = (10, true, true);
         (status.no_quorum_because, status.leads) = (Some("alone".to_owned()), true);
+        status.passed_over_proposers = vec!["bob".to_owned()];
+        status.deposed_leaders = vec!["carol".to_owned()];
         status.no_leader_because = Some("no majority".to_owned());
         (status.peers, status.version) = (vec!["bob".to_owned()], "1.2.3".to_owned());
         (status.quorum_margin, status.clock_offset_ms) = (-1, Some(-7));
@@ -244,6 +246,7 @@ async fn the_federation_and_this_validator_are_described() {
         "block_id": tip.block, "time_ms": 3000, "peers": ["bob"], "lag": 7, "lag_known": true,
         "ready": true, "not_ready_because": null, "reads_only_because": null, "voting": true, "not_voting_because": null,
         "quorum": false, "no_quorum_because": "alone", "leads": true, "no_leader_because": "no majority",
+        "passed_over_proposers": ["bob"], "deposed_leaders": ["carol"],
         "quorum_margin": -1, "voting_validators": ["alice"], "clock_offset_ms": -7,
         "protocol": genesis.protocol(), "no_election_because": null, "recoveries": [], "joining": {},
         "round": 0, "order": "", "search_height": 3, "pending": 0,

@@ -163,6 +163,8 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         voting_validators,
         leads,
         no_leader_because: current.no_leader_because,
+        passed_over_proposers: current.passed_over_proposers,
+        deposed_leaders: current.deposed_leaders,
         round,
         order,
         clock_offset_ms,

@@ -3,6 +3,7 @@
 use super::{
     history::NewBlocks,
     numbers::{ago, bytes, known, rate, seconds, share},
+    peers::PeerRow,
     view::{ValidatorRow, ValidatorState},
 };
 
@@ -98,6 +99,19 @@ pub(super) fn validator_columns() -> Vec<Column<ValidatorRow>> {
         Column::new("version", 9, 11, |row: &ValidatorRow| known(row.version.clone(), |it| it))
             .left(),
         Column::new("admin port", 22, 10, |row: &ValidatorRow| row.admin.clone()).left(),
+    ]
+}
+
+/// The columns of peers.
+pub(super) fn peer_columns() -> Vec<Column<PeerRow>> {
+    vec![
+        Column::new("peer", NAME_WIDTH, 0, |row: &PeerRow| row.validator.clone()).left(),
+        Column::new("round trip", 10, 1, |row: &PeerRow| {
+            known(row.round_trip_min_seconds, seconds)
+        }),
+        Column::new("longest", 8, 2, |row: &PeerRow| known(row.round_trip_max_seconds, seconds)),
+        Column::new("sent/s", 7, 3, |row: &PeerRow| bytes(row.sent_bytes_per_second)),
+        Column::new("received/s", 10, 4, |row: &PeerRow| bytes(row.received_bytes_per_second)),
     ]
 }
 

@@ -85,8 +85,15 @@ fn read_status(text: &[u8]) -> Result<NodeStatus, String> {
         &mut status.not_voting_because,
         &mut status.not_ready_because,
         &mut status.no_quorum_because,
+        &mut status.no_leader_because,
     ];
-    status.peers.truncate(VALIDATORS_MAX);
+    let mut names =
+        [&mut status.peers, &mut status.passed_over_proposers, &mut status.deposed_leaders];
+    for names in &mut names {
+        names.truncate(VALIDATORS_MAX);
+    }
+    let links = status.links.iter().take(VALIDATORS_MAX);
+    status.links = links.map(|(name, link)| (sanitized(name), *link)).collect();
     let power = &status.voting_power;
     let total = power.values().try_fold(0_u64, |sum, one| sum.checked_add(*one));
     if power.len() > VALIDATORS_MAX
@@ -96,7 +103,7 @@ fn read_status(text: &[u8]) -> Result<NodeStatus, String> {
         return Err("invalid status: no names and powers of validators".to_owned());
     }
     let texts = texts.into_iter().chain(reasons.into_iter().flatten());
-    for text in texts.chain(&mut status.peers) {
+    for text in texts.chain(names.into_iter().flatten()) {
         *text = sanitized(text);
     }
     Ok(status)

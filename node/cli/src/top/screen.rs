@@ -10,7 +10,9 @@ use ratatui::{
 };
 
 use super::{
-    columns::{BlockRow, Column, STATE, Severity, block_columns, fitting, validator_columns},
+    columns::{
+        BlockRow, Column, STATE, Severity, block_columns, fitting, peer_columns, validator_columns,
+    },
     history::to_integer,
     numbers::{UNKNOWN, known, rate, seconds, share},
     view::{ValidatorRow, ValidatorState, View},
@@ -39,6 +41,8 @@ struct Layout {
     /// With the header.
     validators: u16,
     /// With the header.
+    peers: u16,
+    /// With the header.
     blocks: u16,
     help: u16,
 }
@@ -58,11 +62,12 @@ const RATES: u16 = 3;
 /// The width of a figure with its name.
 const FIGURE_WIDTH: u16 = 20;
 
-const HELP: [&str; 4] = [
+const HELP: [&str; 5] = [
     "q Esc Ctrl-C end  p pause  j k PgUp PgDn Home End scroll  ? less",
     "*: leads the log   lag: missing blocks   round: of the next block",
     "req/s: HTTP responses   missed: blocks without its vote   mem: of the process",
     "free: on the disk of its data   interval, apart: from one block to the next",
+    "peer: as the polled validators measure it   direct: batches without the log",
 ];
 
 /// Draws the whole screen. Returns the number of visible validators.
@@ -85,6 +90,9 @@ pub(super) fn draw(
     painter.y += layout.gap;
     let rows = usize::from(layout.validators.saturating_sub(1));
     painter.validators(view, options.scrolled, rows);
+    if layout.peers > 0 {
+        painter.peers(view);
+    }
     if layout.blocks > 0 {
         painter.y += layout.gap;
         painter.blocks(view, layout.blocks);
@@ -97,7 +105,7 @@ pub(super) fn draw(
 fn layout(view: &View, options: &DisplayOptions, notes: u16, area: Rect) -> Layout {
     let all = u16::try_from(view.validators.len()).unwrap_or(u16::MAX).saturating_add(1);
     let mut lines = RemainingLines(area.height.saturating_sub(1));
-    let help = lines.take(if options.help { 4 } else { 1 });
+    let help = lines.take(if options.help { 5 } else { 1 });
     let least = lines.take(all.min(ROWS_MIN + 1));
     let summary = lines.take(1);
     let figures = lines.take(8 / figures_in_a_line(area.width));
@@ -105,9 +113,11 @@ fn layout(view: &View, options: &DisplayOptions, notes: u16, area: Rect) -> Layo
     let blocks = lines.all_of(BLOCKS_MIN);
     let validators = least + lines.take(all - least);
     let gap = lines.all_of(2) / 2;
+    let peers = u16::try_from(view.peers.len()).unwrap_or(u16::MAX);
+    let peers = if peers > 0 { lines.all_of(peers.saturating_add(1)) } else { 0 };
     let rates = lines.all_of(RATES);
     let blocks = if blocks > 0 { blocks + lines.0 } else { 0 };
-    Layout { summary, figures, rates, notes, gap, validators, blocks, help }
+    Layout { summary, figures, rates, notes, gap, validators, peers, blocks, help }
 }
 
 /// The number of figures in a line.
@@ -131,8 +141,8 @@ impl RemainingLines {
     }
 }
 
-/// Messages: why there is no quorum, why a validator does not vote, and which validators are not
-/// polled.
+/// Messages: why there is no quorum, why a validator does not vote, and which validators are passed over
+/// or not polled.
 fn notes(view: &View) -> Vec<(Severity, String)> {
     let mut notes = Vec::new();
     let federation = &view.federation;
@@ -148,6 +158,7 @@ fn notes(view: &View) -> Vec<(Severity, String)> {
         let unread = |why: &String| format!("cannot read the metrics of {}: {why}", row.name());
         notes.extend(row.metrics_error.as_ref().map(|why| (Severity::Warning, unread(why))));
     }
+    notes.extend(view.order_notes().into_iter().map(|note| (Severity::Warning, note)));
     // Validators without a row, or without a name in it.
     let missing = |name: &&String| view.validators.iter().all(|row| row.name() != name.as_str());
     let missing: Vec<&str> =
@@ -253,11 +264,14 @@ impl Painter<'_> {
         let federation = &view.federation;
         let leader = match &federation.leader {
             Some(name) => (Style::new(), format!("log led by {name}")),
+            None if federation.without_log => (Style::new(), "direct, without a log".to_owned()),
             None => (self.style(Severity::Warning), "no polled validator leads the log".to_owned()),
         };
+        let direct = federation.direct_batches_share.map(|it| format!("{} direct", share(it)));
         self.pieces(&[
             (Style::new(), format!("height {}", known(federation.height, |it| it.to_string()))),
             leader,
+            (Style::new(), direct.unwrap_or_default()),
             (Style::new().add_modifier(Modifier::DIM), period(view)),
         ]);
     }
@@ -338,6 +352,17 @@ impl Painter<'_> {
             if let Some(because) = because {
                 self.put(x, u16::MAX, false, &because, self.style(Severity::Error));
             }
+            self.y += 1;
+        }
+    }
+
+    fn peers(&mut self, view: &View) {
+        let columns = peer_columns();
+        let longest = view.peers.iter().map(|row| width_of(&row.validator)).max();
+        let fitting = fitting(&columns, self.area.width, longest.unwrap_or_default());
+        self.head(&fitting);
+        for row in &view.peers {
+            self.cells(&fitting, row);
             self.y += 1;
         }
     }

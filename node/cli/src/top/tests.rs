@@ -13,7 +13,7 @@ use ratatui::{
 };
 use serde_json::Value;
 
-use cairn_api_types::{NodeStatus, Phase};
+use cairn_api_types::{Link, NodeStatus, Phase};
 
 use super::{
     history::History,
@@ -34,6 +34,8 @@ struct World {
     admins: Vec<Admin>,
     members: Members,
     second: u64,
+    /// Changes the status of each validator.
+    change: fn(&mut NodeStatus),
 }
 
 /// The fault of a validator.
@@ -60,6 +62,7 @@ impl World {
             admins: (0..validators).map(admin).collect(),
             members: Members { name: "demo".to_owned(), chain_id: CHAIN.to_owned(), power },
             second: 0,
+            change: |_| {},
         }
     }
 
@@ -99,7 +102,8 @@ impl World {
             _ => best,
         };
         let behind = best - height;
-        let status = NodeStatus {
+        let peers = || (0..count).filter(|who| *who != at && !gone(*who));
+        let mut status = NodeStatus {
             phase: Phase::Running,
             chain_id: CHAIN.to_owned(),
             validator: format!("validator-{at}"),
@@ -110,7 +114,9 @@ impl World {
             ready: behind <= 3,
             not_ready_because: (behind > 3)
                 .then(|| format!("{behind} blocks behind the best peer")),
-            peers: (0..count).filter(|who| *who != at && !gone(*who)).map(name).collect(),
+            peers: peers().map(name).collect(),
+            links: peers().map(|who| (name(who), link(at, who))).collect(),
+            direct_batches_percent: Some(2),
             best_peer: best,
             quorum,
             no_quorum_because: (!quorum).then(|| format!("{alive} of {count} are within reach")),
@@ -119,6 +125,7 @@ impl World {
             version: "0.1.0".to_owned(),
             ..NodeStatus::default()
         };
+        (self.change)(&mut status);
         let metrics = match fault {
             Some(Fault::InvalidMetrics) => ValidatorMetrics::read("cairn_height"),
             _ => {
@@ -182,6 +189,20 @@ impl World {
 
 fn name(at: usize) -> String {
     format!("validator-{at}")
+}
+
+/// Validators are 10 ms apart in a row, and those with a higher number send more.
+fn link(from: usize, to: usize) -> Link {
+    Link {
+        round_trip_us: Some(10_000 * from.abs_diff(to) as u64),
+        sent_bytes_per_second: 1024 * (from as u64 + 1),
+        received_bytes_per_second: 1024 * (to as u64 + 1),
+    }
+}
+
+/// Four validators without a fault, whose statuses are changed.
+fn changed(change: fn(&mut NodeStatus)) -> View {
+    World { change, ..World::new(4) }.run(18, &[]).view()
 }
 
 /// Only its status is known.
@@ -295,6 +316,22 @@ fn screens_match_the_golden_files() {
     for (name, view, options, width, height) in table {
         golden(&format!("{name}.golden"), &render(&draw(&view, &options, width, height)));
     }
+}
+
+#[test]
+fn a_missing_leader_is_reported_only_where_there_is_a_log() {
+    let direct = changed(|status| (status.leads, status.without_log) = (false, true));
+    golden("direct.golden", &render(&draw(&direct, &options(), 80, 24)));
+    let leaderless = changed(|status| {
+        (status.leads, status.direct_batches_percent) = (false, Some(100));
+        status.no_leader_because = Some("the log has no leader".to_owned());
+        (status.passed_over_proposers, status.deposed_leaders) = (vec![name(1)], vec![name(2)]);
+    });
+    golden("no-leader.golden", &render(&draw(&leaderless, &options(), 80, 24)));
+    let one_sees_none = changed(|status| {
+        status.no_leader_because = (status.validator == name(0)).then(|| "cut off".to_owned());
+    });
+    assert_eq!(one_sees_none.order_notes(), [""; 0]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use cairn_api_types::Phase;
+use cairn_api_types::{Link, NodeStatus, Phase};
 use cairn_ledger::quorum::is_quorum;
 
 use super::{
@@ -14,6 +14,7 @@ use super::{
         BEHIND_MAX, History, NewBlocks, PolledValidator, Sample, median, on_chain, rate, to_integer,
     },
     metrics::{ValidatorMetrics, increase},
+    peers::{PeerRow, peer_rows},
     poll::{Admin, Members, Timestamp},
 };
 
@@ -72,6 +73,8 @@ pub(super) struct ValidatorRow {
     /// Whether it sees a quorum.
     pub(super) quorum: Option<bool>,
     pub(super) peers: Option<usize>,
+    /// Its links, by the name of the peer.
+    pub(super) links: BTreeMap<String, Link>,
     /// Whether it leads the log.
     pub(super) leads: Option<bool>,
     pub(super) requests_per_second: Option<f64>,
@@ -101,7 +104,7 @@ pub(super) struct Federation {
     pub(super) answering_power: Option<u64>,
     /// Whether the validators that respond and vote have more than two thirds of the power.
     pub(super) quorum_answers: bool,
-    /// Whether any validator that responds sees a quorum and a leader of the log.
+    /// Whether any validator that responds sees a quorum.
     pub(super) quorum: Option<bool>,
     pub(super) no_quorum_because: Option<String>,
     /// Number of validators that may fail before the quorum is lost.
@@ -109,6 +112,14 @@ pub(super) struct Federation {
     pub(super) height: Option<u64>,
     /// The leader of the log.
     pub(super) leader: Option<String>,
+    /// Why no validator with a log sees a leader of it.
+    pub(super) no_leader_because: Option<String>,
+    /// Whether all validators that respond have `order = "direct"`.
+    pub(super) without_log: bool,
+    /// The share of the batches of the last minute that the log had not ordered.
+    pub(super) direct_batches_share: Option<f64>,
+    pub(super) passed_over_proposers: BTreeSet<String>,
+    pub(super) deposed_leaders: BTreeSet<String>,
     /// Validators of the chain that do not respond or are not polled.
     pub(super) not_heard: Vec<String>,
     pub(super) committed_per_second: Option<f64>,
@@ -130,6 +141,7 @@ pub(super) struct View {
     pub(super) over_seconds: f64,
     pub(super) federation: Federation,
     pub(super) validators: Vec<ValidatorRow>,
+    pub(super) peers: Vec<PeerRow>,
     /// Latest first.
     pub(super) blocks: Vec<NewBlocks>,
     /// Only for the screen.
@@ -150,6 +162,21 @@ impl View {
     pub(super) fn not_polled(&self) -> &[String] {
         let is_silent = |row: &ValidatorRow| row.state == ValidatorState::NotAnswering;
         if self.validators.iter().any(is_silent) { &[] } else { &self.federation.not_heard }
+    }
+
+    /// Sentences about a log without a leader, and about validators that are passed over.
+    pub(super) fn order_notes(&self) -> Vec<String> {
+        let of = &self.federation;
+        let no_leader = of.no_leader_because.iter().filter(|_| of.quorum == Some(true));
+        let no_leader = no_leader.map(|why| format!("blocks are decided without the log: {why}"));
+        let named = |note: &str, names: &BTreeSet<String>| {
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            (!names.is_empty()).then(|| format!("{note}: {}", names.join(", ")))
+        };
+        no_leader
+            .chain(named("passed over as proposer", &of.passed_over_proposers))
+            .chain(named("deposed as leader", &of.deposed_leaders))
+            .collect()
     }
 
     /// Describes the quorum in words.
@@ -185,6 +212,7 @@ pub(super) fn view(history: &History, admins: &[Admin], at: Timestamp) -> View {
         over_seconds: spans.fold(0.0, f64::max),
         federation,
         validators,
+        peers: peer_rows(samples(history, chain).map(|sample| &sample.status)),
         blocks: history.blocks.iter().cloned().collect(),
         rates: history.rates.iter().copied().collect(),
     }
@@ -231,6 +259,7 @@ fn row(
         round: Some(status.round),
         quorum: Some(status.quorum),
         peers: Some(status.peers.len()),
+        links: status.links.clone(),
         leads: Some(status.leads),
         requests_per_second: window.and_then(|samples| rate(samples, |metrics| metrics.requests)),
         votes_missing: None,
@@ -256,6 +285,7 @@ impl ValidatorRow {
             round: None,
             quorum: None,
             peers: None,
+            links: BTreeMap::new(),
             leads: None,
             requests_per_second: None,
             votes_missing: None,
@@ -354,13 +384,14 @@ fn up_to_date<'h>(
     history.validators.iter().filter(move |polled| history.up_to_date(polled, chain))
 }
 
+/// The latest samples of the validators that respond and belong to the chain.
+fn samples<'h>(history: &'h History, chain: Option<&'h str>) -> impl Iterator<Item = &'h Sample> {
+    let latest = history.validators.iter().filter_map(PolledValidator::latest);
+    latest.filter(move |sample| on_chain(sample, chain))
+}
+
 fn federation(history: &History, rows: &[ValidatorRow], chain: Option<&str>) -> Federation {
-    let ours: Vec<&Sample> = history
-        .validators
-        .iter()
-        .filter_map(PolledValidator::latest)
-        .filter(|sample| on_chain(sample, chain))
-        .collect();
+    let ours: Vec<&Sample> = samples(history, chain).collect();
     let members = chain.and_then(|chain| history.members(chain));
     // A validator that was polled at two addresses counts once.
     let answering: BTreeSet<&str> =
@@ -408,6 +439,23 @@ fn federation(history: &History, rows: &[ValidatorRow], chain: Option<&str>) -> 
             .find(|sample| sample.status.leads)
             .map(|sample| sample.status.validator.clone()),
         not_heard: not_heard.unwrap_or_default(),
+        ..order(history, chain)
+    }
+}
+
+/// Adds to the rates and latencies how batches are ordered, as the validators that are up to date see it.
+fn order(history: &History, chain: Option<&str>) -> Federation {
+    let current = up_to_date(history, chain).filter_map(PolledValidator::latest);
+    let all: Vec<&NodeStatus> = current.map(|sample| &sample.status).collect();
+    let with_log = || all.iter().filter(|status| !status.without_log);
+    let reasons: Option<Vec<_>> = with_log().map(|it| it.no_leader_because.clone()).collect();
+    let percents = with_log().filter_map(|status| status.direct_batches_percent);
+    Federation {
+        no_leader_because: reasons.and_then(|reasons| reasons.into_iter().next()),
+        without_log: !all.is_empty() && with_log().next().is_none(),
+        direct_batches_share: median(percents.map(|percent| f64::from(percent) / 100.0)),
+        passed_over_proposers: all.iter().flat_map(|it| it.passed_over_proposers.clone()).collect(),
+        deposed_leaders: all.iter().flat_map(|it| it.deposed_leaders.clone()).collect(),
         ..window(history, chain)
     }
 }

@@ -12,6 +12,7 @@ use super::{
     known_height::KnownHeight,
     log,
     quorum::{self, QuorumView},
+    traffic::Traffic,
     volume,
     voting::VotingFacts,
 };
@@ -79,6 +80,7 @@ pub(super) struct StatusReporter {
     pub(super) store: Arc<dyn Store>,
     pub(super) mempool: Arc<Mempool>,
     pub(super) metrics: Arc<Metrics>,
+    pub(super) traffic: Traffic,
     pub(super) since: Stopwatch,
     /// Since when, and since which block, blocks have more of the log than this validator's copy.
     pub(super) log_behind: Option<(Stopwatch, Height)>,
@@ -183,6 +185,13 @@ impl StatusReporter {
         metrics.ready.set(i64::from(now.ready));
         metrics.reads_only.set(i64::from(now.reads_only_because.is_some()));
         metrics.quorum.set(i64::from(now.quorum));
+        metrics.protocol.set(i64::from(now.protocol));
+        for name in now.voting_power.keys() {
+            let is_in = |names: &[String]| i64::from(names.contains(name));
+            metrics.passed_over.with_label_values(&[name]).set(is_in(&now.passed_over_proposers));
+            metrics.order_deposed.with_label_values(&[name]).set(is_in(&now.deposed_leaders));
+        }
+        metrics.order_absent.set(i64::from(now.without_log));
         metrics.order_leader.set(i64::from(now.leads));
         metrics.order_term.set(value_of(self.order.term()));
         metrics.pending_transactions.set(value_of(self.mempool.waiting()));
@@ -253,7 +262,27 @@ impl StatusReporter {
         let no_quorum_because = self.no_quorum_because(chain, view.missing());
         let not_ready_because =
             self.not_ready_because(chain, behind, unavailable_because.as_deref());
+        NodeStatus {
+            voting: not_voting_because.is_none(),
+            not_voting_because,
+            ready: not_ready_because.is_none(),
+            not_ready_because,
+            best_peer: best.0,
+            lag_known: !is_cut_off,
+            quorum: no_quorum_because.is_none(),
+            quorum_margin: view.margin(),
+            voting_validators: view.voting_names(),
+            no_quorum_because,
+            leads: lead == Lead::Here,
+            no_leader_because,
+            ..self.facts(chain)
+        }
+    }
+
+    /// The fields that are read from their sources, without those that [`Self::status`] judges.
+    fn facts(&mut self, chain: &ChainStatus) -> NodeStatus {
         let DamageCounts { damaged, repaired, read_ms, .. } = self.damage_counts();
+        let now = self.since.elapsed();
         NodeStatus {
             phase: Phase::Running,
             chain_id: self.set.chain().to_string(),
@@ -261,27 +290,20 @@ impl StatusReporter {
             height: chain.tip.height.0,
             block: chain.tip.block.to_string(),
             round: chain.round.unwrap_or(0),
-            voting: not_voting_because.is_none(),
-            not_voting_because,
-            ready: not_ready_because.is_none(),
-            not_ready_because,
             reads_only_because: (self.mempool.admission_mode() != AdmissionMode::Open)
                 .then(|| volume::NO_ROOM.to_owned()),
-            peers: self.mesh.connected().into_iter().map(|peer| self.mesh.name(peer)).collect(),
-            best_peer: best.0,
-            lag_known: !is_cut_off,
-            quorum: no_quorum_because.is_none(),
-            quorum_margin: view.margin(),
-            voting_validators: view.voting_names(),
+            peers: self.names(&self.mesh.connected()),
+            links: self.traffic.links(now, &self.mesh.traffic()),
             voting_power: self.voting_power(),
             protocol: self.history.protocol(),
             joining: self.joining(),
             elections: self.elections(),
             no_election_because: self.election_problem.lock().clone(),
-            no_quorum_because,
             recoveries: self.history.recoveries().iter().map(|height| height.0).collect(),
-            leads: lead == Lead::Here,
-            no_leader_because,
+            without_log: self.order.is_absent(),
+            direct_batches_percent: self.traffic.direct_batches_percent(now),
+            passed_over_proposers: self.names(&chain.passed_over),
+            deposed_leaders: self.names(&self.order.deposed()),
             order: self.order.describe(),
             clock_offset_ms: self.reports.clock_offset().map(|offset| offset.ms),
             certificate_expiry: self.metrics.tls_certificate_expiry.get(),
@@ -290,7 +312,12 @@ impl StatusReporter {
             damaged,
             repaired,
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            ..NodeStatus::default()
         }
+    }
+
+    fn names(&self, peers: &[Peer]) -> Vec<String> {
+        peers.iter().map(|peer| self.mesh.name(*peer)).collect()
     }
 
     /// The counts of the store, together with those of the log and the search index, which are

@@ -1,0 +1,255 @@
+//! Alerts for faults that a chain of protocol 3 works around: a log that orders nothing, and validators
+//! that are passed over.
+
+use super::{Alert, AlertTest, ExpectedAlert, Severity, chain::cluster};
+
+pub(super) const ALERTS: &[Alert] =
+    &[LOG_UNAVAILABLE, LOG_BYPASSED, LEADER_DEPOSED, PROPOSER_PASSED_OVER];
+
+const DAVE: ExpectedAlert = ExpectedAlert { labels: &[("validator", "dave")], value: "1" };
+
+const LOG_UNAVAILABLE: Alert = Alert {
+    name: "CairnLogUnavailable",
+    severity: Severity::Warning,
+    // While `order` is changed one validator at a time, the log lacks a majority for some minutes.
+    hold: "15m",
+    expression: "
+        max by (CLUSTER) (cairn_order_has_leader{SCOPE} unless on (VALIDATOR) cairn_order_absent{SCOPE} == 1) == 0
+        and on (CLUSTER) max by (CLUSTER) (cairn_protocol{SCOPE}) >= 3
+        and on (CLUSTER) max by (CLUSTER) (cairn_quorum_margin{SCOPE}) >= 0
+    ",
+    cluster_expression: None,
+    summary: "{{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} decides blocks without its log",
+    description: "No validator sees a leader of the log. Clients can write: batches go directly to all validators, and each proposer chooses their order.",
+    tests: &[
+        AlertTest {
+            why: "a quorum without a leader",
+            step: "1m",
+            series: &[
+                ("cairn_protocol{alice}", "3+0x30"),
+                ("cairn_quorum_margin{alice}", "0+0x30"),
+                ("cairn_order_absent{alice}", "0+0x30"),
+                ("cairn_order_has_leader{alice}", "1+0x4 0+0x26"),
+            ],
+            at: "25m",
+            fires: &[cluster("0")],
+        },
+        AlertTest {
+            why: "there is no log",
+            step: "1m",
+            series: &[
+                ("cairn_protocol{alice}", "3+0x30"),
+                ("cairn_quorum_margin{alice}", "1+0x30"),
+                ("cairn_order_absent{alice}", "1+0x30"),
+                ("cairn_order_has_leader{alice}", "0+0x30"),
+            ],
+            at: "25m",
+            fires: &[],
+        },
+        AlertTest {
+            why: "protocol 2, for which there is another alert",
+            step: "1m",
+            series: &[
+                ("cairn_protocol{alice}", "2+0x30"),
+                ("cairn_quorum_margin{alice}", "1+0x30"),
+                ("cairn_order_has_leader{alice}", "0+0x30"),
+            ],
+            at: "25m",
+            fires: &[],
+        },
+        AlertTest {
+            why: "no quorum, for which there is another alert",
+            step: "1m",
+            series: &[
+                ("cairn_protocol{alice}", "3+0x30"),
+                ("cairn_quorum_margin{alice}", "-1+0x30"),
+                ("cairn_order_has_leader{alice}", "0+0x30"),
+            ],
+            at: "25m",
+            fires: &[],
+        },
+    ],
+};
+
+const LOG_BYPASSED: Alert = Alert {
+    name: "CairnLogBypassed",
+    severity: Severity::Warning,
+    hold: "30m",
+    // The validator for which the log is most timely counts. One without a log has no leader.
+    expression: "
+        min by (CLUSTER) (
+          sum by (VALIDATOR) (increase(cairn_batches_total{SCOPE, path=\"direct\"}[15m]))
+          / (sum by (VALIDATOR) (increase(cairn_batches_total{SCOPE}[15m])) > 20)
+          and on (VALIDATOR) cairn_order_has_leader{SCOPE} == 1
+        ) > 0.9
+    ",
+    cluster_expression: None,
+    summary: "{{ $value | humanizePercentage }} of the batches of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} bypass the log",
+    description: "The log has a leader, and orders almost no batch in time. Clients can write. Most likely the members are too far apart for a log: then the order direct is the remedy. Otherwise the leader or its disk is slow.",
+    tests: &[
+        AlertTest {
+            why: "the log is late for nineteen batches of twenty",
+            step: "1m",
+            series: &[
+                ("cairn_batches_total{alice, path=\"direct\"}", "0+95x60"),
+                ("cairn_batches_total{alice, path=\"log\"}", "0+5x60"),
+                ("cairn_order_has_leader{alice}", "1+0x60"),
+            ],
+            at: "50m",
+            fires: &[cluster("95%")],
+        },
+        AlertTest {
+            why: "the log is late only at one distant member",
+            step: "1m",
+            series: &[
+                ("cairn_batches_total{alice, path=\"direct\"}", "0+100x60"),
+                ("cairn_order_has_leader{alice}", "1+0x60"),
+                ("cairn_batches_total{bob, path=\"direct\"}", "0+25x60"),
+                ("cairn_batches_total{bob, path=\"log\"}", "0+75x60"),
+                ("cairn_order_has_leader{bob}", "1+0x60"),
+            ],
+            at: "50m",
+            fires: &[],
+        },
+        AlertTest {
+            why: "there is no log, or it has no leader",
+            step: "1m",
+            series: &[
+                ("cairn_batches_total{alice, path=\"direct\"}", "0+100x60"),
+                ("cairn_order_has_leader{alice}", "0+0x60"),
+            ],
+            at: "50m",
+            fires: &[],
+        },
+        AlertTest {
+            why: "too few batches for a share",
+            step: "1m",
+            series: &[
+                ("cairn_batches_total{alice, path=\"direct\"}", "0+1x60"),
+                ("cairn_order_has_leader{alice}", "1+0x60"),
+            ],
+            at: "50m",
+            fires: &[],
+        },
+    ],
+};
+
+const LEADER_DEPOSED: Alert = Alert {
+    name: "CairnLeaderDeposed",
+    severity: Severity::Warning,
+    // Longer than the range and one ban together, so that a single deposition fires nothing.
+    hold: "1h",
+    expression: "max by (CLUSTER, validator) (max_over_time(cairn_order_deposed{SCOPE}[30m])) == 1",
+    cluster_expression: None,
+    summary: "{{ $labels.validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is deposed as leader again and again",
+    description: "It takes the lead of the log and does not order the batches of the others, who then replace it. Clients can write. Its disk or its line is too slow, or it is malicious.",
+    tests: &[
+        AlertTest {
+            why: "deposed every twenty minutes",
+            step: "1m",
+            series: &[(
+                "cairn_order_deposed{alice, validator=\"dave\"}",
+                "1+0x4 0+0x14 1+0x4 0+0x14 1+0x4 0+0x14 1+0x4 0+0x14",
+            )],
+            at: "70m",
+            fires: &[DAVE],
+        },
+        AlertTest {
+            why: "deposed once",
+            step: "1m",
+            series: &[("cairn_order_deposed{alice, validator=\"dave\"}", "1+0x20 0+0x60")],
+            at: "61m",
+            fires: &[],
+        },
+    ],
+};
+
+const PROPOSER_PASSED_OVER: Alert = Alert {
+    name: "CairnProposerPassedOver",
+    severity: Severity::Warning,
+    // A proposer that is passed over gets one of at most 64 turns, and a block of it ends that state. So
+    // it has failed again if the state outlasts 65 turns. The hold is longer than the range, so that the
+    // blocks during one restart are not enough. Other alerts cover a validator that is down or does not vote.
+    hold: "40m",
+    expression: "
+        max by (CLUSTER, validator) (cairn_proposer_passed_over{SCOPE} and on (VALIDATOR) cairn_quorum{SCOPE} == 1) == 1
+        and on (CLUSTER) (
+          max by (CLUSTER) (increase(cairn_certificates_total{SCOPE}[30m])) > 65 * max by (CLUSTER) (cairn_validators{SCOPE})
+        )
+        and on (CLUSTER, validator) (
+          cairn_peer_round_trip_seconds{SCOPE}
+          or label_replace(cairn_quorum{SCOPE} == 1, \"validator\", \"$1\", \"cairndb_io_validator\", \"(.+)\")
+        )
+        unless on (CLUSTER, validator) label_replace(cairn_voting{SCOPE} == 0, \"validator\", \"$1\", \"cairndb_io_validator\", \"(.+)\")
+    ",
+    cluster_expression: None,
+    summary: "{{ $labels.validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} keeps failing as proposer",
+    description: "It is connected, and its proposals are late or rejected, so the others take its turns. Clients can write. Its line, its disk or its CPU is too slow, or its clock is off.",
+    tests: &[
+        AlertTest {
+            why: "a connected peer fails each turn that it gets",
+            step: "1m",
+            series: &[
+                ("cairn_proposer_passed_over{alice, validator=\"bob\"}", "0+0x60"),
+                ("cairn_proposer_passed_over{alice, validator=\"dave\"}", "1+0x60"),
+                ("cairn_peer_round_trip_seconds{alice, validator=\"bob\"}", "0.01+0x60"),
+                ("cairn_peer_round_trip_seconds{alice, validator=\"dave\"}", "0.9+0x60"),
+                ("cairn_certificates_total{alice}", "0+100x60"),
+                ("cairn_validators{alice}", "4+0x60"),
+                ("cairn_quorum{alice}", "1+0x60"),
+            ],
+            at: "50m",
+            fires: &[DAVE],
+        },
+        AlertTest {
+            why: "only the failing validator is scraped",
+            step: "1m",
+            series: &[
+                ("cairn_proposer_passed_over{dave, validator=\"dave\"}", "1+0x60"),
+                ("cairn_certificates_total{dave}", "0+100x60"),
+                ("cairn_validators{dave}", "4+0x60"),
+                ("cairn_quorum{dave}", "1+0x60"),
+            ],
+            at: "50m",
+            fires: &[DAVE],
+        },
+        AlertTest {
+            why: "it was restarted under load, and the chain has been quiet since",
+            step: "1m",
+            series: &[
+                ("cairn_proposer_passed_over{alice, validator=\"dave\"}", "0 1+0x60"),
+                ("cairn_peer_round_trip_seconds{alice, validator=\"dave\"}", "0.01+0x60"),
+                ("cairn_certificates_total{alice}", "0 5000+1x60"),
+                ("cairn_validators{alice}", "4+0x60"),
+                ("cairn_quorum{alice}", "1+0x60"),
+            ],
+            at: "45m",
+            fires: &[],
+        },
+        AlertTest {
+            why: "it is down, for which there is another alert",
+            step: "1m",
+            series: &[
+                ("cairn_proposer_passed_over{alice, validator=\"dave\"}", "1+0x60"),
+                ("cairn_certificates_total{alice}", "0+100x60"),
+                ("cairn_validators{alice}", "4+0x60"),
+                ("cairn_quorum{alice}", "1+0x60"),
+            ],
+            at: "50m",
+            fires: &[],
+        },
+        AlertTest {
+            why: "it does not vote, for which there is another alert",
+            step: "1m",
+            series: &[
+                ("cairn_proposer_passed_over{dave, validator=\"dave\"}", "1+0x60"),
+                ("cairn_certificates_total{dave}", "0+100x60"),
+                ("cairn_validators{dave}", "4+0x60"),
+                ("cairn_quorum{dave}", "1+0x60"),
+                ("cairn_voting{dave}", "0+0x60"),
+            ],
+            at: "50m",
+            fires: &[],
+        },
+    ],
+};
