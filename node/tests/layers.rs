@@ -13,7 +13,7 @@ use std::{
 const LAYERS: &[&[&str]] = &[
     &["base", "ledger", "metrics", "testing", "verifier"],
     &["api-types", "consensus", "keys", "mesh", "tables", "telemetry", "tikv"],
-    &["client", "order", "store"],
+    &["client", "direct", "order", "store"],
     &["history", "mempool"],
     &["archive", "chain", "query"],
     &["search"],
@@ -32,6 +32,7 @@ const LINES_MAX: usize = 15_000;
 const PURE: &[(&str, &[&str])] = &[
     ("ledger", &["blake3", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
     ("consensus", &["cairn-ledger", "malachite-core", "malachite-types", "thiserror"]),
+    ("direct", &["blake3", "bytes", "cairn-consensus", "cairn-ledger", "foldhash"]),
 ];
 
 fn node() -> &'static Path {

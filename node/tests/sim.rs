@@ -1,6 +1,7 @@
 //! The seeded simulation: four or seven validators in one process, with the shipped shell, machine,
 //! executor and journal. It loses, reorders, duplicates and forges messages, tears writes and crashes
-//! validators. In seeds from 1,000,000 on, the validators and the protocol change meanwhile.
+//! validators. In seeds from 1,000,000 on, the validators and the protocol change meanwhile. From
+//! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.
 //!
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
 //! `CAIRN_SIM_SEEDS=1000` sets their number. With `--features planted-bugs` rules are broken on
@@ -25,6 +26,8 @@ mod hardware;
 mod host;
 #[path = "sim/invariants.rs"]
 mod invariants;
+#[path = "sim/links.rs"]
+mod links;
 #[path = "sim/log.rs"]
 mod log;
 #[path = "sim/network.rs"]
@@ -57,6 +60,7 @@ use std::{
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
+use links::DIRECT;
 use network::CHANGING;
 use plants::Planted;
 
@@ -130,6 +134,11 @@ fn changes_of_the_federation_are_safe_and_finally_live() {
     assert!(made.keys().eq(&kinds), "the runs must contain each kind of change: {made:?}");
 }
 
+#[test]
+fn no_leader_link_or_flood_holds_up_the_ledger() {
+    run_seeds(DIRECT, &|seed| _ = world::run(seed, Planted::Nothing));
+}
+
 fn run_seeds(first: u64, run: &(dyn Fn(u64) + Sync)) {
     let seeds = asked("CAIRN_SIM_SEEDS").unwrap_or(200);
     if let Some((seed, why)) = first_failure(2, first..first + seeds, run) {
@@ -141,7 +150,7 @@ fn run_seeds(first: u64, run: &(dyn Fn(u64) + Sync)) {
 
 #[test]
 fn one_seed_is_one_run() {
-    for seed in [3, 5, CHANGING] {
+    for seed in [3, 5, CHANGING, DIRECT] {
         let run = || {
             let log = world::log_of(seed, Planted::Nothing);
             world::run_on(seed, Planted::Nothing, &mut volume::InMemory::volume, log)
@@ -163,7 +172,8 @@ fn double_signing_is_detected() {
 #[test]
 fn each_planted_bug_is_found() {
     let in_changes = Planted::IN_CHANGES.map(|it| (it, CHANGING));
-    for (planted, first) in Planted::ALL.map(|it| (it, 0)).into_iter().chain(in_changes) {
+    let later = in_changes.into_iter().chain(Planted::IN_DIRECT.map(|it| (it, DIRECT)));
+    for (planted, first) in Planted::ALL.map(|it| (it, 0)).into_iter().chain(later) {
         let found = first_failure(2, first..first + 400, &|seed| _ = world::run(seed, planted));
         let (seed, why) = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
         println!("{planted:?}: seed {seed}: {why}");

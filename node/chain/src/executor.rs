@@ -5,6 +5,9 @@
 //! them in the order of the log; [`Executor::build_block`] creates the next header for them, or
 //! [`Executor::examine`] checks the header of another validator; [`Executor::commit`] stores the
 //! decided block. A block that was executed for a vote is not executed again when it is stored.
+//!
+//! On the direct path the transactions come from batches instead: [`Executor::build_of`] and
+//! [`Executor::offer_candidates`].
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -29,6 +32,9 @@ use cairn_store::{Store, StoreError};
 /// The maximum number of executed blocks, and of fetched bodies, for one height. At most two
 /// proposals per round are accepted, and few rounds fail.
 const KEPT_MAX: usize = 8;
+
+/// The maximum number of blocks of one height whose batches are kept, to execute them again.
+const OF_BATCHES_MAX: usize = 64;
 
 /// The number of positions by which a proposal may be ahead of this validator's log. The log may be
 /// late here, but after a block whose `order_to` no log ever reaches, no other could follow.
@@ -143,6 +149,8 @@ pub struct Executor {
     log: VecDeque<Prepared>,
     /// Blocks executed on the tip, oldest first.
     executed: VecDeque<(BlockId, Executed)>,
+    /// The transactions of blocks on the direct path, oldest first.
+    of_batches: VecDeque<(BlockId, Vec<Candidate>)>,
     /// Bodies from peers, oldest first.
     fetched: VecDeque<(BlockId, Body)>,
     #[cfg(feature = "planted-bugs")]
@@ -176,6 +184,7 @@ impl Executor {
             federation,
             log: VecDeque::new(),
             executed: VecDeque::new(),
+            of_batches: VecDeque::new(),
             fetched: VecDeque::new(),
             #[cfg(feature = "planted-bugs")]
             plant: None,
@@ -248,6 +257,40 @@ impl Executor {
         Ok(Some(header))
     }
 
+    /// Creates the header for the transactions of some batches, of which the log has ordered `ordered`.
+    pub fn build_of(
+        &mut self,
+        (candidates, ordered): (Vec<Candidate>, u64),
+        proposer: ValidatorIndex,
+        now_ms: u64,
+        extension: [u8; 16],
+    ) -> Result<Header, StoreError> {
+        let (tip, _) = self.store.tip();
+        let to = Position(tip.order.0.saturating_add(ordered));
+        let executed = self.execute(candidates.clone(), None)?;
+        let executed_here = (&*executed.candidates, &executed.execution);
+        let link = executed.link.clone().map(|link| FederationLink { extension, ..link });
+        let header = block::seal_with(link, (&tip, to), executed_here, proposer.peer(), now_ms);
+        self.keep(header.id(), executed);
+        self.offer_candidates(header.id(), candidates);
+        Ok(header)
+    }
+
+    /// Adds the transactions of the batches that a block is said to have. They are compared with its header
+    /// when it is examined.
+    pub fn offer_candidates(&mut self, id: BlockId, candidates: Vec<Candidate>) {
+        self.of_batches.retain(|(block, _)| *block != id);
+        if self.of_batches.len() == OF_BATCHES_MAX {
+            self.of_batches.pop_front();
+        }
+        self.of_batches.push_back((id, candidates));
+    }
+
+    /// The header of the last block.
+    pub fn last_header(&self) -> Result<Option<Header>, StoreError> {
+        self.store.header(self.store.tip().0.height)
+    }
+
     /// Checks a proposed header, first with the transactions of the log, then with a body from a
     /// peer. `now_ms` is compared with the time in the header; pass that time to skip the check.
     ///
@@ -291,6 +334,7 @@ impl Executor {
                 self.keep(id, executed);
                 return Ok(Verdict::Valid);
             }
+            self.of_batches.retain(|(block, _)| *block != id);
         }
         let Some((_, body)) = self.fetched.iter().find(|(block, _)| *block == id) else {
             return Ok(Verdict::Missing);
@@ -298,6 +342,9 @@ impl Executor {
         let executed = self.execute(candidates(&body.clone(), |_| None), Some(header))?;
         match self.check(header, &executed) {
             Ok(()) => {
+                if self.federation.rules().has_direct_path() {
+                    self.offer_candidates(id, executed.candidates.clone());
+                }
                 self.keep(id, executed);
                 Ok(Verdict::Valid)
             }
@@ -317,8 +364,13 @@ impl Executor {
         executed.matches(header)
     }
 
-    /// The transactions between two positions, if the log has been taken that far.
+    /// The transactions of a block's batches, or those between two positions, if the log has been taken
+    /// that far.
     fn slice(&self, header: &Header) -> Option<Vec<Candidate>> {
+        if self.federation.rules().has_direct_path() {
+            let id = header.id();
+            return self.of_batches.iter().find(|it| it.0 == id).map(|it| it.1.clone());
+        }
         let inside = self.log.iter().take_while(|entry| entry.position <= header.order_to);
         (self.end() >= header.order_to)
             .then(|| inside.flat_map(|entry| entry.candidates.iter().cloned()).collect())
@@ -406,6 +458,15 @@ impl Executor {
     /// transactions are nevertheless parsed, checked and executed here, because a certificate
     /// proves the decision and not the state of this validator.
     pub fn commit_synced(&mut self, synced: &Block) -> Result<Stored, CommitError> {
+        self.commit_synced_knowing(synced, |_| None)
+    }
+
+    /// The same. `known` returns a transaction that was checked here before, by its exact bytes.
+    pub fn commit_synced_knowing(
+        &mut self,
+        synced: &Block,
+        known: impl Fn(&[u8]) -> Option<Arc<Admitted>>,
+    ) -> Result<Stored, CommitError> {
         let header = &synced.header;
         let store = Arc::clone(&self.store);
         let diverged = |what: String| {
@@ -418,7 +479,7 @@ impl Executor {
             .map_err(|fault| diverged(fault.to_string()))?;
         let executed = match is_recovery(header) {
             true => self.execute_recovery(&synced.body).map_err(diverged)?,
-            false => self.execute(candidates(&synced.body, |_| None), Some(header))?,
+            false => self.execute(candidates(&synced.body, known), Some(header))?,
         };
         executed.matches(header).map_err(|fault| diverged(fault.to_string()))?;
         self.store_block(header.clone(), synced.certificate.clone(), executed)
@@ -438,6 +499,7 @@ impl Executor {
         let block = Arc::new(Block { header, body, outcomes, certificate });
         self.store.commit(&block, &changes)?;
         self.executed.clear();
+        self.of_batches.clear();
         self.fetched.clear();
         let decided = block.header.order_to;
         while self.log.front().is_some_and(|entry| entry.position <= decided) {

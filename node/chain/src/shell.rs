@@ -44,7 +44,9 @@ use cairn_consensus::{
     machine::{Effect, Input, Machine, Record, Timeouts, Verdict},
     message::Message,
     reports::MissedBlocks,
+    turns::Turns,
 };
+use cairn_direct::DirectPath;
 use cairn_history::History;
 use cairn_mempool::Mempool;
 use cairn_mesh::{Channel, Mesh, Peer, PeerEvent};
@@ -56,6 +58,7 @@ mod abstention;
 mod block_repair;
 mod block_sync;
 mod certified;
+mod direct;
 mod effects;
 mod host;
 mod pace;
@@ -71,6 +74,7 @@ mod thread;
 mod timers;
 
 pub use abstention::{AbstainError, AbstentionRequest, Precommitted};
+pub use direct::DirectEvent;
 pub use host::{Clock, Host};
 pub use peer_reports::PeerReports;
 pub use peers::ProposedBodies;
@@ -109,6 +113,8 @@ pub enum Event {
     Peer(PeerEvent),
     /// New entries of the log, checked.
     Prepared(Vec<Prepared>),
+    /// An event of the direct path, with its place in a bounded queue.
+    Direct(DirectEvent, Option<tokio::sync::OwnedSemaphorePermit>),
     /// The response to a request for a body.
     Body {
         /// The header of the proposed block.
@@ -177,6 +183,8 @@ pub struct Parts {
     pub history: Arc<History>,
     /// The address of this process in the mesh.
     pub me: Peer,
+    /// Signs this validator's batches.
+    pub member_key: SigningKey,
     /// The store of decided blocks.
     pub store: Arc<dyn Store>,
     /// The ordered log.
@@ -261,16 +269,38 @@ impl Parts {
             tip: watch::Sender::new(tip.clone()),
             ahead: reader::Ahead::default(),
             bodies: ProposedBodies::default(),
+            direct: None,
         };
         let start = ChainStart {
             history: self.history.clone(),
             set: self.set().clone(),
             tip,
+            has_log: !self.order.is_absent(),
             executor: Executor::new(store, self.history.tip()),
             clock: Arc::new(SystemClock(Stopwatch::start())),
             metrics: self.metrics.clone(),
         };
         Chain::new(start, role, host)
+    }
+
+    /// Starts the tasks that bring transactions to the chain.
+    fn feed(&self, chain: &mut Chain<ProcessHost>, runtime: &Handle) -> Vec<JoinHandle<()>> {
+        if chain.direct.is_some() {
+            return direct::tasks::start(self, chain, runtime);
+        }
+        if self.history.rules().has_direct_path() {
+            // It is no validator, and fetches bodies.
+            return Vec::new();
+        }
+        let reader = reader::Reader {
+            order: self.order.clone(),
+            mempool: self.mempool.clone(),
+            tip: chain.host.tip.subscribe(),
+            inbox: chain.host.inbox.clone(),
+            ahead: chain.host.ahead.clone(),
+            metrics: self.metrics.clone(),
+        };
+        vec![runtime.spawn(reader.run())]
     }
 }
 
@@ -366,7 +396,7 @@ impl Shell {
         let inbox = Inbox { sender, closed: Arc::default() };
         let store = Arc::new(RetryingStore::new(parts.store.clone()));
         let plain_role = role.plain();
-        let chain = parts.chain(role, store.clone(), &inbox, runtime);
+        let mut chain = parts.chain(role, store.clone(), &inbox, runtime);
         let reports = chain.reports().clone();
         let (status_sender, status) = watch::channel(chain.status());
         let newest_signatures = NewestSignatures::default();
@@ -393,17 +423,8 @@ impl Shell {
         };
         parts.mesh.serve(Channel::Blocks, Arc::new(blocks));
 
-        let reader = reader::Reader {
-            order: parts.order.clone(),
-            mempool: parts.mempool.clone(),
-            tip: chain.host.tip.subscribe(),
-            inbox: inbox.clone(),
-            ahead: chain.host.ahead.clone(),
-            metrics: parts.metrics.clone(),
-        };
         let (mesh, events) = (parts.mesh.clone(), parts.mesh.events());
         let mut tasks = vec![
-            runtime.spawn(reader.run()),
             runtime.spawn(reports.clone().keep_asking(mesh, events, status.clone())),
             runtime.spawn(watch_peers(parts.mesh.clone(), parts.mesh.events(), inbox.clone())),
             runtime.spawn(block_repair::run(
@@ -412,6 +433,7 @@ impl Shell {
                 parts.history.clone(),
             )),
         ];
+        tasks.extend(parts.feed(&mut chain, runtime));
         match plain_role {
             Role::Voter(me, ()) => {
                 let voter = (me, chain.awaits_signatures());
@@ -486,6 +508,8 @@ pub struct ChainStart {
     pub set: Arc<ValidatorSet>,
     /// The last block in the executor's store.
     pub tip: Tip,
+    /// Whether this validator has an ordered log.
+    pub has_log: bool,
     /// Executes and stores blocks.
     pub executor: Executor,
     /// The clocks.
@@ -505,6 +529,10 @@ pub struct Chain<H> {
     /// Inputs that the machine has not handled yet.
     inputs: VecDeque<Input>,
     executor: Executor,
+    /// Set in a validator from protocol 3 on.
+    direct: Option<DirectPath>,
+    /// Whether the machine was told last that there are transactions for a block.
+    announced_work: bool,
     signing: SigningState,
     timers: Timers,
     proposals: Proposals,
@@ -530,15 +558,30 @@ struct BlockTimes {
     decision: DecisionTimes,
 }
 
+/// The scores of the proposers after the last block. New validators begin without any. So does one that
+/// cannot read that block: it may miss the next decision, and has the scores again with that block.
+fn first_turns(history: &History, tip: Height, executor: &Executor) -> Option<Turns> {
+    history.rules().passes_over_proposers().then(|| {
+        let last = (tip > history.epoch().made).then(|| executor.last_header().ok().flatten());
+        last.flatten().map(|header| Turns::of(&header)).unwrap_or_default()
+    })
+}
+
 impl<H: Host> Chain<H> {
     /// A chain that has not started.
     pub fn new(mut start: ChainStart, role: Role<Signer>, host: H) -> Self {
         let me = role.index();
         let (signing, signer) = SigningState::new(role, &mut start);
-        let ChainStart { history, set, tip, executor, clock, metrics } = start;
+        let ChainStart { history, set, tip, has_log, executor, clock, metrics } = start;
+        let direct = me.filter(|_| history.rules().has_direct_path()).map(|me| {
+            let (set, me, epoch) = (set.clone(), me.peer(), history.epoch().made);
+            DirectPath::new(&cairn_direct::Start { set, me, epoch, tip: tip.height, has_log })
+        });
+        let turns = first_turns(&history, tip.height, &executor);
         metrics.duplicate_identity.set(0);
         Self {
-            machine: Machine::new(set.clone(), me, signer, tip, Timeouts::default()),
+            machine: Machine::new(set.clone(), me, signer, tip, Timeouts::default())
+                .with_turns(turns),
             reports: Arc::new(PeerReports::new(&set, me, signing.is_active(), clock.clone())),
             host,
             history,
@@ -546,6 +589,8 @@ impl<H: Host> Chain<H> {
             me,
             inputs: VecDeque::new(),
             executor,
+            direct,
+            announced_work: false,
             signing,
             timers: Timers::new(clock),
             proposals: Proposals::default(),
@@ -572,6 +617,12 @@ impl<H: Host> Chain<H> {
         &self.executor
     }
 
+    /// Whether there are transactions for a block.
+    pub fn has_work(&self) -> bool {
+        let due = |direct: &DirectPath| direct.has_work(self.timers.now());
+        self.direct.as_ref().map_or_else(|| self.executor.has_work(), due)
+    }
+
     /// What is known about the clocks and votes of the peers.
     pub fn reports(&self) -> &Arc<PeerReports> {
         &self.reports
@@ -592,8 +643,12 @@ impl<H: Host> Chain<H> {
             not_signing_because: self.signing.held_because(),
             signs_from: self.signing.waits_for(tip.height.next()),
             takes_part: self.missed.takes_part(),
-            passed_over: Vec::new(),
-            ordered_batches: 0,
+            passed_over: self
+                .machine
+                .turns()
+                .map(|it| it.passed_over(&self.set))
+                .unwrap_or_default(),
+            ordered_batches: self.direct.as_ref().map_or(0, DirectPath::ordered_batches),
             tip,
         }
     }
@@ -603,5 +658,6 @@ impl<H: Host> Chain<H> {
     pub fn plant(&mut self, plant: cairn_consensus::machine::Plant) {
         self.plant = Some(plant);
         self.machine.plant(plant);
+        self.direct.iter_mut().for_each(|direct| direct.plant(plant));
     }
 }

@@ -156,6 +156,11 @@ impl Core {
         }
     }
 
+    /// Sets the proposers for the next [`RulesInput::StartHeight`], round by round.
+    pub(crate) fn set_proposers(&mut self, proposers: Arc<[u16]>) {
+        self.set.proposers = Some(proposers);
+    }
+
     /// The current round.
     pub(crate) fn round(&self) -> u32 {
         self.state.round().as_u32().unwrap_or(0)

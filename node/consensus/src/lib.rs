@@ -122,6 +122,7 @@ pub mod message;
 mod plant;
 pub mod record;
 pub mod reports;
+pub mod turns;
 mod validator_index;
 
 pub use validator_index::ValidatorIndex;

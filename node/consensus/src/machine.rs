@@ -3,7 +3,7 @@
 //! simulation and in a validator.
 //!
 //! Read in this order: [`types`], inputs and effects; [`super::record`], what survives a crash;
-//! [`height`] decides one height; [`proposed_blocks`], the examination and fetching of blocks;
+//! [`height`] decides one height; [`proposers`], whose turn it is; [`proposed_blocks`], the examination and fetching of blocks;
 //! [`repair`] resends lost messages; [`catch_up`] fetches decided blocks from peers;
 //! [`height_messages`], the messages of one height.
 
@@ -13,6 +13,7 @@ mod height_messages;
 #[cfg(feature = "planted-bugs")]
 mod plant;
 mod proposed_blocks;
+mod proposers;
 mod repair;
 #[cfg(test)]
 mod tests;
@@ -34,7 +35,7 @@ use self::{
     repair::PeerView,
 };
 pub use super::record::{Record, RoundStep, Signed, SignedKind};
-use super::{ValidatorIndex, core::Core};
+use super::{ValidatorIndex, core::Core, message::SignedProposal, turns::Turns};
 use cairn_ledger::ids::Peer;
 
 /// The phase of the machine.
@@ -60,7 +61,16 @@ pub struct Machine {
     timeouts: Timeouts,
     core: Core,
     phase: Phase,
-    /// Whether the log has transactions for the block after the tip.
+    /// The scores of the proposers after the tip, or after the block that is being stored. `None`
+    /// before protocol 3.
+    turns: Option<Turns>,
+    /// The proposers of the height after the tip, round by round.
+    proposers: Arc<[Peer]>,
+    /// Proposals for the height after that, while its proposers are not known.
+    early: Vec<SignedProposal>,
+    /// The last height at which each validator was seen to vote.
+    voted: BTreeMap<Peer, Height>,
+    /// Whether there are transactions for the block after the tip.
     has_work: bool,
     /// This validator is the proposer of that round and has not proposed yet.
     turn: Option<height::ProposalTurn>,
@@ -103,8 +113,12 @@ impl Machine {
     ) -> Self {
         let next = tip.height.next();
         let core = Core::new(Arc::clone(&set), me, signer, next);
-        Self {
+        let machine = Self {
             me,
+            turns: None,
+            proposers: Arc::default(),
+            early: Vec::new(),
+            voted: BTreeMap::new(),
             timeouts,
             core,
             phase: Phase::New,
@@ -126,7 +140,8 @@ impl Machine {
             tip,
             #[cfg(feature = "planted-bugs")]
             plant: None,
-        }
+        };
+        machine.with_turns(None)
     }
 
     /// Processes one input completely.
@@ -180,6 +195,11 @@ impl Machine {
             Timer::Body(block) => self.fetch_body(block, effects),
             Timer::Blocks(height) => self.blocks_timer(height, effects),
         }
+    }
+
+    /// Replaces the durations of the timers that begin from now on.
+    pub fn set_timeouts(&mut self, timeouts: Timeouts) {
+        self.timeouts = timeouts;
     }
 
     /// The tip on which the next block builds.

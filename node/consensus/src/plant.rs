@@ -17,4 +17,14 @@ pub enum Plant {
     NoSyncBeforeSend,
     /// Accepts a block before its body was examined.
     VoteBeforeBody,
+    /// Accepts any scores of the proposers in a header.
+    TrustScores,
+    /// The shell votes for batches without writing them to the journal.
+    BatchesNotInJournal,
+    /// The shell proposes only what the log has ordered.
+    WaitForLog,
+    /// The shell fills a block in the order of arrival, whoever sent the batches.
+    NoShares,
+    /// The shell neither relays batches nor tells its peers which it holds.
+    BatchesOnlyFromOrigin,
 }

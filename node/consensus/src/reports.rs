@@ -6,6 +6,7 @@
 
 mod clocks;
 mod peers;
+mod round_trips;
 mod votes;
 
 use cairn_ledger::{
@@ -16,6 +17,7 @@ use cairn_ledger::{
 pub use self::{
     clocks::{ClockOffset, Clocks},
     peers::{ReportResponse, ReportedPeers},
+    round_trips::RoundTrips,
     votes::MissedBlocks,
 };
 

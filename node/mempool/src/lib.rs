@@ -3,13 +3,14 @@
 //!
 //! `state` holds the pending transactions, the queue and the positions in the log, as plain data
 //! behind one lock that is never held across an await. This file contains the tasks that append
-//! batches to the ordered log and expire old transactions.
+//! batches to the ordered log and expire old transactions. From protocol 3 on the mempool has no log, and
+//! the direct path takes its batches (`outgoing`).
 
 use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::{
     block::{Block, Place},
-    ids::{OutputReference, TransactionId},
+    ids::{OutputReference, Position, TransactionId},
     refusal::RecordedRefusal,
     transaction::Admitted,
 };
@@ -26,11 +27,13 @@ use cairn_telemetry::{
     traces::{DecisionTimes, TransactionTrace},
 };
 
+mod outgoing;
 mod state;
 
 #[cfg(test)]
 mod tests;
 
+pub use outgoing::Outgoing;
 use state::{Insertion, MempoolState, TakenBatch};
 
 const LOG_TARGET: &str = "cairn_node::mempool";
@@ -114,7 +117,7 @@ pub struct Mempool {
     appends: Arc<Semaphore>,
     mode: watch::Sender<AdmissionMode>,
     stopping: watch::Sender<bool>,
-    /// Nothing while the log is replaced.
+    /// Nothing before the first epoch, and on the direct path.
     order: watch::Sender<Option<Arc<dyn Order>>>,
     lookup: Lookup,
     metrics: Arc<Metrics>,
@@ -239,6 +242,10 @@ impl Mempool {
             self.state.lock().resolve(&duplicate.id, &outcome);
         }
         let again = self.state.lock().queue_deferred();
+        self.queued_again(again);
+    }
+
+    fn queued_again(&self, again: u64) {
         if again > 0 {
             self.metrics.appended_again.inc_by(again);
             self.queued.notify_one();
@@ -301,6 +308,7 @@ impl Mempool {
     /// batches.
     async fn flush(self: Arc<Self>) {
         let (mut mode, mut stopping) = (self.mode.subscribe(), self.stopping.subscribe());
+        let mut orders = self.order.subscribe();
         loop {
             let permit = Arc::clone(&self.appends).acquire_owned().await;
             let permit = permit.expect("the semaphore is never closed");
@@ -308,14 +316,20 @@ impl Mempool {
                 if *stopping.borrow() {
                     return;
                 }
-                if *mode.borrow_and_update() != AdmissionMode::Held {
+                let has_log = orders.borrow_and_update().is_some();
+                if !has_log {
+                    // The last notification may have been meant for the direct path.
+                    self.queued.notify_one();
+                }
+                if *mode.borrow_and_update() != AdmissionMode::Held && has_log {
                     let taken = self.state.lock().take();
                     if !taken.batch.transactions.is_empty() {
                         break taken;
                     }
                 }
                 tokio::select! {
-                    () = self.queued.notified() => {}
+                    () = self.queued.notified(), if has_log => {}
+                    _ = orders.changed() => {}
                     _ = mode.changed() => {}
                     _ = stopping.changed() => {}
                 }
@@ -332,10 +346,9 @@ impl Mempool {
         while !taken.batch.transactions.is_empty() && !*stopping.borrow() {
             let order = orders.borrow_and_update().clone();
             let Some(order) = order else {
-                tokio::select! {
-                    _ = orders.changed() => continue,
-                    _ = stopping.changed() => break,
-                }
+                let again = self.state.lock().returned(&taken);
+                self.queued_again(again);
+                break;
             };
             let watch = Stopwatch::start();
             let answer = tokio::select! {
@@ -343,23 +356,13 @@ impl Mempool {
                 _ = orders.changed() => Err(AppendError::Unknown("the log was replaced".to_owned())),
                 _ = stopping.changed() => break,
             };
-            self.metrics.append.observe(watch.seconds());
-            let outcome = match &answer {
-                Ok(_) => "done",
-                Err(AppendError::Unavailable(_)) => "unavailable",
-                Err(AppendError::Unknown(_)) => "unknown",
-                Err(AppendError::TooLarge { .. }) => "too_large",
-            };
-            self.metrics.appends.with_label_values(&[outcome]).inc();
+            count_append(&self.metrics, &answer, watch.seconds());
             match answer {
                 Ok(position) => {
                     let bytes = taken.batch.transactions.iter().map(|bytes| bytes.len() as u64);
                     self.metrics.appended_bytes.inc_by(bytes.sum());
                     let again = self.state.lock().appended(&taken, position);
-                    if again > 0 {
-                        self.metrics.appended_again.inc_by(again);
-                        self.queued.notify_one();
-                    }
+                    self.queued_again(again);
                     if orders.has_changed().unwrap_or(true) {
                         self.append_all_again();
                     }
@@ -396,6 +399,18 @@ impl Mempool {
             }
         }
     }
+}
+
+/// Counts an append to the log, and its duration.
+pub fn count_append(metrics: &Metrics, answer: &Result<Position, AppendError>, seconds: f64) {
+    metrics.append.observe(seconds);
+    let outcome = match answer {
+        Ok(_) => "done",
+        Err(AppendError::Unavailable(_)) => "unavailable",
+        Err(AppendError::Unknown(_)) => "unknown",
+        Err(AppendError::TooLarge { .. }) => "too_large",
+    };
+    metrics.appends.with_label_values(&[outcome]).inc();
 }
 
 /// Combines transactions with their receivers; the first one gets the trace.

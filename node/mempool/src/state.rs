@@ -251,14 +251,19 @@ impl MempoolState {
     /// Takes the next batch from the queue, within the limits of the log; empty when nothing is
     /// queued.
     pub(super) fn take(&mut self) -> TakenBatch {
+        self.take_within(BATCH_TRANSACTIONS_MAX, BATCH_BYTES_MAX - BATCH_HEAD_BYTES, LENGTH_BYTES)
+    }
+
+    /// The same within other limits. Each transaction takes `overhead` bytes beside its own.
+    pub(super) fn take_within(&mut self, count: usize, room: usize, overhead: usize) -> TakenBatch {
         let mut batch = Batch::default();
         let mut entry_ids = Vec::new();
-        let mut bytes = BATCH_HEAD_BYTES;
+        let mut bytes = 0;
         while let Some(entry_id) = self.queue.front().copied() {
             let (id, serial) = entry_id;
             if let Some(pending) = self.pending.get_mut(&id).filter(|p| p.serial == serial) {
-                let size = pending.transaction.bytes().len() + LENGTH_BYTES;
-                if entry_ids.len() == BATCH_TRANSACTIONS_MAX || bytes + size > BATCH_BYTES_MAX {
+                let size = pending.transaction.bytes().len() + overhead;
+                if entry_ids.len() == count || bytes + size > room {
                     break;
                 }
                 bytes += size;
@@ -272,6 +277,31 @@ impl MempoolState {
             self.queue.pop_front();
         }
         TakenBatch { batch, entry_ids }
+    }
+
+    fn entries_of<'s>(&'s self, taken: &'s TakenBatch) -> impl Iterator<Item = &'s Pending> {
+        taken.entry_ids.iter().filter_map(|entry_id| self.pending_entry(entry_id))
+    }
+
+    /// The transactions of a batch that are still pending.
+    pub(super) fn transactions_of(&self, taken: &TakenBatch) -> Vec<Arc<Admitted>> {
+        self.entries_of(taken).map(|pending| Arc::clone(&pending.transaction)).collect()
+    }
+
+    /// Records that a batch has left on the direct path.
+    pub(super) fn sent(&self, taken: &TakenBatch) {
+        for trace in self.entries_of(taken).filter_map(|pending| pending.trace.as_ref()) {
+            trace.reach(TraceStage::Appended);
+        }
+    }
+
+    /// No further block takes transactions from this batch. Returns how many are queued again.
+    pub(super) fn returned(&mut self, taken: &TakenBatch) -> u64 {
+        if self.entries_of(taken).next().is_none() {
+            return 0;
+        }
+        self.defer(taken.entry_ids.iter().copied());
+        self.queue_deferred()
     }
 
     /// The part of a batch that is still pending.

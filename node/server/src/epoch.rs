@@ -217,6 +217,7 @@ impl EpochOpener {
         let parts = Parts {
             history: Arc::clone(&epoch.history),
             me: epoch.me,
+            member_key: node.copy_member_key(),
             store: Arc::clone(&node.store),
             order: Arc::clone(&epoch.order),
             mesh: Arc::clone(&epoch.mesh),
@@ -238,7 +239,8 @@ impl EpochOpener {
     /// Points mempool, reads and recovery at a new epoch.
     fn attach(&self, epoch: &OpenedEpoch, shell: &Shell, signs_from: Option<Height>) {
         let (mesh, set) = (Arc::clone(&epoch.mesh), Arc::clone(&epoch.history.epoch().set));
-        self.node.mempool.set_order(Some(Arc::clone(&epoch.order)));
+        let has_direct_path = epoch.history.rules().has_direct_path();
+        self.node.mempool.set_order((!has_direct_path).then(|| Arc::clone(&epoch.order)));
         let reader =
             QuorumHeightReader::new(Arc::clone(&mesh), Arc::clone(&set), epoch.me, shell.status());
         self.quorum_height.set(reader);

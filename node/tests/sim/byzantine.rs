@@ -1,7 +1,11 @@
 //! A malicious validator: it runs the real chain and changes its messages. It votes and proposes
 //! twice, differently to each peer, claims blocks and votes that it lacks, and serves blocks with invalid
-//! certificates. Its member lies too: see `proposals` and `recovery`.
+//! certificates. It withholds and repeats batches, names false ones, and blames other proposers.
+//! Its member lies too: see `proposals` and `recovery`.
 
+use std::sync::Arc;
+
+use cairn_direct::{BatchId, Note, SignedBatch};
 use cairn_ledger::{
     block::Block,
     ids::{Hash, Height},
@@ -15,7 +19,7 @@ use cairn_node::chain::{
     reports::{Report, ReportResponse},
 };
 
-use crate::network::Network;
+use crate::network::{Event, Network};
 
 /// The messages that a peer receives instead of a correct one: often the same, or another one, or
 /// both.
@@ -38,10 +42,17 @@ pub(crate) fn twist(
         }
         Message::Proposal(proposal) if proposal.validator == me => {
             let mut header = proposal.header.clone();
-            match network.random.below(3) {
-                0 => header.time_ms += 1,
-                1 => header.outcomes_root = Hash([7; 32]),
+            let link = header.federation.as_mut().filter(|link| link.lineage.is_some());
+            let lie = network.random.below(if link.is_some() { 5 } else { 3 });
+            match (lie, link) {
+                (0, _) => header.time_ms += 1,
+                (1, _) => header.outcomes_root = Hash([7; 32]),
+                (3, Some(link)) => link.extension[14..].copy_from_slice(&[127, 32]),
+                (4, _) => header.proposer = Peer::from(header.proposer == 0),
                 _ => header.state_root = Hash([7; 32]),
+            }
+            if lie > 2 {
+                network.blaming.insert(header.id());
             }
             let SignedProposal { round, valid_round, .. } = **proposal;
             let (height, block) = (header.height, header.id());
@@ -107,5 +118,32 @@ pub(crate) fn serve(block: &mut Block, network: &mut Network) {
             block.certificate.signatures.pop();
         }
         _ => {}
+    }
+}
+
+/// The note that a peer receives instead of a correct one.
+pub(crate) fn note(note: Note, network: &mut Network) -> Note {
+    let unknown = BatchId(Hash([9; 32]));
+    match (note, network.random.below(6)) {
+        (Note::Contents(block, batches), 0) => {
+            Note::Contents(block, [batches, vec![unknown]].concat())
+        }
+        (Note::Contents(block, batches), 1) => {
+            Note::Contents(block, batches.into_iter().rev().collect())
+        }
+        (Note::Contents(block, _), 2) => Note::Contents(block, Vec::new()),
+        (Note::Holds(_) | Note::Wants(_), 0) => Note::Holds(vec![(0, unknown), (999, unknown)]),
+        (Note::Relay { .. }, 0) => Note::Relay { messages: u128::MAX, batches: u128::MAX },
+        (note, _) => note,
+    }
+}
+
+/// Sends a batch, or withholds it, or sends it again when it is long in a block.
+pub(crate) fn send_batch([from, to]: [Peer; 2], batch: Arc<SignedBatch>, network: &mut Network) {
+    let event = Event::Batch { to, from, batch };
+    match network.random.below(4) {
+        0 => {}
+        1 => network.at(3000, event),
+        _ => network.send(from, to, event),
     }
 }

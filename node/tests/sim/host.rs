@@ -3,6 +3,7 @@
 
 use std::{io, sync::Arc};
 
+use cairn_direct::Action;
 use cairn_ledger::{
     block::{Block, Body, Header, Tip},
     federation::FederationTip,
@@ -12,7 +13,7 @@ use cairn_mesh::Peer;
 use cairn_node::{
     chain::{
         executor::Stored,
-        journal::{OwnSignature, SimulatedDisk},
+        journal::{OwnSignature, SignKind, SimulatedDisk},
         machine::Record,
         message::{Evidence, Message},
         shell::{Host, ProposedBodies},
@@ -30,6 +31,7 @@ pub(crate) enum Output {
     Durable([u8; 64]),
     /// A message to one peer, or to all.
     Message(Option<Peer>, Message),
+    Direct(Action),
     BodyWanted(Peer, Box<Header>),
     BlocksWanted(Peer, Height),
     /// It has the body of a valid block.
@@ -44,6 +46,8 @@ pub(crate) struct SimulatedHost {
     /// The disk of the journal.
     pub(crate) disk: SimulatedDisk,
     pub(crate) bodies: ProposedBodies,
+    /// Whether no log has the bodies, so that the journal must.
+    pub(crate) has_direct_path: bool,
     pub(crate) outputs: Vec<Output>,
 }
 
@@ -54,11 +58,22 @@ impl SimulatedHost {
         }
     }
 
+    fn check_body_is_durable(&self, signed: &OwnSignature) {
+        let is_prevote = self.has_direct_path && signed.kind == SignKind::Prevote;
+        let body = signed.value.filter(|_| is_prevote).and_then(|block| self.bodies.get(&block));
+        if let Some(end) =
+            body.iter().flatten().next_back().and_then(|bytes| bytes.last_chunk::<64>())
+        {
+            assert!(self.disk.holds_durably(end), "{signed:?} left before the body was synced");
+        }
+    }
+
     fn transmit(&mut self, to: Option<Peer>, message: &Message) {
         if let Some(signed) = signed_by(message, self.me)
             && self.disk.holds_durably(&signed.signature)
         {
             self.record(Output::Durable(signed.signature));
+            self.check_body_is_durable(&signed);
         }
         if self.power.lock().lasts() {
             self.outputs.push(Output::Message(to, message.clone()));
@@ -73,6 +88,10 @@ impl Host for SimulatedHost {
 
     fn send(&mut self, to: Peer, message: &Message) {
         self.transmit(Some(to), message);
+    }
+
+    fn direct(&mut self, action: Action) {
+        self.record(Output::Direct(action));
     }
 
     fn fetch_body(&mut self, from: Peer, header: Header) {

@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use cairn_direct::SignedBatch;
 use cairn_ledger::{
     block::{Block, Tip},
     execution::Outcome,
@@ -48,7 +49,13 @@ pub(crate) struct Invariants {
     unspent: HashMap<OutputReference, (TransactionId, u64)>,
     used_keys: HashSet<IdempotencyKey>,
     pub(crate) committed: HashSet<TransactionId>,
+    /// The last block that has each transaction, whatever its outcome.
+    in_blocks: HashMap<Arc<[u8]>, Height>,
     pub(crate) evidence: usize,
+    /// The round in which the last block was decided.
+    pub(crate) last_round: u32,
+    /// The last position of the log that a block has taken, once an upgrade has brought the direct path.
+    pub(crate) log_taken_before_direct_path: Option<u64>,
 }
 
 impl Invariants {
@@ -75,6 +82,12 @@ impl Invariants {
 
     pub(crate) fn has_committed(&self, bytes: &[u8]) -> bool {
         self.committed.contains(&self.admitted[bytes].id())
+    }
+
+    /// Whether blocks that came after a batch have its transactions.
+    pub(crate) fn has_decided(&self, batch: &SignedBatch) -> bool {
+        let has = |bytes| self.in_blocks.get(bytes).is_some_and(|at| *at > batch.origin().height);
+        batch.transactions().iter().all(has)
     }
 
     /// Checks that a key which has signed counts at that height.
@@ -155,6 +168,11 @@ impl Invariants {
         let committed: Vec<_> = committed.filter_map(|(bytes, _)| self.known(bytes)).collect();
         let next = self.federation().follow(header, committed.iter().map(|it| &***it));
         self.federations.push(next.expect("the header names the federation after its block"));
+        if self.federation().rules().has_direct_path() {
+            self.log_taken_before_direct_path.get_or_insert(header.order_to.0);
+        }
+        self.in_blocks.extend(block.body.iter().map(|bytes| (Arc::clone(bytes), header.height)));
+        self.last_round = block.certificate.round;
         self.account(block);
     }
 

@@ -1,11 +1,13 @@
 //! The virtual clock, the queue of events, and the network between validators.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, HashSet},
     hash::{DefaultHasher, Hash, Hasher},
+    sync::Arc,
     time::Duration,
 };
 
+use cairn_direct::{BatchId, Note, SignedBatch};
 use cairn_ledger::{
     block::{Block, Body, Header},
     ids::{BlockId, Height},
@@ -13,7 +15,13 @@ use cairn_ledger::{
 use cairn_mesh::Peer;
 use cairn_node::chain::{message::Message, reports::ReportResponse};
 
-use crate::{clocks::ClockFaults, random::Random};
+use cairn_order::Batch;
+
+use crate::{
+    clocks::ClockFaults,
+    links::{DIRECT, LastingFaults},
+    random::Random,
+};
 
 /// The first seed whose federation changes.
 pub(crate) const CHANGING: u64 = 1_000_000;
@@ -48,6 +56,7 @@ pub(crate) struct Faults {
     pub(crate) clocks: ClockFaults,
     /// A validator that is connected and does not vote.
     pub(crate) silent: Option<(Peer, Silence)>,
+    pub(crate) lasting: LastingFaults,
 }
 
 /// Why the votes of a validator are missing.
@@ -81,6 +90,7 @@ impl Faults {
             put_back: random.permille(300).then(|| who(random)),
             clocks: ClockFaults::of(random, validators),
             silent: None,
+            lasting: LastingFaults::default(),
         };
         if faults.delay_ms == 20 {
             faults.protocol = if faults.byzantine.is_some() { 3 } else { 2 };
@@ -128,6 +138,35 @@ pub(crate) enum Event {
     },
     /// Clients submit the transactions with these indexes.
     Submit(Vec<usize>),
+    /// Clients submit these transactions again.
+    Append(Batch),
+    Batch {
+        to: Peer,
+        from: Peer,
+        batch: Arc<SignedBatch>,
+    },
+    Note {
+        to: Peer,
+        from: Peer,
+        note: Note,
+    },
+    /// The transactions of a batch are checked.
+    Check {
+        node: Peer,
+        life: u64,
+        batch: Arc<SignedBatch>,
+    },
+    EmptyBatch {
+        node: Peer,
+        life: u64,
+    },
+    /// A node appends the reference of its batch to the log.
+    Reference {
+        node: Peer,
+        batch: BatchId,
+    },
+    Flood(Peer),
+    ChangeOrder,
     BodyWanted {
         of: Peer,
         by: Peer,
@@ -200,6 +239,19 @@ pub(crate) enum Event {
     PutBack(Peer),
 }
 
+impl Event {
+    /// About its size on a link.
+    fn bytes(&self) -> usize {
+        let size = |body: &Body| body.iter().map(|bytes| bytes.len()).sum::<usize>();
+        300 + match self {
+            Self::Batch { batch, .. } => batch.load(),
+            Self::Body { body, .. } => body.iter().map(size).sum(),
+            Self::Blocks { blocks, .. } => blocks.iter().map(|block| size(&block.body)).sum(),
+            _ => 0,
+        }
+    }
+}
+
 pub(crate) struct Network {
     pub(crate) now_ms: u64,
     pub(crate) random: Random,
@@ -210,6 +262,8 @@ pub(crate) struct Network {
     pub(crate) sides: Vec<u8>,
     /// The last proposal of any validator, for which a malicious one also votes.
     pub(crate) last_proposed: Option<(Height, BlockId)>,
+    /// The blocks whose headers blame proposers that have not failed.
+    pub(crate) blaming: HashSet<BlockId>,
     /// `None` if no transcript is needed, which takes much of the time of a run.
     pub(crate) trace: Option<DefaultHasher>,
 }
@@ -217,7 +271,11 @@ pub(crate) struct Network {
 impl Network {
     pub(crate) fn new(seed: u64) -> Self {
         let mut random = Random::new(seed);
-        let faults = Faults::of(&mut random, seed >= CHANGING);
+        let mut faults = Faults::of(&mut random, (CHANGING..DIRECT).contains(&seed));
+        if seed >= DIRECT {
+            faults.protocol = 3;
+            faults.lasting = LastingFaults::of(&mut random, faults.validators, faults.byzantine);
+        }
         let sides = vec![0; faults.validators.into()];
         Self {
             now_ms: 1_000_000,
@@ -227,6 +285,7 @@ impl Network {
             sequence: 0,
             sides,
             last_proposed: None,
+            blaming: HashSet::new(),
             trace: Some(DefaultHasher::new()),
         }
     }
@@ -241,9 +300,15 @@ impl Network {
         self.faults.clocks.unix_ms(who, self.now_ms)
     }
 
-    pub(crate) fn at(&mut self, after_ms: u64, event: Event) {
+    /// A number that is greater at each call.
+    pub(crate) fn next_sequence(&mut self) -> u64 {
         self.sequence += 1;
-        self.queue.insert((self.now_ms + after_ms, self.sequence), event);
+        self.sequence
+    }
+
+    pub(crate) fn at(&mut self, after_ms: u64, event: Event) {
+        let place = (self.now_ms + after_ms, self.next_sequence());
+        self.queue.insert(place, event);
     }
 
     /// The next event. Advances the time.
@@ -282,11 +347,13 @@ impl Network {
         {
             return;
         }
+        let transfer = self.faults.lasting.transfer_ms([from, to], event.bytes(), self.now_ms);
+        let Some(transfer) = transfer else { return };
         if self.random.permille(self.faults.doubled) {
-            let delay = self.delay();
+            let delay = transfer + self.delay();
             self.at(delay, event.clone());
         }
-        let delay = self.delay();
+        let delay = transfer + self.delay();
         self.at(delay, event);
     }
 

@@ -1,6 +1,8 @@
 //! One simulated validator: the shipped [`Chain`] on simulated hardware. This module stands in for
 //! the tasks around it, which read the log and talk to peers.
 
+#[path = "node/direct.rs"]
+mod direct;
 #[path = "node/turn.rs"]
 mod turn;
 
@@ -11,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_direct::SignedBatch;
 use cairn_ledger::{
     block::{Block, Body, Header, Tip},
     genesis::Validator,
@@ -42,6 +45,7 @@ use crate::{
     hardware::{Power, PoweredDisk, PoweredStore, VirtualClock},
     host::SimulatedHost,
     invariants::Invariants,
+    links::Link,
     network::{Event, Network, Silence},
     plants::Planted,
     roster::Roster,
@@ -96,6 +100,10 @@ pub(crate) struct Node {
     durable: HashSet<[u8; 64]>,
     /// Blocks whose body was examined and is available here.
     examined: HashSet<BlockId>,
+    /// Own batches that are in no block yet.
+    pub(crate) pending: Vec<Arc<SignedBatch>>,
+    /// Blocks whose batches a peer has named.
+    heard_of: HashSet<BlockId>,
     /// The messages to the chain and its outputs, when a single seed is run.
     diary: Option<Vec<String>>,
 }
@@ -110,6 +118,7 @@ struct Process {
     history: Arc<History>,
     store: Arc<dyn Store>,
     bodies: ProposedBodies,
+    batches: direct::Batches,
     /// The answers of peers, until there are enough.
     check: Option<SignatureCheck>,
     newest_signatures: NewestSignatures,
@@ -140,6 +149,8 @@ impl Node {
             process: None,
             durable: HashSet::new(),
             examined: HashSet::new(),
+            pending: Vec::new(),
+            heard_of: HashSet::new(),
             diary: std::env::var("CAIRN_SIM_SEED").is_ok().then(Vec::new),
         }
     }
@@ -264,7 +275,8 @@ impl Node {
         let history = Arc::new(self.read_history(&*store, scene));
         scene.log.backend.starts(self.me, tip.order.0);
         let (clock, me) = (Arc::default(), self.index());
-        let mut chain = self.open_chain(&store, &history, &clock, scene);
+        let batches = direct::Batches::new(scene.network);
+        let mut chain = self.open_chain(&store, &history, (&clock, batches.has_log), scene);
         scene.planted.plant_in_chain(&mut chain);
         let replayed = chain.replay().iter().filter_map(|record| record.signed_by(me));
         self.durable.extend(replayed.map(|signed| signed.signature));
@@ -275,6 +287,7 @@ impl Node {
         self.process = Some(Process {
             check: asking.map(|me| SignatureCheck::new(set, me)),
             bodies: chain.host().bodies.clone(),
+            batches,
             chain,
             clock,
             wake_ms: None,
@@ -286,10 +299,22 @@ impl Node {
         scene.network.at(0, Event::AskReports { node: self.me, life: self.life });
         self.run(Chain::start, scene);
         for peer in self.peers(scene) {
-            self.handle(ChainEvent::Peer(PeerEvent::Connected(self.roster.index(peer))), scene);
+            if scene.network.faults.lasting.between(self.me, peer) != Some(Link::Closed) {
+                self.connect(peer, scene);
+            }
         }
+        self.submit_again(scene);
         self.log(self.log_end, scene);
         self.ask(scene);
+    }
+
+    /// Tells the chain of a new connection.
+    pub(crate) fn connect(&mut self, peer: Peer, scene: &mut Scene<'_>) {
+        self.handle(ChainEvent::Peer(PeerEvent::Connected(self.roster.index(peer))), scene);
+    }
+
+    pub(crate) fn is_deciding(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| process.chain.status().round.is_some())
     }
 
     /// Opens the journal, and makes a chain on the hardware of a new process.
@@ -297,7 +322,7 @@ impl Node {
         &self,
         store: &Arc<dyn Store>,
         history: &Arc<History>,
-        clock: &Arc<VirtualClock>,
+        (clock, has_log): (&Arc<VirtualClock>, bool),
         scene: &mut Scene<'_>,
     ) -> Chain<SimulatedHost> {
         let (tip, me) = (store.tip().0, self.index());
@@ -325,12 +350,14 @@ impl Node {
             history: Arc::clone(history),
             set: Arc::clone(&self.roster.set),
             tip,
+            has_log,
             executor,
             clock: clock.clone(),
             metrics: Arc::clone(&METRICS),
         };
         let (disk, bodies) = (self.disk.clone(), ProposedBodies::default());
-        Chain::new(start, role, SimulatedHost { me, power, disk, bodies, outputs: Vec::new() })
+        let (has_direct_path, outputs) = (history.rules().has_direct_path(), Vec::new());
+        Chain::new(start, role, SimulatedHost { me, power, disk, bodies, has_direct_path, outputs })
     }
 
     /// Asks the peers that have not answered for this validator's newest signature.
@@ -489,7 +516,9 @@ impl Node {
     /// Handles new entries of the log.
     pub(crate) fn log(&mut self, end: u64, scene: &mut Scene<'_>) {
         self.log_end = self.log_end.max(end);
-        if self.is_up() {
+        if self.has_direct_path() {
+            self.read_references(scene);
+        } else if self.is_up() {
             let entries = scene.log.read(self.me, self.executor().end().0, self.log_end);
             let prepared = prepare(&entries, |bytes| scene.invariants.known(bytes));
             self.handle(ChainEvent::Prepared(prepared), scene);

@@ -96,6 +96,15 @@ impl Planted {
         Self::Executor(ExecutorPlant::RecoveryWithQuorum),
     ];
 
+    /// Those that need the direct path, and faults that last.
+    pub(crate) const IN_DIRECT: [Self; 5] = [
+        Self::Chain(Plant::TrustScores),
+        Self::Chain(Plant::BatchesNotInJournal),
+        Self::Chain(Plant::WaitForLog),
+        Self::Chain(Plant::NoShares),
+        Self::Chain(Plant::BatchesOnlyFromOrigin),
+    ];
+
     /// The validators of the block after `tip`. `own` is this one with its newest key.
     pub(crate) fn voters(
         self,

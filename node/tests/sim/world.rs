@@ -1,6 +1,9 @@
 //! One run: clients, the log, the validators and the faults. First it checks safety; then the
 //! faults end, and it checks liveness.
 
+#[path = "world/direct.rs"]
+mod direct;
+
 use std::{collections::BTreeMap, rc::Rc};
 
 use cairn_ledger::ids::{ChainId, Height};
@@ -13,6 +16,7 @@ use crate::{
     copies::Copies,
     federation::{Federation, corpus},
     invariants::Invariants,
+    links::Link,
     log::LogBackend,
     network::{Event, Faults, Network},
     node::{Node, Scene},
@@ -70,6 +74,8 @@ pub(crate) struct World {
     federation: &'static Federation,
     nodes: Vec<Node>,
     log: Log,
+    /// The transactions that were appended to the log, with their positions.
+    logged: Vec<(u64, Batch)>,
     network: Network,
     invariants: Invariants,
     changes: Changes,
@@ -127,15 +133,28 @@ fn run_in(
     let nodes = (0..count.into()).map(|me| Node::new(federation, me, count, volumes)).collect();
     let invariants = Invariants::new(&federation.genesis, network.faults.byzantine);
     let (log, changes) = (Log { backend, lies: BTreeMap::new() }, Changes::new(federation));
-    let mut world =
-        World { federation, nodes, log, network, invariants, changes, planted, healed: false };
+    let mut world = World {
+        federation,
+        nodes,
+        log,
+        logged: Vec::new(),
+        network,
+        invariants,
+        changes,
+        planted,
+        healed: false,
+    };
     world.prepare();
     world.run_for(FAULTS_MS);
     world.heal();
     world.settle(Height(0));
     match world.network.faults.changes {
         true => world.lose_quorum(),
+        false if world.network.faults.lasting.link.is_some() => world.look_at_rounds(),
         false => world.look_at_voting(),
+    }
+    if world.network.faults.protocol == 3 && !world.network.faults.changes {
+        world.come_to_rest();
     }
     for node in &mut world.nodes {
         node.examine(&world.invariants);
@@ -167,7 +186,8 @@ impl World {
     }
 
     fn change(&mut self) {
-        let Self { federation, nodes, log, network, invariants, planted, changes, healed } = self;
+        let Self { federation, nodes, log, network, invariants, planted, changes, healed, .. } =
+            self;
         let mut scene = Scene { federation, log, network, invariants, planted: *planted };
         let transactions = changes.next(!*healed, nodes, &mut scene);
         let lies = if *healed { Vec::new() } else { changes.lies(&mut scene) };
@@ -184,7 +204,7 @@ impl World {
             return;
         }
         self.run_for(2000);
-        while !self.all_are_at_the_top() || self.nodes.iter().any(|it| it.executor().has_work()) {
+        while !self.all_are_at_the_top() || self.nodes.iter().any(Node::has_work) {
             self.settle(Height(0));
         }
         if self.invariants.byzantine.is_some() || self.network.random.permille(300) {
@@ -245,6 +265,7 @@ impl World {
         if self.network.faults.clocks.set_ms > 0 {
             self.network.at(500, Event::SetClock);
         }
+        self.prepare_lasting_faults();
         if let Some(whose) = self.network.faults.put_back {
             let at = FAULTS_MS / 4 + self.network.random.below(FAULTS_MS / 2);
             self.network.at(at, Event::PutBack(whose));
@@ -291,9 +312,24 @@ impl World {
                 self.network.send(of, by, event);
             }
             Event::SetClock => self.set_clock(),
+            Event::Restart(node) => self.restart(node),
             event => self.deliver(event),
         }
         true
+    }
+
+    fn restart(&mut self, me: Peer) {
+        let (nodes, mut scene) = self.scene();
+        if nodes[usize::from(me)].is_up() {
+            return;
+        }
+        nodes[usize::from(me)].start(&mut scene);
+        for peer in nodes.iter_mut().filter(|peer| peer.me != me && peer.has_direct_path()) {
+            if scene.network.faults.lasting.between(peer.me, me) != Some(Link::Closed) {
+                peer.connect(me, &mut scene);
+            }
+        }
+        self.resend_after_upgrade();
     }
 
     fn set_clock(&mut self) {
@@ -353,12 +389,6 @@ impl World {
         let (nodes, mut scene) = self.scene();
         let scene = &mut scene;
         match event {
-            Event::Restart(node) => {
-                let node = &mut nodes[usize::from(node)];
-                if !node.is_up() {
-                    node.start(scene);
-                }
-            }
             Event::Log { node, end } => nodes[usize::from(node)].log(end, scene),
             Event::Wake { node, life } => {
                 if let Some(node) = in_life(nodes, node, life) {
@@ -408,7 +438,7 @@ impl World {
                     node.blocks(from, height, blocks, scene);
                 }
             }
-            other => unreachable!("{other:?} is not for a validator"),
+            other => self.deliver_direct(other),
         }
     }
 
@@ -421,23 +451,41 @@ impl World {
 
     /// Returns whether a validator has accepted the batch.
     fn append(&mut self, batch: &Batch) -> bool {
-        let up: Vec<Peer> =
-            self.nodes.iter().filter(|node| node.is_up()).map(|node| node.me).collect();
+        // Clients avoid the malicious validator once the faults are over.
+        let liar = self.invariants.byzantine.filter(|_| self.healed);
+        let accepts = |node: &&Node| match node.has_direct_path() {
+            true => node.is_validator() && Some(node.me) != liar,
+            false => node.is_up(),
+        };
+        let up: Vec<Peer> = self.nodes.iter().filter(accepts).map(|node| node.me).collect();
         if up.is_empty() {
             return false;
         }
         let at = self.network.random.pick(&up);
-        let Some(end) = self.log.backend.append(at, batch) else { return false };
+        let (nodes, mut scene) = self.scene();
+        let node = &mut nodes[usize::from(at)];
+        if node.has_direct_path() {
+            node.submit(batch.transactions.clone(), &mut scene);
+            return true;
+        }
+        let Some(end) = self.append_to_log(at, batch, 0) else { return false };
+        self.logged.push((end, batch.clone()));
+        true
+    }
+
+    /// Returns the position, unless the log has no leader.
+    fn append_to_log(&mut self, at: Peer, batch: &Batch, delay_ms: u64) -> Option<u64> {
+        let end = self.log.backend.append(at, batch)?;
         for me in 0..u16::try_from(self.nodes.len()).unwrap() {
             if !self.healed && self.network.random.permille(self.network.faults.lies) {
                 let other = self.network.random.below(corpus().transactions.len() as u64);
                 let lie = pick(&[usize::try_from(other).unwrap()]);
                 self.log.lies.insert((me, end), lie);
             }
-            let delay = self.network.log_delay();
+            let delay = delay_ms + self.network.log_delay();
             self.network.at(delay, Event::Log { node: me, end });
         }
-        true
+        Some(end)
     }
 
     fn crash(&mut self) {
@@ -453,6 +501,8 @@ impl World {
         for node in nodes.iter_mut().filter(|node| all || u64::from(node.me) == victim) {
             if node.is_up() {
                 node.crash(&mut scene);
+                // Its mempool is lost, and clients try again when the faults are over.
+                node.pending.clear();
                 let again = scene.network.random.below(2 * mean);
                 scene.network.at(again, Event::Restart(node.me));
             }

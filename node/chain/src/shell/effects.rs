@@ -39,7 +39,8 @@ impl<H: Host> Chain<H> {
     pub fn next_deadline(&self) -> Option<Duration> {
         let (timer, log) = (self.timers.next(), self.proposals.next());
         let turn = self.pace.turn.map(|(at, ..)| at);
-        let at = [timer, log, self.decided.retry_at, turn].into_iter().flatten().min()?;
+        let direct = self.direct.as_ref().and_then(|direct| direct.deadline(self.announced_work));
+        let at = [timer, log, self.decided.retry_at, turn, direct].into_iter().flatten().min()?;
         Some(at.saturating_sub(self.timers.now()))
     }
 
@@ -50,6 +51,7 @@ impl<H: Host> Chain<H> {
                     self.reports.claimed(from, status.height);
                 }
                 self.reports.received(&message);
+                self.relay(from, &message);
                 self.queue_input(Input::Received { from, message });
                 Ok(())
             }
@@ -58,6 +60,10 @@ impl<H: Host> Chain<H> {
                 Ok(())
             }
             Event::Prepared(prepared) => self.log_grew(prepared),
+            Event::Direct(event, _place) => {
+                self.take_direct(event);
+                Ok(())
+            }
             Event::Body { header, body } => {
                 if let Some(body) = body {
                     self.proposals.fetched(header.id());
@@ -189,13 +195,16 @@ impl<H: Host> Chain<H> {
     fn build_block(&mut self, height: Height, round: u32) -> Result<(), Fatal> {
         // Later rounds are already late.
         if round == 0
-            && let Some(wait) = self.pace.wait(self.executor.waiting(), self.timers.now())
+            && let Some(wait) = self.pace.wait(self.waiting(), self.timers.now())
         {
             self.pace.turn = Some((self.timers.now() + wait, height, round));
             return Ok(());
         }
         let me = self.me.expect("only a validator proposes");
-        let header = self.executor.build_block(me, self.reports.block_time())?;
+        let header = match self.direct {
+            Some(_) => self.build_of_batches(me)?,
+            None => self.executor.build_block(me, self.reports.block_time())?,
+        };
         if let Some(header) = &header {
             self.proposals.saw(header.id(), self.timers.now());
             self.examined(header)?;
@@ -209,7 +218,11 @@ impl<H: Host> Chain<H> {
     fn examined(&mut self, header: &Header) -> Result<(), Fatal> {
         let id = header.id();
         let Some(body) = self.executor.body_of(&id)? else { return Ok(()) };
-        if (self.proposals.take_fetched(&id) || !self.host.is_log_durable())
+        let is_in_log = self.direct.is_none() && self.host.is_log_durable();
+        #[cfg(feature = "planted-bugs")]
+        let is_in_log =
+            is_in_log || self.plant == Some(cairn_consensus::machine::Plant::BatchesNotInJournal);
+        if (self.proposals.take_fetched(&id) || !is_in_log)
             && let Some(journal) = &mut self.signing.journal
         {
             journal.append_body(id, &body);
@@ -243,16 +256,26 @@ impl<H: Host> Chain<H> {
         }
     }
 
-    /// Examines a proposed block. While the log may still provide its body, there is no response
-    /// yet.
-    fn examine(&mut self, header: Header, asked_a_peer: bool) -> Result<(), Fatal> {
+    /// Examines a proposed block. While the log or its batches may still provide its body, there is no
+    /// response yet.
+    pub(super) fn examine(&mut self, header: Header, asked_a_peer: bool) -> Result<(), Fatal> {
         let id = header.id();
         self.proposals.saw(id, self.timers.now());
         let is_timely = self.proposals.is_timely(&id);
         let now_ms = if is_timely { header.time_ms } else { self.reports.voting_time() };
-        let verdict = self.executor.examine(&header, now_ms)?;
-        if verdict == Verdict::Missing && !asked_a_peer {
-            self.proposals.expect(header, self.timers.now() + LOG_GRACE);
+        let mut verdict = self.executor.examine(&header, now_ms)?;
+        if verdict == Verdict::Missing && self.offer_batches(&header) {
+            verdict = self.executor.examine(&header, now_ms)?;
+        } else if verdict == Verdict::Missing && !asked_a_peer {
+            let now = self.timers.now();
+            match &mut self.direct {
+                Some(direct) => direct.wait_for(header, now),
+                // It is no validator, and gets no batches.
+                None if self.history.rules().has_direct_path() => {
+                    self.proposals.expect(header, now)
+                }
+                None => self.proposals.expect(header, now + LOG_GRACE),
+            }
             return Ok(());
         }
         match &verdict {
@@ -293,13 +316,26 @@ impl<H: Host> Chain<H> {
         for header in self.proposals.take_expected(|header, _| header.order_to <= end) {
             self.examine(header, true)?;
         }
-        self.queue_log_end();
+        self.queue_work();
         self.commit()
     }
 
-    pub(super) fn queue_log_end(&mut self) {
-        let (end, has_work) = (self.executor.end(), self.executor.has_work());
+    /// Tells the machine whether there are transactions for a block, and how long to wait for its peers.
+    pub(super) fn queue_work(&mut self) {
+        let round_trips = self.reports.round_trips();
+        self.machine.set_timeouts(Timeouts::at(round_trips.to_quorum()));
+        if let Some(direct) = &mut self.direct {
+            direct.measured(round_trips);
+        }
+        self.announced_work = self.has_work();
+        let (end, has_work) = (self.executor.end(), self.announced_work);
         self.queue_input(Input::Ordered { end, has_work });
+    }
+
+    /// The number of transactions that wait for a block.
+    fn waiting(&self) -> usize {
+        let due = |direct: &DirectPath| direct.waiting(self.timers.now());
+        self.direct.as_ref().map_or_else(|| self.executor.waiting(), due)
     }
 
     /// Executes delayed work: building a block, looking for the body of a decided one, and
@@ -320,7 +356,7 @@ impl<H: Host> Chain<H> {
         for header in self.proposals.take_expected(|_, until| until <= now) {
             self.examine(header, true)?;
         }
-        Ok(())
+        self.advance_direct()
     }
 
     /// Handles a stored block: cleans up, and notifies all receivers. `decided_here` is whether
@@ -338,13 +374,16 @@ impl<H: Host> Chain<H> {
         }
         let proposed = self.proposals.seen(&tip.block);
         self.proposals.clear();
-        let (count, waiting) = (stored.block.body.len(), self.executor.waiting());
-        self.pace.stored(proposed.map(|seen| seen.at), self.timers.now(), count, waiting);
-        let proposed = proposed.map(|seen| seen.watch);
-        let times = DecisionTimes { proposed, ..std::mem::take(&mut self.times.decision) };
+        let times = std::mem::take(&mut self.times.decision);
+        let times = DecisionTimes { proposed: proposed.map(|seen| seen.watch), ..times };
         self.host.stored(stored, &times, self.executor.bytes());
+        self.batches_decided(&stored.block);
+        let (count, waiting) = (stored.block.body.len(), self.waiting());
+        self.pace.stored(proposed.map(|seen| seen.at), self.timers.now(), count, waiting);
         self.count(&stored.block);
-        self.host.release_log(tip.order);
+        if !self.history.rules().has_direct_path() {
+            self.host.release_log(tip.order);
+        }
         let federation = &stored.federation;
         if federation.changed() == height {
             self.history.keep(&stored.block, federation);
@@ -361,7 +400,7 @@ impl<H: Host> Chain<H> {
         }
         self.queue_input(Input::Committed(tip.clone()));
         self.update_signer(tip);
-        self.queue_log_end();
+        self.queue_work();
         Ok(())
     }
 
@@ -399,14 +438,17 @@ impl<H: Host> Chain<H> {
         match event {
             PeerEvent::Connected(peer) => {
                 self.connected.insert(peer);
+                self.direct.iter_mut().for_each(|direct| direct.connected(peer));
                 self.queue_input(Input::PeerConnected(peer));
             }
             PeerEvent::Disconnected(peer) => {
                 self.connected.remove(&peer);
+                self.direct.iter_mut().for_each(|direct| direct.disconnected(peer));
                 self.reports.disconnected(peer);
                 self.queue_input(Input::PeerDisconnected(peer));
             }
         }
+        self.run_direct_actions();
         self.metrics.peers_connected.set(value_of(self.connected.len()));
     }
 
@@ -478,7 +520,10 @@ impl<H: Host> Chain<H> {
                 "a decided block was never received, which is a bug".to_owned(),
             ));
         };
-        let stored = self.executor.commit_synced(&block)?;
+        let stored = match &self.direct {
+            Some(direct) => self.executor.commit_synced_knowing(&block, direct.admitted())?,
+            None => self.executor.commit_synced(&block)?,
+        };
         self.metrics.sync_blocks.inc();
         self.stored(&stored, false)
     }

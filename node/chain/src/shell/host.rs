@@ -3,6 +3,7 @@
 
 use std::{io, time::Duration};
 
+use cairn_direct::Action;
 use cairn_ledger::{
     block::{Body, Header},
     federation::FederationTip,
@@ -31,6 +32,9 @@ pub trait Host {
 
     /// Sends a message to one validator.
     fn send(&mut self, to: Peer, message: &Message);
+
+    /// Runs an action of the direct path.
+    fn direct(&mut self, action: Action);
 
     /// Requests the body of a proposed block.
     fn fetch_body(&mut self, from: Peer, header: Header);

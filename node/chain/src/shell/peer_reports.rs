@@ -27,7 +27,7 @@ use super::{ChainStatus, Clock, peers::Request};
 use cairn_consensus::{
     ValidatorIndex,
     message::Message,
-    reports::{ClockOffset, Report, ReportResponse, ReportedPeers},
+    reports::{ClockOffset, Report, ReportResponse, ReportedPeers, RoundTrips},
 };
 use cairn_mesh::{AskError, Channel, Mesh, Peer, PeerEvent};
 
@@ -79,6 +79,11 @@ impl PeerReports {
     /// The time to compare that of a proposed block with.
     pub(super) fn voting_time(&self) -> u64 {
         self.peers.lock().clocks().voting_time(self.clock.unix_ms(), self.clock.now())
+    }
+
+    /// The round trips that were measured last.
+    pub(super) fn round_trips(&self) -> RoundTrips {
+        self.peers.lock().round_trips().clone()
     }
 
     /// The offset of this machine's clock; `None` while no other clock is known.

@@ -8,6 +8,7 @@
 //! | proposal | its own rounds fail. Two different ones are evidence |
 //! | vote, certificate of votes | one vote: every signature is verified. Two different ones are evidence |
 //! | status | it is asked for blocks, until it fails to serve them; statuses are sent more often; one line in the log for each height. Its height counts only with those of more than a third of the power |
+//! | note, batch | see [`cairn_direct`] |
 //! | many messages | it fills its own share of the queue |
 //! | `BlocksFrom`, `Body` | as a request: it reads the ledger. As an answer: one timeout, because certificate and header prove the content |
 //! | `QuorumHeight` | what it gains by silence: the others answer as a quorum without it |
@@ -39,12 +40,13 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
-    ChainStatus, Event, Inbox, PeerReports, SignConsent, certified, quorum_height,
+    ChainStatus, DirectEvent, Event, Inbox, PeerReports, SignConsent, certified, quorum_height,
     snapshots::{SnapshotRequest, SnapshotServer},
 };
 use crate::identity::{self, NewestSignatures};
 use cairn_base::clock::Stopwatch;
 use cairn_consensus::message;
+use cairn_direct::Note;
 use cairn_history::History;
 use cairn_mesh::{AskError, Channel, FORMER_MEMBER, Mesh, Peer, Service};
 use cairn_store::Store;
@@ -85,7 +87,7 @@ impl QueuedMessages {
     }
 }
 
-/// Receives proposals, votes and statuses.
+/// Receives proposals, votes and statuses, and the notes of the direct path.
 pub(super) struct Messages {
     pub(super) set: Arc<ValidatorSet>,
     pub(super) inbox: Inbox,
@@ -101,6 +103,13 @@ impl Service for Messages {
             tracing::debug!(target: LOG_TARGET, from, why, "a message was dropped");
             self.metrics.frames_dropped.with_label_values(&[why]).inc();
         };
+        if Note::is_note(&bytes) {
+            let Ok(note) = Note::decode(&bytes) else { return drop("malformed") };
+            if !self.waiting.add(from) {
+                return drop("full");
+            }
+            return self.inbox.put(Event::Direct(DirectEvent::Note(from, note), None));
+        }
         // A sender that has the next block already may count other validators than this one.
         let Ok(message) = message::Message::decode(&bytes, VALIDATORS_MAX) else {
             return drop("malformed");

@@ -38,6 +38,8 @@ pub(super) struct ProcessHost {
     pub(super) tip: watch::Sender<Tip>,
     pub(super) ahead: reader::Ahead,
     pub(super) bodies: ProposedBodies,
+    /// Set if the chain has the direct path.
+    pub(super) direct: Option<direct::tasks::DirectTasks>,
 }
 
 impl Host for ProcessHost {
@@ -47,6 +49,12 @@ impl Host for ProcessHost {
 
     fn send(&mut self, to: Peer, message: &Message) {
         self.mesh.send(to, Channel::Chain, message.encode().into());
+    }
+
+    fn direct(&mut self, action: cairn_direct::Action) {
+        if let Some(tasks) = &self.direct {
+            tasks.run(action);
+        }
     }
 
     fn fetch_body(&mut self, from: Peer, header: Header) {

@@ -29,7 +29,7 @@ const AHEAD_BYTES_MAX: usize = 24 << 20;
 
 /// With this many bytes of transactions, another thread is started while one is busy. Fewer wait
 /// for the busy one, because it is cheaper to verify many signatures at once.
-const WORTH_A_THREAD: usize = 256 << 10;
+pub(super) const WORTH_A_THREAD: usize = 256 << 10;
 
 /// The interval between attempts when the log cannot be read or the limit is reached. Usually a
 /// notification comes earlier.

@@ -211,7 +211,7 @@ impl<H: Host> Chain<H> {
         self.signing.replay.clear();
         if self.signing.is_active {
             self.replace_machine(None, tip);
-            self.queue_log_end();
+            self.queue_work();
         }
     }
 
@@ -220,7 +220,7 @@ impl<H: Host> Chain<H> {
     fn update_signer_now(&mut self) {
         if self.decided.block.is_none() {
             self.update_signer(self.machine.tip().clone());
-            self.queue_log_end();
+            self.queue_work();
         }
     }
 
@@ -240,7 +240,8 @@ impl<H: Host> Chain<H> {
         if self.signing.is_active && std::mem::take(&mut self.signing.waited) {
             tracing::info!(target: LOG_TARGET, height = next.0, "signing again");
         }
-        self.machine = Machine::new(self.set.clone(), self.me, signer, tip, Timeouts::default());
+        self.machine = Machine::new(self.set.clone(), self.me, signer, tip, Timeouts::default())
+            .with_turns(self.machine.turns().cloned());
         #[cfg(feature = "planted-bugs")]
         if let Some(plant) = self.plant {
             self.machine.plant(plant);

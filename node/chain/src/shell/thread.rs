@@ -45,7 +45,10 @@ impl ChainThread {
                 Ok(event) => Some(event),
                 Err(RecvTimeoutError::Timeout) => None,
             };
-            if let Some(Event::Message { from, .. }) = &event {
+            if let Some(
+                Event::Message { from, .. } | Event::Direct(DirectEvent::Note(from, _), _),
+            ) = &event
+            {
                 self.waiting.remove(*from);
             }
             self.chain.turn(event)?;

@@ -206,6 +206,8 @@ impl types::Validator<Context> for Validator {
 pub(crate) struct ValidatorSet {
     validators: Arc<[Validator]>,
     total: u64,
+    /// The proposers of the height, round by round. Until they are set, all take turns.
+    pub(crate) proposers: Option<Arc<[u16]>>,
 }
 
 impl ValidatorSet {
@@ -225,7 +227,7 @@ impl ValidatorSet {
         let total = set.total_power();
         assert!(!validators.is_empty(), "a chain has at least one validator");
         assert!(total <= cairn_ledger::limits::VOTING_POWER_TOTAL_MAX, "too much voting power");
-        Self { validators, total }
+        Self { validators, total, proposers: None }
     }
 }
 
@@ -299,7 +301,9 @@ impl types::Context for Context {
     ) -> &'a Validator {
         // A nil round has no proposer, but the library may ask for one, and this function must not
         // panic.
-        let turn = proposer(height.0, round.as_u32().unwrap_or(0), set.validators.len());
+        let (round, count) = (round.as_u32().unwrap_or(0), set.validators.len());
+        let ordered = set.proposers.as_ref().map(|order| order[round as usize % count]);
+        let turn = ordered.unwrap_or_else(|| proposer(height.0, round, count));
         &set.validators[usize::from(turn)]
     }
 

@@ -95,7 +95,7 @@ impl Machine {
             )));
             return self.ask_another(from, DISTRUST_FALSE, effects);
         }
-        self.stop_deciding(effects);
+        self.stop_deciding(&header, effects);
         effects.push(Effect::CommitSynced { from, header, certificate });
     }
 

@@ -15,11 +15,12 @@ use super::{
     height_messages::{Added, HeightMessages, bit, bits as signers},
 };
 use crate::{
-    core::{ROUNDS_AHEAD_MAX, RulesInput, RulesOutput, proposer},
+    core::{ROUNDS_AHEAD_MAX, RulesInput, RulesOutput},
     message::{
         Evidence, Message, PolkaCertificate, RoundCertificate, RoundCertificateKind,
         SignedProposal, SignedVote,
     },
+    turns::Turns,
 };
 use cairn_ledger::ids::Peer;
 
@@ -32,12 +33,6 @@ pub(super) struct ProposalTurn {
 }
 
 impl Machine {
-    /// Whether the first proposer of a height is another validator that is not connected.
-    fn first_proposer_is_absent(&self, height: Height) -> bool {
-        let turn = proposer(height.0, 0, self.set.validators().len());
-        !self.is_me(turn) && !self.peers.contains_key(&turn)
-    }
-
     /// Whether a round cannot decide any more, because two thirds of the power precommitted nil.
     fn is_given_up(&self, round: u32) -> bool {
         let precommits =
@@ -47,10 +42,10 @@ impl Machine {
     }
 
     /// The timeout of a step. Only liveness depends on it.
-    fn timeout(&self, height: Height, round: u32, step: RoundStep) -> Duration {
+    fn timeout(&self, round: u32, step: RoundStep) -> Duration {
         let after = self.timeouts.of(round, step);
         match step {
-            RoundStep::Propose if round == 0 && self.first_proposer_is_absent(height) => {
+            RoundStep::Propose if round == 0 && self.first_proposer_is_absent() => {
                 after.min(self.timeouts.absent)
             }
             // Further votes would not change the result.
@@ -184,6 +179,10 @@ impl Machine {
             return self.status(from, status, effects);
         }
         let (height, tip) = (message.height(), self.tip.height);
+        if let Message::Vote(SignedVote { validator, .. }) = &message {
+            let voted = self.voted.entry(*validator).or_default();
+            *voted = height.max(*voted);
+        }
         if height == tip.next() {
             self.received_current(message, effects);
         } else if height == tip.next().next() {
@@ -207,8 +206,7 @@ impl Machine {
             self.is_news(noted, effects);
         }
         if let Message::Proposal(proposal) = &message {
-            let noted = self.next.proposal(proposal, ROUNDS_AHEAD_MAX);
-            self.is_news(noted, effects);
+            self.keep_early(proposal, effects);
         }
         if self.is_strong(&message) {
             keep(&mut self.next, &message);
@@ -229,6 +227,7 @@ impl Machine {
             self.examine_prevoted(block, effects);
         }
         match message {
+            Message::Proposal(proposal) if !self.is_in_turn(&proposal) => (),
             Message::Proposal(proposal) => {
                 let noted = self.current.proposal(&proposal, self.newest_round());
                 if self.is_news(noted, effects) {
@@ -298,7 +297,7 @@ impl Machine {
                 RulesOutput::Schedule(round, step) => {
                     let timer = Timer::Round { height, round, step };
                     self.timers.insert(timer);
-                    let after = self.timeout(height, round, step);
+                    let after = self.timeout(round, step);
                     effects.push(Effect::Schedule { timer, after });
                 }
                 RulesOutput::Cancel(round, step) => {
@@ -395,12 +394,13 @@ impl Machine {
     fn decide(&mut self, certificate: Certificate, effects: &mut Vec<Effect>) {
         let header = self.proposed_blocks.header(&certificate.block).cloned();
         let header = header.expect("the voting rules decide only what was proposed to them");
-        self.stop_deciding(effects);
+        self.stop_deciding(&header, effects);
         effects.push(Effect::Commit { header, certificate });
     }
 
     /// Stops the voting rules until the decided block is stored.
-    pub(super) fn stop_deciding(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn stop_deciding(&mut self, decided: &Header, effects: &mut Vec<Effect>) {
+        self.turns = self.turns.as_ref().map(|_| Turns::of(decided));
         self.phase = Phase::Storing;
         self.turn = None;
         self.cancel_all(effects);
@@ -420,6 +420,8 @@ impl Machine {
         self.previous = std::mem::replace(&mut self.current, next);
         let height = self.tip.height;
         self.accused.retain(|(_, at, _, _)| *at >= height);
+        self.order_proposers();
+        self.take_early(effects);
         self.caught_up_one(effects);
         self.wake(effects);
     }
@@ -427,7 +429,7 @@ impl Machine {
     /// Whether the voting rules need the message: if it is new, or contradicts an earlier one for
     /// the first time, which is also recorded as evidence. Duplicates are dropped, because the
     /// voting rules would log each of them.
-    fn is_news(&mut self, noted: Added, effects: &mut Vec<Effect>) -> bool {
+    pub(super) fn is_news(&mut self, noted: Added, effects: &mut Vec<Effect>) -> bool {
         let evidence = match noted {
             Added::New => return true,
             Added::Known => return false,

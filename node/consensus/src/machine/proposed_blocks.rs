@@ -95,6 +95,9 @@ impl Machine {
     pub(super) fn examine(&mut self, proposal: &SignedProposal, effects: &mut Vec<Effect>) {
         let SignedProposal { header, round, validator, .. } = proposal;
         let block = header.id();
+        // Only the time of the parent is compared here, because the shell has the clock.
+        let fits = follows(&self.tip, header, header.time_ms).map_err(|fault| fault.to_string());
+        let fits = fits.and_then(|()| self.check_turns(header));
         self.proposed_blocks.remember(header, *round, *validator, None);
         let Some(proposed) = self.proposed_blocks.0.get_mut(&block) else { return };
         if proposed.stage == Examination::Valid && *round > proposed.round {
@@ -107,15 +110,14 @@ impl Machine {
             self.examine_prevoted(block, effects);
             return;
         }
-        // Only the time of the parent is compared here, because the shell has the clock.
-        match follows(&self.tip, header, header.time_ms) {
+        match fits {
             Ok(()) => {
                 proposed.stage = Examination::Examining;
                 effects.push(Effect::Examine { header: header.clone(), timely: false });
                 #[cfg(feature = "planted-bugs")]
                 self.plant_vote_before_body(block, effects);
             }
-            Err(fault) => self.examined(block, Verdict::Invalid(fault.to_string()), effects),
+            Err(why) => self.examined(block, Verdict::Invalid(why), effects),
         }
     }
 

@@ -232,6 +232,20 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
+    /// The timeouts of a validator that a quorum answers within `round_trip`. The defaults cover the
+    /// work of the machines, and the distance comes on top.
+    pub fn at(round_trip: Duration) -> Self {
+        let near = Self::default();
+        Self {
+            propose: near.propose + 2 * round_trip,
+            absent: near.absent + round_trip,
+            prevote: near.prevote + round_trip,
+            precommit: near.precommit + round_trip,
+            fetch: near.fetch + 2 * round_trip,
+            ..near
+        }
+    }
+
     /// The duration of the timer for a round.
     pub fn of(&self, round: u32, step: RoundStep) -> Duration {
         let first = match step {

@@ -40,7 +40,9 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     if header.chain != set.chain() {
         return Err("the header is of another chain");
     }
-    if *validator != proposer(header.height.0, *round, set.validators().len()) {
+    // From protocol 3 on the proposer depends on the parent, so only the machine knows it.
+    let is_fixed = header.federation.as_ref().is_none_or(|link| link.lineage.is_none());
+    if is_fixed && *validator != proposer(header.height.0, *round, set.validators().len()) {
         return Err("the signer is not that round's proposer");
     }
     if valid_round.is_some_and(|valid_round| valid_round >= *round) {

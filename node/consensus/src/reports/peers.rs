@@ -9,7 +9,7 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 
-use super::{Clocks, Report, votes::PeerVotes};
+use super::{Clocks, Report, RoundTrips, votes::PeerVotes};
 use crate::{ValidatorIndex, message::Message};
 
 /// The response of a peer to a request for its report.
@@ -27,6 +27,7 @@ pub struct ReportedPeers {
     /// The voting power of each validator.
     powers: Vec<u64>,
     clocks: Clocks,
+    round_trips: RoundTrips,
     votes: PeerVotes,
     /// The last report of each peer on its current connection.
     reports: BTreeMap<Peer, Report>,
@@ -37,8 +38,10 @@ pub struct ReportedPeers {
 impl ReportedPeers {
     /// The peers of validator `me`, or of a guest, without any reports.
     pub fn new(set: &ValidatorSet, me: Option<ValidatorIndex>) -> Self {
+        let powers: Vec<_> = set.validators().iter().map(|validator| validator.power).collect();
         Self {
-            powers: set.validators().iter().map(|validator| validator.power).collect(),
+            round_trips: RoundTrips::new(powers.clone(), me.map(ValidatorIndex::peer)),
+            powers,
             clocks: Clocks::new(set, me),
             votes: PeerVotes::default(),
             reports: BTreeMap::new(),
@@ -49,6 +52,11 @@ impl ReportedPeers {
     /// The clocks of the peers and this validator.
     pub fn clocks(&self) -> &Clocks {
         &self.clocks
+    }
+
+    /// The round trips to the peers.
+    pub fn round_trips(&self) -> &RoundTrips {
+        &self.round_trips
     }
 
     /// Records a new connection to a peer, whose program may have changed.
@@ -79,6 +87,7 @@ impl ReportedPeers {
         match answer {
             ReportResponse::Report(report) => {
                 self.clocks.read(peer, report.unix_ms, asked, answered);
+                self.round_trips.measured(peer, answered.saturating_sub(asked));
                 self.votes.reported(peer, report.voted, tip);
                 self.reports.insert(peer, report);
                 // A status may have overtaken the report.

@@ -73,6 +73,7 @@ impl Node {
                     self.send(to, message.clone(), scene);
                 }
             }
+            Output::Direct(action) => self.act(action, scene),
             Output::BodyWanted(from, header) => {
                 let (of, header) = (self.roster.node(from), *header);
                 scene.network.send(by, of, Event::BodyWanted { of, by, life, header });
@@ -85,6 +86,7 @@ impl Node {
             Output::Stored(block, tip) => {
                 scene.network.note(&(by, tip.height, tip.block));
                 scene.invariants.stores(by, &block, &tip);
+                self.forget_batches(&block);
                 self.seen = tip.height;
             }
             Output::Evidence(evidence) => scene.invariants.accuses(&evidence, &self.roster),
@@ -100,6 +102,14 @@ impl Node {
             && let Some(key) = self.key()
         {
             for message in byzantine::twist(message, self.index(), key, scene.network) {
+                if let Message::Proposal(proposal) = &message
+                    && self.has_direct_path()
+                    && scene.network.blaming.contains(&proposal.header.id())
+                {
+                    let batches = self.process.as_ref().unwrap().batches.proposed.clone();
+                    let note = cairn_direct::Note::Contents(proposal.header.id(), batches);
+                    scene.network.send(from, to, Event::Note { to, from, note });
+                }
                 scene.network.send(from, to, Event::Message { to, from, message, epoch });
             }
             return;
@@ -111,6 +121,10 @@ impl Node {
             scene.invariants.sends(from, &signed, &self.durable);
             if let (SignKind::Prevote, Some(block)) = (signed.kind, signed.value) {
                 assert!(self.examined.contains(&block), "validator {from} voted before the body");
+                assert!(
+                    !scene.network.blaming.contains(&block),
+                    "validator {from} joined in a blame"
+                );
             }
         }
         scene.network.send(from, to, Event::Message { to, from, message, epoch });

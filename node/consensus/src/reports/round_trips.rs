@@ -1,0 +1,62 @@
+//! The round trips to the peers, as the requests for their reports measure them.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use cairn_ledger::{ids::Peer, quorum::is_quorum};
+
+/// A longer round trip counts as this. It is a queue or an outage, and not a distance.
+const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
+
+/// The last round trip to each peer.
+#[derive(Clone, Debug, Default)]
+pub struct RoundTrips {
+    powers: Vec<u64>,
+    measured: BTreeMap<Peer, Duration>,
+}
+
+impl RoundTrips {
+    pub(super) fn new(powers: Vec<u64>, me: Option<Peer>) -> Self {
+        Self { powers, measured: me.map(|me| (me, Duration::ZERO)).into_iter().collect() }
+    }
+
+    pub(super) fn measured(&mut self, peer: Peer, round_trip: Duration) {
+        if usize::from(peer) < self.powers.len() {
+            self.measured.insert(peer, round_trip.min(ROUND_TRIP_MAX));
+        }
+    }
+
+    /// The round trip to a validator, if it was measured.
+    pub fn to(&self, peer: Peer) -> Option<Duration> {
+        self.measured.get(&peer).copied()
+    }
+
+    /// The time within which a quorum answers; zero while too few were measured. Faulty validators
+    /// cannot make it longer than the round trip to a correct one.
+    pub fn to_quorum(&self) -> Duration {
+        let mut all: Vec<_> = self.measured.iter().map(|(peer, time)| (*time, *peer)).collect();
+        all.sort_unstable();
+        let (mut power, total) = (0, self.powers.iter().sum());
+        let completing = all.into_iter().find(|(_, peer)| {
+            power += self.powers[usize::from(*peer)];
+            is_quorum(power, total)
+        });
+        completing.map_or(Duration::ZERO, |(time, _)| time)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_slow_peer_does_not_set_the_round_trip() {
+        let (mut trips, ms) = (RoundTrips::new(vec![1; 4], Some(0)), Duration::from_millis);
+        trips.measured(1, ms(38));
+        trips.measured(9, ms(1));
+        assert_eq!(trips.to_quorum(), ms(0), "a guest is no part of a quorum");
+        trips.measured(2, ms(9000));
+        assert_eq!(trips.to_quorum(), ROUND_TRIP_MAX);
+        trips.measured(3, ms(118));
+        assert_eq!(trips.to_quorum(), ms(118));
+    }
+}

@@ -1,0 +1,168 @@
+//! Who proposes in which round, from protocol 3 on: validators take turns, and one that keeps failing
+//! is passed over for a while.
+//!
+//! The rule follows from the last header alone, so that a validator that has just started or joined
+//! agrees with the others. Certificates could not serve, because they differ between validators. A
+//! header names its proposer, so all validators before that one in the order of its height have failed.
+//! It carries the resulting scores in its extension, and voters check them.
+//!
+//! Only progress depends on this rule. Validators that disagreed about it would lose rounds.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use cairn_ledger::{
+    block::Header,
+    ids::{Height, Peer},
+    quorum::reaches_thirds,
+    recovery::is_recovery,
+    validator_set::ValidatorSet,
+};
+
+use crate::core::proposer;
+
+/// A failed turn adds this to the score, and a block takes one off. A validator with a greater score
+/// is passed over: it has failed twice within eight turns.
+const FAILURE: u8 = 8;
+
+/// The greatest score. No pair of a score and an index looks like the mark of a recovery.
+const SCORE_MAX: u8 = 4 * FAILURE;
+
+/// The number of scores that fit into a header. The highest are kept.
+const SCORES_MAX: usize = 8;
+
+/// The scores of the validators that have failed lately as proposers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Turns(BTreeMap<Peer, u8>);
+
+impl Turns {
+    /// The scores after a block of the same validators.
+    pub fn of(header: &Header) -> Self {
+        let link = header.federation.as_ref().filter(|_| !is_recovery(header));
+        let pairs = link.into_iter().flat_map(|link| link.extension.as_chunks::<2>().0);
+        let scores = pairs.filter(|[_, score]| (1..=SCORE_MAX).contains(score));
+        Self(scores.map(|[validator, score]| (Peer::from(*validator), *score)).collect())
+    }
+
+    /// The extension of a header: index and score of each validator, then zeros.
+    pub fn encode(&self) -> [u8; 2 * SCORES_MAX] {
+        let mut bytes = [0; 2 * SCORES_MAX];
+        for (pair, (validator, score)) in bytes.as_chunks_mut::<2>().0.iter_mut().zip(&self.0) {
+            *pair = [u8::try_from(*validator).expect("a chain has at most 128 validators"), *score];
+        }
+        bytes
+    }
+
+    fn worst_first(&self) -> Vec<(Peer, u8)> {
+        let mut scores: Vec<_> = self.0.iter().map(|(peer, score)| (*peer, *score)).collect();
+        scores.sort_by_key(|(_, score)| Reverse(*score));
+        scores
+    }
+
+    /// The validators that lose their turns. They have less than a third of the power, so that a correct
+    /// validator remains whoever is blamed.
+    pub fn passed_over(&self, set: &ValidatorSet) -> Vec<Peer> {
+        let (mut passed_over, mut power) = (Vec::new(), 0);
+        for (peer, _) in self.worst_first().into_iter().filter(|(_, score)| *score > FAILURE) {
+            let Some(validator) = set.validators().get(usize::from(peer)) else { continue };
+            if !reaches_thirds(power + validator.power, set.total_power(), 1) {
+                power += validator.power;
+                passed_over.push(peer);
+            }
+        }
+        passed_over
+    }
+
+    /// The proposers of a height, round by round; then the order repeats. Those that are passed over
+    /// come last, except in one of 16, 32 or 64 of their turns, in which they may prove themselves.
+    pub fn proposers(&self, set: &ValidatorSet, height: Height) -> Vec<Peer> {
+        let count = set.validators().len();
+        let mut order: Vec<_> = (0..).take(count).map(|at| proposer(height.0, at, count)).collect();
+        let (first, cycle) = (order[0], height.0 / count as u64);
+        let is_tried = |peer: &Peer| {
+            *peer == first && cycle.is_multiple_of(4 << self.0[peer].div_ceil(FAILURE))
+        };
+        let mut passed_over = self.passed_over(set);
+        passed_over.retain(|peer| !is_tried(peer));
+        order.sort_by_key(|peer| passed_over.contains(peer));
+        order
+    }
+
+    /// The scores after the block of `proposer` at a height.
+    #[must_use]
+    pub fn after(&self, set: &ValidatorSet, height: Height, proposer: Peer) -> Self {
+        let mut next = self.clone();
+        for failed in self.proposers(set, height).into_iter().take_while(|it| *it != proposer) {
+            let score = next.0.entry(failed).or_default();
+            *score = (*score + FAILURE).min(SCORE_MAX);
+        }
+        next.0.entry(proposer).and_modify(|score| *score = (*score - 1).min(FAILURE));
+        Self(next.worst_first().into_iter().filter(|it| it.1 > 0).take(SCORES_MAX).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::{
+        genesis::{Genesis, Validator},
+        signature::SigningKey,
+    };
+
+    use super::*;
+
+    fn set(powers: &[u64]) -> ValidatorSet {
+        let validators = (0..).zip(powers).map(|(n, power)| Validator {
+            name: format!("v{n:03}"),
+            consensus_key: SigningKey::from_seed([n + 1; 32]).public(),
+            member_key: SigningKey::from_seed([n + 101; 32]).public(),
+            power: *power,
+        });
+        (**Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap().set()).clone()
+    }
+
+    /// Decides heights while some validators fail. Returns the number of failed rounds.
+    fn run(turns: &mut Turns, set: &ValidatorSet, heights: [u64; 2], failing: &[Peer]) -> usize {
+        let decide = |height| {
+            let order = turns.proposers(set, Height(height));
+            let round = order.iter().position(|peer| !failing.contains(peer)).unwrap();
+            *turns = turns.after(set, Height(height), order[round]);
+            round
+        };
+        (heights[0]..=heights[1]).map(decide).sum()
+    }
+
+    #[test]
+    fn a_proposer_that_keeps_failing_is_tried_ever_less_and_returns_with_one_block() {
+        let (set, mut turns) = (set(&[1; 4]), Turns::default());
+        assert_eq!(run(&mut turns, &set, [1, 4], &[2]), 1);
+        assert!(turns.passed_over(&set).is_empty(), "once is no reason");
+        assert_eq!(run(&mut turns, &set, [5, 8], &[2]), 1);
+        assert_eq!(turns.passed_over(&set), [2]);
+        assert_eq!(turns.proposers(&set, Height(10)), [3, 0, 1, 2]);
+        assert_eq!(run(&mut turns, &set, [9, 1000], &[2]), 5, "at 66, 130, 258, 514 and 770");
+        run(&mut turns, &set, [1001, 1026], &[]);
+        assert!(turns.passed_over(&set).is_empty());
+        run(&mut turns, &set, [1027, 1060], &[]);
+        assert_eq!(turns, Turns::default());
+    }
+
+    #[test]
+    fn less_than_a_third_of_the_power_is_passed_over() {
+        #[rustfmt::skip]
+        let table: [(&[u64], &[Peer], usize); 6] = [
+            (&[1, 1, 1],    &[0],       0),
+            (&[1; 4],       &[0, 1, 2], 1),
+            (&[1; 7],       &[0, 1, 2], 2),
+            (&[3, 3, 1, 1], &[2, 3],    2),
+            (&[3, 3, 1, 1], &[0],       0),
+            (&[1; 40],      &[0, 2, 4, 6, 8, 10, 12, 14, 16, 18], SCORES_MAX),
+        ];
+        for (powers, failing, expected) in table {
+            let (set, mut turns) = (set(powers), Turns::default());
+            run(&mut turns, &set, [1, 200], failing);
+            let passed_over = turns.passed_over(&set);
+            assert_eq!(passed_over.len(), expected, "{powers:?}, {failing:?}");
+            assert!(passed_over.iter().all(|peer| failing.contains(peer)));
+            assert_eq!(turns.proposers(&set, Height(201)).len(), powers.len(), "all have a round");
+        }
+    }
+}

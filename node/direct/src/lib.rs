@@ -1,0 +1,51 @@
+//! The direct path of protocol 3: how transactions reach a block without depending on the ordered log,
+//! on its leader, or on any one link.
+//!
+//! A validator signs a *batch* of the transactions that it has accepted, and sends it to all others. It
+//! is the batch's *origin*. The log gets only the batch's hash. Each validator checks the batch ahead of
+//! the vote and keeps it in its *pool*. A proposer takes the batches that the log has ordered, and then
+//! those that the log has not ordered in time; it tells the others their hashes. A voter that lacks one
+//! asks for it. If that fails, it fetches the block's body, as in earlier protocols.
+//!
+//! Nothing here bears on safety: the header commits to the transactions, and each voter executes them.
+//!
+//! The crate reads no clock and does no I/O. [`DirectPath`] takes events and collects [`Action`]s, so a
+//! validator and the simulation run the same code. Read in this order:
+//!
+//! | module | has |
+//! |---|---|
+//! | `batch` | a signed batch, its bytes and its limits |
+//! | `note` | the small messages about batches |
+//! | `pool` | the batches that are in no block yet, and when each is due |
+//! | `shares` | the share of a block that each origin gets |
+//! | `contents` | the batches of proposed blocks, and the wait for missing ones |
+//! | `relays` | the way around a link that is cut or slow |
+//! | `path` | all of it for one validator |
+//!
+//! # What one liar gains
+//!
+//! | message | gain |
+//! |---|---|
+//! | its own batches | Its share of each block, and what the others leave unused. Twice its window of memory. If it sends one to some validators only, the others get it from them. |
+//! | batches of others | None: it cannot change them, and one that is in a block is dropped. |
+//! | an entry of the log | A batch comes earlier or later within a block, and by at most [`PATIENCE`] later into one. |
+//! | `Contents` | One needless execution or wait, and then the body is fetched. The proposer's own note has precedence. |
+//! | `Holds` | One request to itself. |
+//! | `Wants`, `Relay` | Copies, as far as its line takes them. |
+//! | silence as a relay | A delay, until the next relay has its turn or peers say what they hold. |
+
+mod batch;
+mod contents;
+mod note;
+mod path;
+mod pool;
+mod recent;
+mod relays;
+mod shares;
+#[cfg(test)]
+mod tests;
+
+pub use batch::{BatchId, Limits, Origin, SignedBatch};
+pub use note::Note;
+pub use path::{Action, DirectPath, Situation, Start};
+pub use pool::{Ended, Ending, LIFETIME, PATIENCE, Selection};

@@ -1,0 +1,346 @@
+//! The direct path of one validator, while one set of validators votes.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_consensus::reports::RoundTrips;
+use cairn_ledger::{
+    block::{Body, Header},
+    execution::Candidate,
+    ids::{BlockId, Height, Peer},
+    transaction::Admitted,
+    validator_set::ValidatorSet,
+};
+
+use crate::{
+    BatchId, Ended, Ending, Note, Selection, SignedBatch,
+    contents::{Contents, Progress},
+    pool::{Offered, Pool},
+    relays::Relays,
+};
+
+/// The interval at which an active validator says what it holds and what it wants relayed.
+const TICK: Duration = Duration::from_millis(250);
+
+/// A height that has had no batch for so many ticks gets an empty one.
+const EMPTY_TICKS: u32 = 8;
+
+/// The number of peers that are asked for a missing batch, or told of the batches of other origins.
+const SOME_PEERS: usize = 2;
+
+/// What the direct path begins with.
+#[derive(Clone, Debug)]
+pub struct Start {
+    /// The validators.
+    pub set: Arc<ValidatorSet>,
+    /// The index of this one.
+    pub me: Peer,
+    /// The last block of the validators before them.
+    pub epoch: Height,
+    /// The last stored block.
+    pub tip: Height,
+    /// Whether this validator has an ordered log.
+    pub has_log: bool,
+}
+
+/// The state of the votes.
+#[derive(Clone, Copy, Debug)]
+pub struct Situation {
+    /// The proposer of the round in progress; `None` while the chain is idle.
+    pub proposer: Option<Peer>,
+    /// Whether this validator signs, and knows of no later block.
+    pub is_voting: bool,
+}
+
+/// What the surroundings must do. Whatever is sent may be lost.
+#[derive(Clone, Debug)]
+pub enum Action {
+    /// Send a note, in order with proposals and votes.
+    Note(Peer, Note),
+    /// Send a batch, when the line to that peer has room.
+    Batch(Peer, Arc<SignedBatch>),
+    /// The same before other batches, because the peer has asked for it.
+    WantedBatch(Peer, Arc<SignedBatch>),
+    /// Check the transactions of a batch, and answer with [`DirectPath::checked`].
+    Check(Arc<SignedBatch>),
+    /// An own batch is in a block or has expired. Its transactions that are still pending need a new one.
+    Ended(BatchId),
+    /// Make a batch without transactions. A height has begun whose batches were lost in a crash, and only a
+    /// block ends it.
+    EmptyBatch,
+}
+
+/// The batches of one validator, and its dealings with its peers about them.
+pub struct DirectPath {
+    me: Peer,
+    validators: Peer,
+    pool: Pool,
+    contents: Contents,
+    relays: Relays,
+    round_trips: RoundTrips,
+    /// The round trip to a quorum.
+    round_trip: Duration,
+    next_tick: Option<Duration>,
+    empty_ticks: u32,
+    actions: Vec<Action>,
+}
+
+impl DirectPath {
+    /// A path without batches or peers.
+    pub fn new(start: &Start) -> Self {
+        Self {
+            me: start.me,
+            validators: Peer::try_from(start.set.validators().len()).expect("at most 128"),
+            pool: Pool::new(start),
+            contents: Contents::default(),
+            relays: Relays::default(),
+            round_trips: RoundTrips::default(),
+            round_trip: Duration::ZERO,
+            next_tick: None,
+            empty_ticks: 0,
+            actions: Vec::new(),
+        }
+    }
+
+    /// Breaks a rule, to show that the simulation detects it.
+    #[cfg(feature = "planted-bugs")]
+    pub fn plant(&mut self, plant: cairn_consensus::machine::Plant) {
+        self.pool.plant = Some(plant);
+    }
+
+    /// Whether this validator gives its peers batches of other origins.
+    fn passes_on(&self) -> bool {
+        #[cfg(feature = "planted-bugs")]
+        if self.pool.plant == Some(cairn_consensus::machine::Plant::BatchesOnlyFromOrigin) {
+            return false;
+        }
+        true
+    }
+
+    /// The actions since the last call.
+    pub fn take_actions(&mut self) -> Vec<Action> {
+        std::mem::take(&mut self.actions)
+    }
+
+    fn others(&self) -> impl Iterator<Item = Peer> + use<> {
+        let me = self.me;
+        (0..self.validators).filter(move |peer| *peer != me)
+    }
+
+    fn is_other(&self, peer: Peer) -> bool {
+        peer < self.validators && peer != self.me
+    }
+
+    /// Takes the round trips that were measured last.
+    pub fn measured(&mut self, round_trips: RoundTrips) {
+        self.round_trip = round_trips.to_quorum();
+        self.round_trips = round_trips;
+    }
+
+    /// A peer was connected. It may have missed this validator's batches.
+    pub fn connected(&mut self, peer: Peer) {
+        if self.is_other(peer) {
+            self.relays.heard(peer);
+            self.ask_relays();
+            let own = self.pool.of_origin(self.me);
+            self.actions.extend(own.map(|batch| Action::Batch(peer, Arc::clone(batch))));
+        }
+    }
+
+    /// A peer was disconnected.
+    pub fn disconnected(&mut self, peer: Peer) {
+        if self.is_other(peer) {
+            self.relays.disconnected(peer);
+            self.ask_relays();
+        }
+    }
+
+    fn ask_relays(&mut self) {
+        let requests = self.relays.requests(self.others(), &self.round_trips);
+        self.actions.extend(requests.into_iter().map(|(peer, note)| Action::Note(peer, note)));
+    }
+
+    /// Records that a message came from a peer.
+    pub fn heard(&mut self, peer: Peer) {
+        if self.is_other(peer) {
+            self.relays.heard(peer);
+        }
+    }
+
+    /// The peers to which this validator passes on the proposals and votes of another.
+    pub fn relayed_to(&self, signer: Peer) -> impl Iterator<Item = Peer> {
+        self.relays.for_messages(signer)
+    }
+
+    /// Takes a batch of this validator, with its checked transactions, and sends it.
+    pub fn own(&mut self, batch: &Arc<SignedBatch>, candidates: Vec<Candidate>, now: Duration) {
+        if self.pool.offer(batch, true, now) != Offered::New {
+            return self.actions.push(Action::Ended(batch.id()));
+        }
+        self.pool.checked(&batch.id(), candidates);
+        self.actions.extend(self.others().map(|peer| Action::Batch(peer, Arc::clone(batch))));
+    }
+
+    /// Takes a batch from a peer, which need not be its origin.
+    pub fn received(&mut self, from: Peer, batch: &Arc<SignedBatch>, now: Duration) {
+        if !self.is_other(from)
+            || self.pool.offer(batch, self.contents.awaits(&batch.id()), now) != Offered::New
+        {
+            return;
+        }
+        if self.passes_on() {
+            let peers = self.relays.for_batches(batch.origin().validator).filter(|it| *it != from);
+            self.actions.extend(peers.map(|peer| Action::Batch(peer, Arc::clone(batch))));
+        }
+        self.actions.push(Action::Check(Arc::clone(batch)));
+    }
+
+    /// The answer to [`Action::Check`].
+    pub fn checked(&mut self, id: &BatchId, candidates: Vec<Candidate>) {
+        self.pool.checked(id, candidates);
+    }
+
+    /// Takes the next references of the log.
+    pub fn ordered(&mut self, batches: &[BatchId], now: Duration) {
+        batches.iter().for_each(|id| self.pool.ordered(*id, now));
+    }
+
+    /// Handles the note of a peer.
+    pub fn note(&mut self, from: Peer, note: Note) {
+        if !self.is_other(from) {
+            return;
+        }
+        self.relays.heard(from);
+        match note {
+            Note::Contents(block, batches) => {
+                if self.contents.add(from, block, batches.clone()) {
+                    let pass_on = |peer| Action::Note(peer, Note::Contents(block, batches.clone()));
+                    self.actions.extend(self.relays.for_messages(from).map(pass_on));
+                }
+            }
+            Note::Holds(mut batches) => {
+                batches.retain(|(of, id)| !self.pool.knows(id) && self.pool.has_room(*of, false));
+                if !batches.is_empty() {
+                    let wants = Note::Wants(batches.into_iter().map(|(_, id)| id).collect());
+                    self.actions.push(Action::Note(from, wants));
+                }
+            }
+            Note::Wants(batches) => {
+                // The last of them is queued first, so that the first is sent first.
+                let held = batches.iter().rev().filter_map(|id| self.pool.get(id));
+                let passes_on = self.passes_on();
+                let held = held.filter(|batch| passes_on || batch.origin().validator == self.me);
+                self.actions.extend(held.map(|batch| Action::WantedBatch(from, Arc::clone(batch))));
+            }
+            Note::Relay { messages, batches } => self.relays.asked(from, messages, batches),
+        }
+    }
+
+    /// Whether a batch is due for a block.
+    pub fn has_work(&self, now: Duration) -> bool {
+        self.pool.first_due().is_some_and(|due| due <= now)
+    }
+
+    /// The number of transactions that are due for a block.
+    pub fn waiting(&self, now: Duration) -> usize {
+        self.pool.waiting(now)
+    }
+
+    /// The number of batches that the log has ordered and that are in no block yet.
+    pub fn ordered_batches(&self) -> usize {
+        self.pool.ordered_batches()
+    }
+
+    /// The batches for a block of this validator; `None` if none is due.
+    pub fn select(&self, now: Duration) -> Option<Selection> {
+        Some(self.pool.select(now)).filter(|selection| !selection.batches.is_empty())
+    }
+
+    /// Tells the others the batches of a block that this validator is about to propose.
+    pub fn proposes(&mut self, block: BlockId, batches: &[BatchId]) {
+        let note = |peer| Action::Note(peer, Note::Contents(block, batches.to_vec()));
+        self.actions.extend(self.others().map(note));
+    }
+
+    /// The transactions of a proposed block, if its batches are here. They may not match the header.
+    pub fn candidates_of(&self, header: &Header) -> Option<Vec<Candidate>> {
+        self.contents.candidates(header, &self.pool)
+    }
+
+    /// Gets the batches of a proposed block. [`DirectPath::advance`] returns it when the wait is over.
+    pub fn wait_for(&mut self, header: Header, now: Duration) {
+        self.contents.wait_for(header, now);
+    }
+
+    /// Finds transactions that were admitted here by their exact bytes, so that they are not checked again.
+    pub fn admitted(&self) -> impl Fn(&[u8]) -> Option<Arc<Admitted>> {
+        self.pool.admitted()
+    }
+
+    /// Handles a stored block. Returns the batches that have left the pool.
+    pub fn decided(&mut self, height: Height, body: &Body, now: Duration) -> Vec<Ending> {
+        self.contents.stop_waiting();
+        self.empty_ticks = 0;
+        let ended = self.pool.decided(height, body, now);
+        let own = ended.iter().filter(|it| it.batch.origin().validator == self.me);
+        self.actions.extend(own.map(|it| Action::Ended(it.batch.id())));
+        ended.into_iter().map(|Ended { ending, .. }| ending).collect()
+    }
+
+    /// When [`DirectPath::advance`] is due without an event, or [`DirectPath::has_work`] turns true.
+    /// `has_work` is what that has returned last.
+    pub fn deadline(&self, has_work: bool) -> Option<Duration> {
+        let work = if has_work { None } else { self.pool.first_due() };
+        [work, self.contents.deadline(self.round_trip), self.next_tick].into_iter().flatten().min()
+    }
+
+    /// Does what is due. Call it after each event. Returns the proposed blocks whose batches have come, or
+    /// will not.
+    pub fn advance(&mut self, situation: Situation, now: Duration) -> Vec<Header> {
+        if self.next_tick.take_if(|at| *at <= now).is_some() {
+            self.tick(situation, now);
+        }
+        if self.next_tick.is_none()
+            && (situation.proposer.is_some() || self.pool.first_due().is_some())
+        {
+            self.next_tick = Some(now + TICK);
+        }
+        let mut over = Vec::new();
+        for progress in self.contents.advance(&self.pool, self.round_trip, now) {
+            match progress {
+                Progress::Over(header) => over.push(*header),
+                Progress::Ask(whom, batches) => {
+                    let peers = whom.map_or_else(|| self.some_peers(), |peer| vec![peer]);
+                    let ask = |peer| Action::Note(peer, Note::Wants(batches.clone()));
+                    self.actions.extend(peers.into_iter().map(ask));
+                }
+            }
+        }
+        over
+    }
+
+    fn some_peers(&self) -> Vec<Peer> {
+        self.relays.near(&self.round_trips).into_iter().take(SOME_PEERS).collect()
+    }
+
+    fn tick(&mut self, situation: Situation, now: Duration) {
+        self.relays.tick();
+        self.ask_relays();
+        // A batch that is still in no block may have been lost on its way to some peers.
+        let old = self.pool.held_since(now.saturating_sub(TICK + self.round_trip));
+        let some = self.some_peers();
+        for peer in self.others() {
+            let hears_all = some.contains(&peer) || situation.proposer == Some(peer);
+            let mut held = old.clone();
+            held.retain(|(origin, _)| *origin == self.me || hears_all);
+            if !held.is_empty() {
+                self.actions.push(Action::Note(peer, Note::Holds(held)));
+            }
+        }
+        let is_empty = situation.proposer.is_some() && self.pool.first_due().is_none();
+        self.empty_ticks = if is_empty && situation.is_voting { self.empty_ticks + 1 } else { 0 };
+        if self.empty_ticks == EMPTY_TICKS {
+            self.empty_ticks = 0;
+            self.actions.push(Action::EmptyBatch);
+        }
+    }
+}

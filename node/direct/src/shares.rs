@@ -1,0 +1,46 @@
+//! Divides a block among the origins, so that one that floods cannot crowd out another.
+
+use cairn_ledger::limits::BLOCK_BYTES_MAX;
+
+/// How many of each origin's batches go into a block, given their loads in order.
+///
+/// The origin that would then have the least always gets its next batch. So each has an equal share, and
+/// the others divide what one leaves unused. Among equals the origin `first` comes first.
+pub(crate) fn divide(loads: &[Vec<usize>], first: usize) -> Vec<usize> {
+    let origins = loads.len();
+    let (mut counts, mut taken, mut room) = (vec![0; origins], vec![0; origins], BLOCK_BYTES_MAX);
+    loop {
+        let in_turn = (0..origins).map(|at| (first + at) % origins);
+        let next = in_turn.filter_map(|origin| Some((origin, *loads[origin].get(counts[origin])?)));
+        let fitting = next.filter(|(_, load)| *load <= room);
+        let Some((origin, load)) = fitting.min_by_key(|(origin, load)| taken[*origin] + load)
+        else {
+            return counts;
+        };
+        counts[origin] += 1;
+        taken[origin] += load;
+        room -= load;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_origin_that_floods_gets_what_the_others_leave() {
+        let (quarter, tiny) = (BLOCK_BYTES_MAX / 4, BLOCK_BYTES_MAX / 1024);
+        let (large, small) = (|count| vec![quarter; count], |count| vec![tiny; count]);
+        #[rustfmt::skip]
+        let table = [
+            ([large(9), vec![],   vec![],     vec![]],   [4, 0, 0, 0],   "alone"),
+            ([large(9), small(1), vec![],     vec![]],   [3, 1, 0, 0],   "one small batch has room"),
+            ([large(9), large(9), large(1),   large(2)], [1, 1, 1, 1],   "equal shares"),
+            ([large(1), large(1), small(999), large(1)], [1, 1, 256, 1], "small batches gain nothing"),
+            ([large(9), large(9), large(9),   vec![]],   [1, 2, 1, 0],   "the rest goes in turn"),
+        ];
+        for (loads, expected, why) in table {
+            assert_eq!(divide(&loads, 1), expected, "{why}");
+        }
+    }
+}

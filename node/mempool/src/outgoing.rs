@@ -1,0 +1,56 @@
+//! Batches for the direct path, which takes them from the mempool while that has no log.
+
+use std::sync::Arc;
+
+use cairn_ledger::transaction::Admitted;
+
+use crate::{AdmissionMode, Mempool, state::TakenBatch};
+
+/// Transactions on their way to a block. Drop it when no further block will have them: those that are still
+/// pending are queued again.
+pub struct Outgoing {
+    mempool: Arc<Mempool>,
+    taken: TakenBatch,
+    transactions: Vec<Arc<Admitted>>,
+}
+
+impl Outgoing {
+    /// The transactions, in the order of their arrival.
+    pub fn transactions(&self) -> &[Arc<Admitted>] {
+        &self.transactions
+    }
+
+    /// Records in their traces that they have left.
+    pub fn sent(&self) {
+        self.mempool.state.lock().sent(&self.taken);
+    }
+}
+
+impl Drop for Outgoing {
+    fn drop(&mut self) {
+        let again = self.mempool.state.lock().returned(&self.taken);
+        self.mempool.queued_again(again);
+    }
+}
+
+impl Mempool {
+    /// Waits for queued transactions, and takes up to so many, with up to so many bytes. `bytes` must
+    /// suffice for the largest transaction. Nothing is lost if the call is cancelled.
+    pub async fn next_batch(self: &Arc<Self>, transactions: usize, bytes: usize) -> Outgoing {
+        let mut mode = self.mode.subscribe();
+        loop {
+            if *mode.borrow_and_update() != AdmissionMode::Held {
+                let mut state = self.state.lock();
+                let taken = state.take_within(transactions, bytes, 0);
+                let transactions = state.transactions_of(&taken);
+                if !transactions.is_empty() {
+                    return Outgoing { mempool: Arc::clone(self), taken, transactions };
+                }
+            }
+            tokio::select! {
+                () = self.queued.notified() => {}
+                _ = mode.changed() => {}
+            }
+        }
+    }
+}

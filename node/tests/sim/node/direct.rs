@@ -1,0 +1,197 @@
+//! Stands in for the tasks of the direct path: the mempool, the lines to the peers, the checks and the log.
+
+use std::collections::BTreeMap;
+
+use cairn_direct::{Action, BatchId, LIFETIME, Note, Origin, SignedBatch};
+use cairn_ledger::execution::candidates;
+use cairn_node::chain::shell::DirectEvent;
+use cairn_order::Batch;
+
+use super::*;
+use crate::{federation::member_key, links::Orders};
+
+/// A batch that a proposer has held for so long is due, whatever it has waited for.
+const DUE_MS: u64 = 110;
+
+/// What a process knows of batches, apart from its chain.
+#[derive(Default)]
+pub(super) struct Batches {
+    pub(super) has_log: bool,
+    /// The position up to which it has read the log.
+    read: u64,
+    /// The batches that its chain has taken and that are in no block, and when each came.
+    held: BTreeMap<BatchId, (Arc<SignedBatch>, u64)>,
+    /// The batches of its last proposal.
+    pub(super) proposed: Vec<BatchId>,
+}
+
+impl Batches {
+    pub(super) fn new(network: &mut Network) -> Self {
+        let has_log = match network.faults.lasting.orders {
+            Orders::Log => true,
+            Orders::Direct => false,
+            Orders::Changing => network.random.permille(500),
+        };
+        Self { has_log, ..Self::default() }
+    }
+}
+
+impl Node {
+    /// Whether it runs, with a protocol that has the direct path.
+    pub(crate) fn has_direct_path(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| process.history.rules().has_direct_path())
+    }
+
+    pub(crate) fn has_work(&self) -> bool {
+        !self.pending.is_empty() || self.process.as_ref().is_some_and(|it| it.chain.has_work())
+    }
+
+    /// Signs transactions as a batch of this node.
+    pub(crate) fn sign(&self, transactions: Body, scene: &mut Scene<'_>) -> Arc<SignedBatch> {
+        let origin = Origin {
+            validator: self.index(),
+            height: self.stored,
+            sequence: scene.network.next_sequence(),
+            previous: self.pending.last().map(|batch| batch.id()),
+        };
+        let chain = self.roster.set.chain();
+        Arc::new(SignedBatch::sign(chain, &member_key(self.me), origin, transactions))
+    }
+
+    /// Takes transactions from clients.
+    pub(crate) fn submit(&mut self, transactions: Body, scene: &mut Scene<'_>) {
+        let batch = self.sign(transactions, scene);
+        self.pending.push(Arc::clone(&batch));
+        if self.process.as_ref().is_some_and(|process| process.batches.has_log) {
+            scene.network.at(0, Event::Reference { node: self.me, batch: batch.id() });
+        }
+        let checked = candidates(batch.transactions(), |bytes| scene.invariants.known(bytes));
+        self.hold(&batch, scene);
+        self.handle_direct(DirectEvent::Own(batch, checked), scene);
+    }
+
+    /// The mempool outlives an epoch, and clients outlive a process.
+    pub(super) fn submit_again(&mut self, scene: &mut Scene<'_>) {
+        for batch in self.pending.drain(..).filter(|batch| !batch.transactions().is_empty()) {
+            scene
+                .network
+                .at(1, Event::Append(Batch { transactions: batch.transactions().clone() }));
+        }
+    }
+
+    fn handle_direct(&mut self, event: DirectEvent, scene: &mut Scene<'_>) {
+        self.write_diary("in", &event, scene);
+        self.handle(ChainEvent::Direct(event, None), scene);
+    }
+
+    fn hold(&mut self, batch: &Arc<SignedBatch>, scene: &Scene<'_>) {
+        if let Some(process) = &mut self.process {
+            process.batches.held.insert(batch.id(), (Arc::clone(batch), scene.network.now_ms));
+        }
+    }
+
+    /// Handles a batch from a peer, which may have other validators.
+    pub(crate) fn batch(&mut self, from: Peer, batch: Arc<SignedBatch>, scene: &mut Scene<'_>) {
+        let index = usize::from(batch.origin().validator);
+        let is_valid = !scene.network.faults.changes && index < self.roster.set.validators().len()
+            || SignedBatch::verify(batch.bytes().clone(), &self.roster.set).is_ok();
+        if is_valid {
+            self.handle_direct(DirectEvent::Batch(self.roster.index(from), batch), scene);
+        }
+    }
+
+    pub(crate) fn note(&mut self, from: Peer, note: Note, scene: &mut Scene<'_>) {
+        if let Note::Contents(block, _) = &note {
+            self.heard_of.insert(*block);
+        }
+        self.handle_direct(DirectEvent::Note(self.roster.index(from), note), scene);
+    }
+
+    pub(crate) fn check(&mut self, batch: &Arc<SignedBatch>, scene: &mut Scene<'_>) {
+        let checked = candidates(batch.transactions(), |bytes| scene.invariants.known(bytes));
+        self.handle_direct(DirectEvent::Checked(vec![(batch.id(), checked)]), scene);
+    }
+
+    /// Reads the references in the log, from its beginning after each start.
+    pub(super) fn read_references(&mut self, scene: &mut Scene<'_>) {
+        let batches = &mut self.process.as_mut().expect("it is up").batches;
+        if batches.has_log {
+            let after = std::mem::replace(&mut batches.read, self.log_end);
+            let entries = scene.log.read(self.me, after, self.log_end);
+            let all = entries.iter().flat_map(|entry| &entry.batch.transactions);
+            let references = all.filter_map(|bytes| BatchId::of_reference(bytes)).collect();
+            self.handle_direct(DirectEvent::Ordered(references), scene);
+        }
+    }
+
+    pub(super) fn act(&mut self, action: Action, scene: &mut Scene<'_>) {
+        let (from, life) = (self.me, self.life);
+        let is_liar = scene.invariants.byzantine == Some(from);
+        match action {
+            Action::Note(to, note) => {
+                if let Note::Contents(block, batches) = &note
+                    && self.is_own_contents(block)
+                {
+                    self.check_shares(batches, scene);
+                }
+                let note = if is_liar { byzantine::note(note, scene.network) } else { note };
+                let to = self.roster.node(to);
+                scene.network.send(from, to, Event::Note { to, from, note });
+            }
+            Action::Batch(to, batch) | Action::WantedBatch(to, batch) => {
+                let to = self.roster.node(to);
+                match is_liar {
+                    true => byzantine::send_batch([from, to], batch, scene.network),
+                    false => scene.network.send(from, to, Event::Batch { to, from, batch }),
+                }
+            }
+            Action::Check(batch) => {
+                self.hold(&batch, scene);
+                let takes = scene.network.random.below(4);
+                scene.network.at(takes, Event::Check { node: from, life, batch });
+            }
+            Action::Ended(id) => {
+                for batch in self.pending.extract_if(.., |batch| batch.id() == id) {
+                    if !scene.invariants.has_decided(&batch) {
+                        let transactions = batch.transactions().clone();
+                        scene.network.at(1, Event::Append(Batch { transactions }));
+                    }
+                }
+            }
+            Action::EmptyBatch => scene.network.at(0, Event::EmptyBatch { node: from, life }),
+        }
+    }
+
+    /// Whether this node has built the block, and does not relay what another says about it.
+    fn is_own_contents(&self, block: &BlockId) -> bool {
+        !self.heard_of.contains(block)
+    }
+
+    /// Checks that a new block has a batch of each origin whose batches are due here.
+    fn check_shares(&mut self, proposed: &[BatchId], scene: &Scene<'_>) {
+        let batches = &mut self.process.as_mut().expect("it is up").batches;
+        batches.proposed = proposed.to_vec();
+        let mut of_origin = BTreeMap::<_, Vec<_>>::new();
+        for (batch, came) in batches.held.values() {
+            of_origin.entry(batch.origin().validator).or_default().push((batch, came));
+        }
+        for (origin, held) in of_origin {
+            let are_due = held.iter().all(|(batch, came)| {
+                *came + DUE_MS < scene.network.now_ms && batch.origin().height <= self.seen
+            });
+            let has_share = held.iter().any(|(batch, _)| proposed.contains(&batch.id()));
+            assert!(has_share || !are_due, "validator {} left {origin} out of its block", self.me);
+        }
+    }
+
+    /// Forgets the batches that a stored block has, or that are too old.
+    pub(super) fn forget_batches(&mut self, block: &Block) {
+        let Some(process) = &mut self.process else { return };
+        let (height, body) = (block.header.height, block.body.iter().collect::<HashSet<_>>());
+        process.batches.held.retain(|_, (batch, _)| {
+            let made = batch.origin().height;
+            let is_in = made < height && batch.transactions().iter().all(|it| body.contains(it));
+            !is_in && height.0 < made.0.saturating_add(LIFETIME.into())
+        });
+    }
+}
