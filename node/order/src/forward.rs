@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::{ChainId, Position},
+    validator_set::ValidatorSet,
 };
 
 use super::{AppendError, Batch, check_size};
@@ -31,20 +32,37 @@ pub trait Transport: Send + Sync + 'static {
     fn may_reach(&self, _peer: Peer) -> bool {
         true
     }
+
+    /// The voting power of a validator. Without a validator set, all are equal.
+    fn power(&self, _peer: Peer) -> u64 {
+        1
+    }
+}
+
+/// The connections to a set of validators, on [`Channel::Order`].
+pub struct MeshTransport {
+    /// The connections.
+    pub mesh: Arc<Mesh>,
+    /// The validators, in the order of the mesh.
+    pub set: Arc<ValidatorSet>,
 }
 
 #[async_trait::async_trait]
-impl Transport for Mesh {
+impl Transport for MeshTransport {
     async fn ask(&self, to: Peer, request: Bytes, within: Duration) -> Result<Bytes, AskError> {
-        Mesh::ask(self, to, Channel::Order, request, within).await
+        self.mesh.ask(to, Channel::Order, request, within).await
     }
 
     fn send_to_all(&self, message: Bytes) {
-        self.broadcast(Channel::Order, message);
+        self.mesh.broadcast(Channel::Order, message);
     }
 
     fn may_reach(&self, peer: Peer) -> bool {
-        self.is_connected(peer)
+        self.mesh.is_connected(peer)
+    }
+
+    fn power(&self, peer: Peer) -> u64 {
+        self.set.validators().get(usize::from(peer)).map_or(0, |validator| validator.power)
     }
 }
 
@@ -93,6 +111,7 @@ pub(crate) fn request(chain: &ChainId, batch: &[u8]) -> Bytes {
 }
 
 /// Finds the leader and forwards batches to it.
+#[derive(Clone)]
 pub(crate) struct Forwarder {
     pub(crate) chain: ChainId,
     pub(crate) me: Peer,
@@ -101,12 +120,19 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
-    /// Whether this member is a validator, and not cut off from all others. A member that was removed
-    /// while it was down takes itself for a validator, and gets no connection.
-    pub(crate) fn may_lead(&self) -> bool {
-        let mut others = (0..self.validators).filter(|peer| *peer != self.me);
-        self.me < self.validators
-            && (self.validators == 1 || others.any(|peer| self.transport.may_reach(peer)))
+    /// The other validators that may be connected.
+    pub(crate) fn reachable(&self) -> Vec<Peer> {
+        let others = (0..self.validators).filter(|peer| *peer != self.me);
+        others.filter(|peer| self.transport.may_reach(*peer)).collect()
+    }
+
+    /// Whether this member is a validator, and has more than two thirds of the power with those that
+    /// are connected.
+    pub(crate) fn has_quorum(&self) -> bool {
+        let power = |peer| u128::from(self.transport.power(peer));
+        let connected: u128 = self.reachable().into_iter().chain([self.me]).map(power).sum();
+        let total: u128 = (0..self.validators).map(power).sum();
+        self.me < self.validators && 3 * connected > 2 * total
     }
 
     /// Appends a batch on the leader. `here` tries it on this validator; without it, this validator

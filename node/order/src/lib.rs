@@ -5,7 +5,7 @@
 //!
 //! [`raft`] replicates the log among the validators and suits most federations; `tikv` keeps it in
 //! a TiKV cluster; [`memory`] is for tests, simulation and chains of one validator; [`absent`]
-//! stands for no log.
+//! stands for no log. `supervision` replaces a leader that does not serve.
 //!
 //! Up to protocol 2, blocks are slices of the log. From protocol 3 on the log is *independent*: no
 //! block names its positions, and entries may be lost. Its reader begins at the end that the log had
@@ -27,10 +27,13 @@ pub mod continued;
 pub mod forward;
 pub mod memory;
 pub mod raft;
+mod supervision;
 pub mod tikv;
 
 #[cfg(test)]
 mod contract;
+#[cfg(test)]
+mod faults;
 
 #[cfg(test)]
 #[path = "../../tests/tikv/servers.rs"]

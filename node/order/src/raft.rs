@@ -7,7 +7,8 @@
 //! * [`machine`] holds only the applied position, because the state is in the chain's blocks.
 //!   Entries that are in blocks are released. A follower that needs a released entry gets a pointer
 //!   to that position, and fetches blocks.
-//! * [`succession`] replaces a leader that is gone. openraft's own election timers are off.
+//! * [`succession`] replaces a leader that is gone. openraft's own election timers are off. A
+//!   deposed leader is treated as gone: its requests are declined, and its terms ignored.
 //! * [`divergence`] discards an independent log that the other members have replaced by a new one.
 //! * openraft does not combine concurrent writes: each append is an entry with a sync of its own,
 //!   so callers should gather transactions first. Followers learn of a commit at once: with the
@@ -18,6 +19,7 @@
 //! others, and follows the chain by fetching blocks.
 
 use std::{
+    future::Ready,
     io,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
@@ -45,11 +47,13 @@ use self::{
     recovery::Recovery,
     restart::{Inquiry, Participation},
     succession::{Candidate, LeaderContact, UntilReplaced},
+    supervised::SupervisedMember,
     types::{Data, Kind, NUMBER_MAX, Types},
 };
 use super::{
     AppendError, Batch, Lead, Order, Ordered, ReadError,
     forward::{APPEND_WITHIN, Forwarded, Forwarder, Transport},
+    supervision::Supervisor,
 };
 
 mod after_blocks;
@@ -66,6 +70,7 @@ mod restart;
 mod segments;
 mod slots;
 mod succession;
+mod supervised;
 mod types;
 
 #[cfg(test)]
@@ -145,6 +150,7 @@ struct Member {
     leader_contact: LeaderContact,
     participation: Participation,
     acknowledged: Arc<Acknowledged>,
+    supervisor: Arc<Supervisor>,
     /// Set if the log is independent of blocks.
     divergence: Option<Divergence>,
     /// The reader of an independent log begins after this position.
@@ -177,6 +183,9 @@ impl Member {
         if !running {
             return Forwarded::Unavailable;
         }
+        if leader.and_then(peer_of).is_some_and(|leader| self.supervisor.is_deposed(leader)) {
+            return Forwarded::NotLeader(None);
+        }
         // Checked even if it does not lead, because it may have been elected just now.
         if self.is_behind_blocks() {
             return match leads {
@@ -206,8 +215,9 @@ pub struct Raft {
     tuning: Tuning,
     directory: PathBuf,
     member: Option<Arc<Member>>,
+    supervised: Option<Arc<SupervisedMember>>,
     receiver: Arc<Receiver>,
-    /// The tasks that ask the other members after the start, and that stand for election.
+    /// The tasks that ask the other members after the start, stand for election, and supervise.
     tasks: Vec<AbortHandle>,
     /// The end of the log on a node that is not a member.
     nothing: watch::Sender<Position>,
@@ -242,27 +252,32 @@ impl Raft {
             forward_within: APPEND_WITHIN,
         });
         let config = Arc::new(config);
-        let (member, tasks) = if config.member {
-            let (member, tasks) = join(&config, tuning).await?;
+        let RaftConfig { chain, me, validators, .. } = *config;
+        let transport = Arc::clone(&config.transport);
+        let mut forwarder = Forwarder { chain, me, validators, transport };
+        let (member, supervised, tasks) = if config.member {
+            let (supervisor, trials) = Supervisor::new(forwarder.clone());
+            let (member, mut tasks) = join(&config, tuning, Arc::clone(&supervisor)).await?;
             // The cell is new, so it is empty.
             drop(receiver.member.set(Arc::clone(&member)));
-            (Some(member), tasks)
+            let (transport, raft) = (forwarder.transport, member.raft.clone());
+            forwarder.transport = Arc::new(UntilReplaced { transport, raft });
+            let log =
+                SupervisedMember { member: Arc::clone(&member), forwarder: forwarder.clone() };
+            let log = Arc::new(log);
+            tasks.push(tokio::spawn(supervisor.run(Arc::clone(&log) as _, trials)).abort_handle());
+            (Some(member), Some(log), tasks)
         } else {
-            (None, Vec::new())
+            (None, None, Vec::new())
         };
-        let RaftConfig { chain, me, validators, .. } = *config;
-        let mut transport = Arc::clone(&config.transport);
-        if let Some(member) = &member {
-            transport = Arc::new(UntilReplaced { transport, raft: member.raft.clone() });
-        }
         let (nothing, _) = watch::channel(Position(0));
-        let forwarder = Forwarder { chain, me, validators, transport };
         let directory = config.directory.clone();
         let raft = Self {
             forwarder,
             tuning,
             directory,
             member,
+            supervised,
             receiver: Arc::clone(&receiver),
             tasks,
             nothing,
@@ -355,6 +370,7 @@ fn raft_config(tuning: &Tuning) -> Result<Arc<Config>, OrderOpenError> {
 async fn join(
     config: &Arc<RaftConfig>,
     tuning: Tuning,
+    supervisor: Arc<Supervisor>,
 ) -> Result<(Arc<Member>, Vec<AbortHandle>), OrderOpenError> {
     let raft_config = raft_config(&tuning)?;
     let opening = Arc::clone(config);
@@ -373,6 +389,7 @@ async fn join(
         chain,
         transport: Arc::clone(&config.transport),
         acknowledged: Arc::clone(&acknowledged),
+        supervisor: Arc::clone(&supervisor),
     };
     let (storage, state) = (log.clone(), machine.clone());
     let raft = openraft::Raft::new(node_of(me), raft_config, network, storage, state).await;
@@ -383,6 +400,7 @@ async fn join(
         leader_contact: LeaderContact::new(),
         participation: Participation::new(Recovery::begin(validators, has_record, had)),
         acknowledged,
+        supervisor,
         divergence: is_independent.then(|| Divergence::new(is_empty)),
         skipped: committed.filter(|_| is_independent).map_or(0, |id| id.index),
     });
@@ -405,11 +423,10 @@ async fn join(
 #[async_trait::async_trait]
 impl Order for Raft {
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        let here = self
-            .member
-            .as_ref()
-            .map(|member| |batch: Bytes, within: Duration| member.append(batch, within));
-        self.forwarder.append(batch, here).await
+        match &self.supervised {
+            Some(log) => log.member.supervisor.append(Arc::clone(log) as _, batch).await,
+            None => self.forwarder.append(batch, None::<fn(_, _) -> Ready<Forwarded>>).await,
+        }
     }
 
     async fn read(&self, after: Position, most_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
@@ -466,6 +483,10 @@ impl Order for Raft {
         self.member.is_some()
     }
 
+    fn deposed(&self) -> Vec<Peer> {
+        self.member.as_ref().map_or_else(Vec::new, |member| member.supervisor.deposed())
+    }
+
     fn lead(&self, reachable: &[Peer]) -> Lead {
         let Some(member) = &self.member else {
             let leader = self.receiver.leader_contact.leader(ANSWERED_WITHIN);
@@ -482,7 +503,8 @@ impl Order for Raft {
         }
         let metrics = member.raft.metrics();
         let metrics = metrics.borrow();
-        match metrics.current_leader {
+        let is_deposed = |node| peer_of(node).is_some_and(|it| member.supervisor.is_deposed(it));
+        match metrics.current_leader.filter(|leader| !is_deposed(*leader)) {
             Some(leader) if leader == metrics.id => {
                 // openraft updates this value at each heartbeat, whether it is answered or not.
                 let answered = metrics.millis_since_quorum_ack.map(Duration::from_millis);

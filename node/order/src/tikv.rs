@@ -9,7 +9,8 @@
 //!   is the fencing.
 //! * [`follow`]: the other validators receive slots from the writer when it inserts them. They read
 //!   the slots that they missed from TiKV: when the writer mentions a newer one, and by polling. A
-//!   validator that finds the lease free takes it.
+//!   validator that finds the lease free, or its holder deposed, takes it. Only a validator that is
+//!   connected to a quorum and not deposed takes or keeps the lease.
 //! * [`view`]: what this validator knows of the log. [`read`]: reads parts of it; older ones from
 //!   TiKV.
 //! * [`retention`]: each validator records up to which position its blocks contain the log. Slots that
@@ -30,9 +31,10 @@
 //! | hint | Reads from TiKV. With a higher term, the writer seems to be alive, and slots are read later. |
 //! | slot | None, unless it is the writer: that can show members different slots, which delays blocks. |
 //! | batch | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
-//! | answer to a batch | A false position or writer delays a batch. The mempool appends what blocks lack again. |
+//! | answer to a batch | A false position or writer delays a batch, and counts as not served. |
 //!
-//! Whoever has access to TiKV can take the lease and drop batches. Withdraw the access of a removed member.
+//! A writer that drops batches loses the lease by [`crate::supervision`]. Whoever has access to TiKV can
+//! take it again and again. Withdraw the access of a removed member.
 
 use std::{sync::Arc, time::Duration};
 
@@ -60,6 +62,7 @@ use self::{
 use super::{
     AppendError, Batch, Lead, Order, Ordered, ReadError,
     forward::{FORWARD, Forwarded, Forwarder, Transport},
+    supervision::Supervisor,
 };
 use cairn_mesh::{Peer, Service};
 
@@ -71,6 +74,7 @@ mod prefix;
 mod read;
 mod retention;
 mod slot;
+mod supervised;
 mod view;
 mod write;
 
@@ -204,6 +208,9 @@ struct Inner {
     view: LogView,
     append_queue: AppendQueue,
     known: Mutex<WriterInfo>,
+    /// When the lease was last seen to change.
+    renewal: Mutex<Option<Instant>>,
+    supervisor: Arc<Supervisor>,
     hint: Mutex<Hint>,
     hinted: Notify,
     last_error: Mutex<Option<String>>,
@@ -217,6 +224,14 @@ impl Inner {
 
     fn chain(&self) -> &ChainId {
         &self.forwarder.chain
+    }
+
+    /// Why this validator may not hold the lease, if it may not.
+    fn unfit_because(&self) -> Option<&'static str> {
+        if self.supervisor.is_deposed(self.me()) {
+            return Some("it is deposed");
+        }
+        (!self.forwarder.has_quorum()).then_some("it is not connected to a quorum")
     }
 
     /// Records the writer.
@@ -272,7 +287,8 @@ impl Inner {
     /// Appends a batch if this validator is the writer.
     async fn append_here(&self, batch: Bytes, within: Duration) -> Forwarded {
         let known = *self.known.lock();
-        let elsewhere = known.holder.filter(|holder| *holder != self.me());
+        let elsewhere =
+            known.holder.filter(|it| *it != self.me() && !self.supervisor.is_deposed(*it));
         match self.append_queue.put(batch) {
             Err(Forwarded::NotLeader(_)) => Forwarded::NotLeader(elsewhere),
             Err(refused) => refused,
@@ -317,6 +333,7 @@ impl Tikv {
         blocks: Option<Position>,
         tuning: Tuning,
     ) -> (Arc<Self>, Arc<Receiver>) {
+        let (supervisor, trials) = Supervisor::new(forwarder.clone());
         let inner = Arc::new(Inner {
             keys,
             tuning,
@@ -325,6 +342,8 @@ impl Tikv {
             view: LogView::after(blocks.unwrap_or_default().0),
             append_queue: AppendQueue::default(),
             known: Mutex::default(),
+            renewal: Mutex::default(),
+            supervisor,
             hint: Mutex::default(),
             hinted: Notify::new(),
             last_error: Mutex::default(),
@@ -333,6 +352,15 @@ impl Tikv {
         let mut tasks = JoinSet::new();
         tasks.spawn(run(Arc::clone(&inner)));
         tasks.spawn(retention::run(Arc::clone(&inner)));
+        let supervising = Arc::clone(&inner.supervisor).run(Arc::clone(&inner) as _, trials);
+        let mut stopping = inner.stopping.subscribe();
+        tasks.spawn(async move {
+            tokio::select! {
+                biased;
+                _ = stopping.wait_for(|stopping| *stopping) => {}
+                () = supervising => {}
+            }
+        });
         let receiver = Arc::new(Receiver(Arc::clone(&inner)));
         (Arc::new(Self { inner, tasks: tokio::sync::Mutex::new(tasks) }), receiver)
     }
@@ -348,8 +376,7 @@ async fn run(inner: Arc<Inner>) {
 #[async_trait::async_trait]
 impl Order for Tikv {
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        let here = |batch: Bytes, within: Duration| self.inner.append_here(batch, within);
-        self.inner.forwarder.append(batch, Some(here)).await
+        self.inner.supervisor.append(Arc::clone(&self.inner) as _, batch).await
     }
 
     async fn read(&self, after: Position, most_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
@@ -366,6 +393,10 @@ impl Order for Tikv {
 
     fn is_durable_here(&self) -> bool {
         false
+    }
+
+    fn deposed(&self) -> Vec<Peer> {
+        self.inner.supervisor.deposed()
     }
 
     fn lead(&self, _reachable: &[Peer]) -> Lead {
@@ -478,7 +509,7 @@ impl Receiver {
 impl Service for Receiver {
     /// A hint only causes a read. Its content is not trusted.
     fn notify(&self, from: Peer, message: Bytes) {
-        if from >= self.0.forwarder.validators {
+        if from >= self.0.forwarder.validators || self.0.supervisor.receive(from, &message) {
             return;
         }
         match self.receive(from, &message) {

@@ -20,7 +20,10 @@ use openraft::{
 use parking_lot::Mutex;
 
 use super::{
-    super::forward::{FORWARD, Transport},
+    super::{
+        forward::{FORWARD, Transport},
+        supervision::Supervisor,
+    },
     types::{
         Entry, Kind, LogId, Pointer, RECORD_BYTES_MAX, Snapshot, Types, Vote, payload_bytes,
         payload_of, read_log_id, read_optional, read_vote, write_log_id, write_optional,
@@ -215,6 +218,7 @@ pub(crate) struct Network {
     pub(crate) chain: ChainId,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) acknowledged: Arc<Acknowledged>,
+    pub(crate) supervisor: Arc<Supervisor>,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -226,6 +230,7 @@ impl RaftNetworkFactory<Types> for Network {
             transport: Arc::clone(&self.transport),
             target: super::peer_of(target),
             acknowledged: Arc::clone(&self.acknowledged),
+            supervisor: Arc::clone(&self.supervisor),
         }
     }
 }
@@ -236,6 +241,7 @@ pub(crate) struct Client {
     transport: Arc<dyn Transport>,
     target: Option<Peer>,
     acknowledged: Arc<Acknowledged>,
+    supervisor: Arc<Supervisor>,
 }
 
 impl Client {
@@ -255,6 +261,18 @@ impl Client {
         decode(&answer).map_err(|error| Unreachable::new(&error))
     }
 
+    /// Ignores a later vote in the answer of a deposed member, which would depose its successor.
+    fn check_vote(&self, ours: &Vote, theirs: &Vote) -> Result<(), Unreachable> {
+        match self.target {
+            Some(target)
+                if theirs.leader_id > ours.leader_id && self.supervisor.is_deposed(target) =>
+            {
+                Err(Unreachable::new(&AskError::Silent(target)))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn acknowledges(&self, entry: Option<LogId>) {
         if let Some(target) = self.target {
             self.acknowledged.add(target, entry);
@@ -270,11 +288,13 @@ impl RaftNetwork<Types> for Client {
     ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, openraft::EmptyNode, RaftError<u64>>>
     {
         let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
+        let vote = request.vote;
         let answer = self.ask(Request::Append(request), &option, decode_append_answer).await?;
         match &answer {
             AppendEntriesResponse::Success => self.acknowledges(last),
             AppendEntriesResponse::PartialSuccess(matching) => self.acknowledges(*matching),
-            AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => {}
+            AppendEntriesResponse::HigherVote(theirs) => self.check_vote(&vote, theirs)?,
+            AppendEntriesResponse::Conflict => {}
         }
         Ok(answer)
     }
@@ -284,7 +304,10 @@ impl RaftNetwork<Types> for Client {
         request: VoteRequest<u64>,
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, RPCError<u64, openraft::EmptyNode, RaftError<u64>>> {
-        Ok(self.ask(Request::Vote(request), &option, decode_vote_answer).await?)
+        let vote = request.vote;
+        let answer = self.ask(Request::Vote(request), &option, decode_vote_answer).await?;
+        self.check_vote(&vote, &answer.vote)?;
+        Ok(answer)
     }
 
     async fn full_snapshot(
@@ -296,10 +319,12 @@ impl RaftNetwork<Types> for Client {
     ) -> Result<SnapshotResponse<u64>, StreamingError<Types, Fatal<u64>>> {
         let request = Request::Snapshot(vote, Box::new(snapshot));
         let decode = |bytes: &[u8]| read_vote(&mut Reader::new("raft answer", bytes));
-        tokio::select! {
-            closed = cancel => Err(closed.into()),
-            asked = self.ask(request, &option, decode) => Ok(SnapshotResponse::new(asked?)),
-        }
+        let theirs = tokio::select! {
+            closed = cancel => return Err(closed.into()),
+            asked = self.ask(request, &option, decode) => asked?,
+        };
+        self.check_vote(&vote, &theirs)?;
+        Ok(SnapshotResponse::new(theirs))
     }
 
     fn backoff(&self) -> Backoff {

@@ -10,8 +10,8 @@ use tokio::task::JoinSet;
 use super::network::Request;
 use crate::forward::Transport;
 
-/// The time limit of a request. Members answer from memory.
-const ANSWER_WITHIN: Duration = Duration::from_millis(300);
+/// The time limit of a request. Members answer from memory, but may be on another continent.
+const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 
 /// The connections to the other members.
 #[derive(Clone)]

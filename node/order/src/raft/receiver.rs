@@ -4,18 +4,19 @@
 //! # What one liar gains
 //!
 //! A guest gains nothing: all its requests are declined. No lie changes a block, because the validators
-//! check every entry and vote on the result. A validator can delay or stop the log:
+//! check every entry and vote on the result. A validator can delay or stop the log, until
+//! [`crate::supervision`] deposes it:
 //!
 //! | message | gain |
 //! |---|---|
-//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election. A leader can drop batches, or give members different entries. By contradicting an independent log it has that log discarded and opened again, once in ten minutes. |
-//! | `Vote` | A higher term deposes the leader. One request raises the term by at most [`TERM_JUMP_MAX`]. |
+//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election, unless it is deposed. A leader can drop batches until it is deposed, or give members different entries. By contradicting an independent log it has that log discarded and opened again, once in ten minutes. |
+//! | `Vote` | A higher term ends the leader's term, unless the sender is deposed. One request raises the term by at most [`TERM_JUMP_MAX`]. |
 //! | `WouldVote`, `Recover` | None: they change nothing. |
 //! | `Forward` | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
 //! | answer to `Append` | Entries count as replicated that it has not stored. They are lost only with other disks. |
-//! | answer to `Vote`, `WouldVote` | One vote, also twice in a term; a higher term deposes the asking member. |
+//! | answer to `Vote`, `WouldVote` | One vote, also twice in a term; a higher term ends the asking member's term, unless the liar is deposed. |
 //! | answer to `Recover` | It can keep a restarted member waiting for entries that nobody has. |
-//! | answer to `Forward` | A false position or leader delays a batch. The mempool appends what blocks lack again. |
+//! | answer to `Forward` | A false position or leader delays a batch, and counts as not served. |
 
 use std::{
     sync::{Arc, OnceLock},
@@ -110,8 +111,10 @@ fn knows(member: &Member, of: Peer) -> Answer<LogId> {
 
 #[async_trait::async_trait]
 impl Service for Receiver {
-    fn notify(&self, from: Peer, _message: Bytes) {
-        tracing::debug!(target: "cairn_node::order::raft::network", from, "raft has no one-way messages");
+    fn notify(&self, from: Peer, message: Bytes) {
+        if self.member.get().is_some_and(|member| !member.supervisor.receive(from, &message)) {
+            tracing::debug!(target: "cairn_node::order::raft::network", from, "a one-way message is no complaint");
+        }
     }
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
@@ -136,6 +139,14 @@ impl Service for Receiver {
         let raft = &member.raft;
         let current = raft.metrics().borrow().current_term;
         match request {
+            Request::Append(_)
+            | Request::Snapshot(..)
+            | Request::Vote(_)
+            | Request::WouldVote(_)
+                if member.supervisor.is_deposed(from) =>
+            {
+                Err("a deposed validator may not lead".to_owned())
+            }
             Request::Append(request) => {
                 vouch(from, &request.vote, current)?;
                 may_follow(member, from)?;

@@ -172,16 +172,16 @@ impl Candidate {
     }
 
     /// Whether most members would vote for this one, and the last leader is unreachable, denies
-    /// that it leads, or was silent for `timeout`.
+    /// that it leads, is deposed, or was silent for `timeout`.
     async fn most_agree(&self, leader: Option<Peer>, timeout: Duration) -> bool {
-        let Member { raft, leader_contact, participation, .. } = &*self.member;
+        let Member { raft, leader_contact, participation, supervisor, .. } = &*self.member;
         let last = raft.data_metrics().borrow().last_log;
-        if !participation.permits(last) {
+        if !participation.permits(last) || supervisor.is_deposed(self.others.me) {
             return false;
         }
         let mut asking = self.others.ask(&Request::WouldVote(last), self.others.peers());
-        let mut free =
-            leader.is_none_or(|it| it == self.others.me) || leader_contact.elapsed() >= timeout;
+        let mut free = leader.is_none_or(|it| it == self.others.me || supervisor.is_deposed(it))
+            || leader_contact.elapsed() >= timeout;
         let mut agree = 1;
         loop {
             if free && agree > self.others.validators / 2 {
@@ -233,6 +233,14 @@ impl Transport for UntilReplaced {
 
     fn send_to_all(&self, message: Bytes) {
         self.transport.send_to_all(message);
+    }
+
+    fn may_reach(&self, peer: Peer) -> bool {
+        self.transport.may_reach(peer)
+    }
+
+    fn power(&self, peer: Peer) -> u64 {
+        self.transport.power(peer)
     }
 }
 

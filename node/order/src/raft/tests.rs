@@ -19,9 +19,10 @@ use super::{
     types::{Entry, LogId, SnapshotMeta, StoredMembership, Vote, log_id},
     *,
 };
-use crate::{contract::TIMEOUT, forward::PAUSE};
+use crate::{contract::TIMEOUT, faults::Fault, forward::PAUSE};
 use cairn_mesh::AskError;
 
+mod deposing;
 mod independent;
 mod losses;
 
@@ -61,6 +62,12 @@ struct Router {
     hung: Mutex<BTreeSet<Peer>>,
     /// Connected, with another order.
     declining: Mutex<BTreeSet<Peer>>,
+    faults: Mutex<BTreeMap<Peer, Fault>>,
+    /// They answer all entries with this vote.
+    higher_votes: Mutex<BTreeMap<Peer, Vote>>,
+    round_trip: Mutex<Duration>,
+    /// All disks stall until then: no member answers entries.
+    stalled_until: Mutex<Option<tokio::time::Instant>>,
 }
 
 struct Line {
@@ -71,6 +78,23 @@ struct Line {
 #[async_trait::async_trait]
 impl Transport for Line {
     async fn ask(&self, to: Peer, request: Bytes, within: Duration) -> Result<Bytes, AskError> {
+        let round_trip = *self.router.round_trip.lock();
+        if !round_trip.is_zero() {
+            tokio::time::sleep(round_trip).await;
+        }
+        let higher = self.router.higher_votes.lock().get(&to).copied();
+        if let (Some(vote), Ok(Request::Append(_))) = (higher, Request::decode(&CHAIN, &request)) {
+            let answer = openraft::raft::AppendEntriesResponse::HigherVote(vote);
+            return Ok(network::encode_append_answer(&answer));
+        }
+        let fault = self.router.faults.lock().get(&to).copied();
+        let request = match fault {
+            Some(fault) => match fault.apply(to, request, within).await {
+                Ok(request) => request,
+                Err(answer) => return answer,
+            },
+            None => request,
+        };
         let is_hung = |peer| self.router.hung.lock().contains(peer);
         if is_hung(&to) || is_hung(&self.me) {
             tokio::time::sleep(within).await;
@@ -87,14 +111,30 @@ impl Transport for Line {
         let Some(service) = service.filter(|_| !cut(&self.router)) else {
             return Err(AskError::Disconnected(to));
         };
-        match tokio::time::timeout(within, service.answer(self.me, request)).await {
+        let has_entries = matches!(Request::decode(&CHAIN, &request), Ok(Request::Append(_)));
+        let stalled_until = self.router.stalled_until.lock().filter(|_| has_entries);
+        let answering = async {
+            let answer = service.answer(self.me, request).await;
+            if let Some(end) = stalled_until {
+                tokio::time::sleep_until(end).await;
+            }
+            answer
+        };
+        match tokio::time::timeout(within, answering).await {
             Ok(Ok(answer)) if !cut(&self.router) => Ok(answer),
             Ok(Err(reason)) => Err(AskError::Declined { peer: to, reason }),
             _ => Err(AskError::Silent(to)),
         }
     }
 
-    fn send_to_all(&self, _message: Bytes) {}
+    fn send_to_all(&self, message: Bytes) {
+        let (services, cut) = (self.router.services.lock().clone(), self.router.cut.lock().clone());
+        for (to, service) in services {
+            if to != self.me && !cut.contains(&to) && !cut.contains(&self.me) {
+                service.notify(self.me, message.clone());
+            }
+        }
+    }
 }
 
 struct Cluster {

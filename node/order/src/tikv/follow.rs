@@ -113,12 +113,17 @@ impl Follower<'_> {
         }
         let tuning = &self.inner.tuning;
         let expires_after = tuning.lease + tuning.poll.stagger * u32::from(self.inner.me() % 8);
-        if self.inner.forwarder.may_lead()
-            && self.observed.is_free(self.inner.me(), expires_after, Instant::now())
-        {
+        let is_free = self.observed.is_free(self.inner.me(), expires_after, Instant::now());
+        if (is_free || self.is_holder_deposed()) && self.inner.unfit_because().is_none() {
             return self.acquire_lease().await;
         }
         Ok(None)
+    }
+
+    /// A deposed writer may go on renewing. Taking its lease is safe, because its next key is taken.
+    fn is_holder_deposed(&self) -> bool {
+        let holder = self.observed.lease().and_then(|lease| lease.holder);
+        holder.is_some_and(|holder| self.inner.supervisor.is_deposed(holder))
     }
 
     /// Releases an independent log up to its end in TiKV, unless the last slot is damaged.
@@ -142,6 +147,7 @@ impl Follower<'_> {
         let now = Instant::now();
         self.observed.observe(found.remove(lease::KEY), now);
         self.looked = Some(now);
+        *self.inner.renewal.lock() = self.observed.since();
         if let Some(lease) = self.observed.lease() {
             self.inner.set_writer(lease.holder, lease.term, false);
             self.check_first_slot(&lease).await?;

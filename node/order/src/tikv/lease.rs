@@ -84,6 +84,11 @@ impl ObservedLease {
         }
     }
 
+    /// When the value was first seen.
+    pub(super) fn since(&self) -> Option<Instant> {
+        self.since
+    }
+
     /// The value of the key, for compare-and-set.
     pub(super) fn value(&self) -> Option<Vec<u8>> {
         self.value.clone()

@@ -14,10 +14,12 @@ use super::{
     keys::Keys,
     *,
 };
+use crate::faults::Fault;
 use cairn_mesh::AskError;
 
 mod broadcast;
 mod cluster;
+mod deposing;
 mod fake_keys;
 mod independent;
 mod races;
@@ -49,6 +51,11 @@ const FAST: Tuning = Tuning {
 struct Router {
     services: Mutex<BTreeMap<Peer, Arc<Receiver>>>,
     cut: Mutex<BTreeSet<Peer>>,
+    /// Known to be disconnected.
+    closed: Mutex<BTreeSet<Peer>>,
+    /// The voting powers that are not 1.
+    powers: Mutex<BTreeMap<Peer, u64>>,
+    faults: Mutex<BTreeMap<Peer, Fault>>,
 }
 
 impl Router {
@@ -70,12 +77,29 @@ impl Transport for RouterTransport {
         let Some(service) = self.router.between(self.me, to) else {
             return Err(AskError::Disconnected(to));
         };
+        let fault = self.router.faults.lock().get(&to).copied();
+        let request = match fault {
+            Some(fault) => match fault.apply(to, request, within).await {
+                Ok(request) => request,
+                Err(answer) => return answer,
+            },
+            None => request,
+        };
         let asked = tokio::time::timeout(within, service.answer(self.me, request)).await;
         match (asked, self.router.between(self.me, to)) {
             (Ok(Ok(answer)), Some(_)) => Ok(answer),
             (Ok(Err(reason)), _) => Err(AskError::Declined { peer: to, reason }),
             _ => Err(AskError::Silent(to)),
         }
+    }
+
+    fn may_reach(&self, peer: Peer) -> bool {
+        let closed = self.router.closed.lock();
+        !closed.contains(&peer) && !closed.contains(&self.me)
+    }
+
+    fn power(&self, peer: Peer) -> u64 {
+        self.router.powers.lock().get(&peer).copied().unwrap_or(1)
     }
 
     fn send_to_all(&self, message: Bytes) {

@@ -10,6 +10,8 @@ use super::slot::Slot;
 
 /// The maximum size of the slots in memory.
 const RECENT_BYTES_MAX: usize = 32 << 20;
+/// This many released slots stay in memory, in which a validator looks for its own appends.
+const RELEASED_KEPT: usize = 16;
 /// The maximum number of slots whose sizes are recorded. It is greater than the number that is
 /// retained.
 const SIZES_MAX: usize = 1 << 16;
@@ -125,7 +127,7 @@ impl LogView {
     pub(super) fn release(&self, up_to: u64) {
         let mut state = self.state.lock();
         state.released = state.released.max(up_to);
-        while state.recent.front().is_some_and(|slot| slot.last() <= up_to) {
+        while state.recent.get(RELEASED_KEPT).is_some_and(|slot| slot.last() <= up_to) {
             let oldest = state.recent.pop_front().expect("it is at the front");
             state.recent_bytes -= oldest.bytes();
         }

@@ -87,7 +87,8 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
         };
         lease.renewals += 1;
         lease.began = *term.began.borrow();
-        if done {
+        let unfit = term.inner.unfit_because();
+        if done || unfit.is_some() {
             lease.holder = None;
         }
         let (renewing, value) = (Instant::now(), lease.encode());
@@ -98,12 +99,20 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
             return;
         }
         let until = *term.renewed.lock() + tuning.lease;
+        if let Some(why) = unfit {
+            // The end of the term aborts this task, so the release comes first.
+            drop(tokio::time::timeout_at(until, asked).await);
+            return term.end(why);
+        }
         // After a timeout, the next attempt finds out whether the lease was renewed.
         if let Ok(Ok(answer)) =
             tokio::time::timeout_at(until, asked).await.map(|it| term.inner.record_result(it))
         {
             match answer {
-                Ok(()) => (there, *term.renewed.lock()) = (value, renewing),
+                Ok(()) => {
+                    (there, *term.renewed.lock()) = (value, renewing);
+                    *term.inner.renewal.lock() = Some(renewing);
+                }
                 Err(Some(other)) if is_of(&other, &lease) => there = other,
                 Err(_) => return term.end("another took the lease"),
             }

@@ -12,7 +12,7 @@ use cairn_order::{
     Order,
     absent::Absent,
     continued::Continued,
-    forward::Transport,
+    forward::MeshTransport,
     memory::Memory,
     raft::{OrderOpenError, Raft, RaftConfig},
 };
@@ -178,16 +178,20 @@ impl LogOpener<'_> {
         blocks: Option<Position>,
     ) -> Result<OpenedOrder, Failure> {
         let (directory, chain) = raft_of(self.history);
+        let set = &self.history.epoch().set;
         let config = RaftConfig {
             directory: self.node.config.data.join(directory),
             chain,
             me: self.me,
-            validators: u16::try_from(self.history.epoch().set.validators().len())
+            validators: u16::try_from(set.validators().len())
                 .expect("a chain has at most 128 validators"),
             member,
             expected,
             blocks,
-            transport: Arc::clone(self.mesh) as Arc<dyn Transport>,
+            transport: Arc::new(MeshTransport {
+                mesh: Arc::clone(self.mesh),
+                set: Arc::clone(set),
+            }),
             recoveries: self.node.metrics.log_recoveries.clone(),
         };
         let (raft, service) = Raft::open(config).await.map_err(|error| match &error {

@@ -16,7 +16,7 @@ use cairn_base::exit::{ExitCode, Failure};
 use cairn_mesh::{Channel, Mesh, Peer};
 use cairn_order::{
     Order,
-    forward::Transport,
+    forward::MeshTransport,
     tikv::{IndependentConfig, Prefix, Tikv as TikvOrder, TikvConfig as OrderConfig},
 };
 use cairn_store::{Findings, Store, StoreError, tikv::TikvStore};
@@ -137,12 +137,13 @@ impl Tikv {
     /// `None` if it is independent of them.
     pub(crate) fn order(
         &self,
-        set: &ValidatorSet,
+        set: &Arc<ValidatorSet>,
         me: Peer,
         blocks: Option<Position>,
         mesh: &Arc<Mesh>,
     ) -> Result<Arc<dyn Order>, Failure> {
-        let (chain, transport) = (set.chain(), Arc::clone(mesh) as Arc<dyn Transport>);
+        let transport = Arc::new(MeshTransport { mesh: Arc::clone(mesh), set: Arc::clone(set) });
+        let chain = set.chain();
         let validators =
             u16::try_from(set.validators().len()).expect("a chain has at most 128 validators");
         let (order, service) = match blocks {

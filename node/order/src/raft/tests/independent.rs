@@ -16,7 +16,7 @@ impl Cluster {
     }
 
     /// Appends a batch, and checks that all these members read it.
-    async fn works(&self, members: &[Peer], seed: u64) -> Position {
+    pub(super) async fn works(&self, members: &[Peer], seed: u64) -> Position {
         let position = append_surely(&self.view(members[0]), &batch(seed, 1, 45)).await;
         for member in members {
             let before = Position(position.0 - 1);

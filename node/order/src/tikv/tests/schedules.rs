@@ -268,7 +268,8 @@ async fn check(world: &World) -> RunResult {
         }
     }
     let mut once = BTreeSet::new();
-    for batch in log.values() {
+    // Probes of the writer are empty.
+    for batch in log.values().filter(|batch| !batch.transactions.is_empty()) {
         if !once.insert(batch.encode()) {
             world.fail("a batch is in twice");
         }

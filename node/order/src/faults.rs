@@ -1,0 +1,73 @@
+//! Leaders that do not serve, for the tests of both logs.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use cairn_ledger::{encoding::Writer, ids::ChainId};
+use cairn_mesh::{AskError, Peer};
+use tokio::time::{sleep, timeout};
+
+use crate::{
+    Order,
+    contract::{TIMEOUT, batch},
+    forward::{FORWARD, Forwarded},
+};
+
+/// What a leader does with a forwarded batch.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fault {
+    Drops,
+    Rejects,
+    /// It claims this position.
+    Claims(u64),
+    /// It appends another batch in its place.
+    Replaces,
+}
+
+impl Fault {
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Drops, Self::Rejects, Self::Claims(1), Self::Claims(1 << 30), Self::Replaces];
+
+    /// The request that the honest code of the leader `to` gets, or else the answer.
+    pub(crate) async fn apply(
+        self,
+        to: Peer,
+        request: Bytes,
+        within: Duration,
+    ) -> Result<Bytes, Result<Bytes, AskError>> {
+        if request.get(32) != Some(&FORWARD) {
+            return Ok(request);
+        }
+        match self {
+            Self::Drops => {
+                sleep(within).await;
+                Err(Err(AskError::Silent(to)))
+            }
+            Self::Rejects => Err(Ok(Forwarded::Unknown.encode())),
+            Self::Claims(position) => Err(Ok(Forwarded::In(position).encode())),
+            Self::Replaces => {
+                let chain = ChainId(request[..32].try_into().unwrap());
+                Ok(crate::forward::request(&chain, &batch(0, 1, 1).encode()))
+            }
+        }
+    }
+}
+
+/// A complaint about a leader.
+pub(crate) fn complaint(chain: &ChainId, leader: Peer) -> Bytes {
+    let mut writer = Writer::tagged(chain.as_bytes());
+    writer.u8(7).u16(leader);
+    writer.finish().into()
+}
+
+/// Appends at one member until it has deposed a leader. Returns the deposed leaders.
+pub(crate) async fn append_until_deposed(view: &Arc<dyn Order>) -> Vec<Peer> {
+    let busy = async {
+        while view.deposed().is_empty() {
+            drop(view.append(&batch(7, 1, 45)).await);
+            sleep(Duration::from_millis(200)).await;
+        }
+    };
+    timeout(TIMEOUT, busy).await.expect("the leader is deposed");
+    view.deposed()
+}

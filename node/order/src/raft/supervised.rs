@@ -1,0 +1,43 @@
+//! What [`crate::supervision`] needs of a member.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_ledger::ids::Position;
+use cairn_mesh::Peer;
+use tokio::sync::watch;
+
+use super::{Member, peer_of, types::Kind};
+use crate::{AppendError, Batch, forward::Forwarder, supervision::Supervised};
+
+/// A member and its way to the leader.
+pub(super) struct SupervisedMember {
+    pub(super) member: Arc<Member>,
+    pub(super) forwarder: Forwarder,
+}
+
+#[async_trait::async_trait]
+impl Supervised for SupervisedMember {
+    /// A leader that is gone is left to the election, and one without a majority cannot serve.
+    fn leader(&self) -> Option<Peer> {
+        let leader = peer_of(self.member.raft.server_metrics().borrow().current_leader?)?;
+        let mut here = self.forwarder.reachable();
+        here.push(self.forwarder.me);
+        let is_majority = here.len() > usize::from(self.forwarder.validators / 2);
+        (is_majority && here.contains(&leader)).then_some(leader)
+    }
+
+    async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
+        let here = |batch, within| self.member.append(batch, within);
+        self.forwarder.append(batch, Some(here)).await
+    }
+
+    fn end(&self) -> watch::Receiver<Position> {
+        self.member.machine.end()
+    }
+
+    async fn batch_at(&self, Position(index): Position) -> Option<Bytes> {
+        let entry = self.member.log.read(index, index + 1, 0).await.ok()?.pop()?;
+        Some(if entry.kind == Kind::Batch { entry.payload } else { Bytes::new() })
+    }
+}

@@ -1,0 +1,284 @@
+//! Replaces a leader that does not serve, on the word of more than a third of the power.
+//!
+//! A member follows its own appends, one at a time, until they are in its copy of the log. If they
+//! keep failing or take too long, it sends a complaint to all. A member that receives one probes the
+//! leader with an empty batch, and complains too unless that is served. With enough complaints the
+//! leader is *deposed*: for a while the log refuses it as a leader. [`rules`] has the decisions.
+//!
+//! # What one liar gains
+//!
+//! | message | gain |
+//! |---|---|
+//! | complaint | Each member appends an empty batch, at most once in three seconds. It counts with the liar's power, so it deposes only a leader that an honest member complains about too. |
+//! | late answer to a measurement | As the leader, two more seconds for each append. |
+//! | answer to a batch | As the leader, it can delay each batch by up to five seconds, reject batches as long as it takes one in that time, and drop those of members with at most a third of the power. |
+
+use std::{future::Future, pin::Pin, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use cairn_ledger::{
+    encoding::{DecodeError, Reader, Writer},
+    ids::Position,
+};
+use cairn_mesh::Peer;
+use parking_lot::Mutex;
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::{Instant, MissedTickBehavior},
+};
+
+use self::rules::{Complaints, PATIENCE, ROUND_TRIP_MAX, Wait};
+use crate::{AppendError, Batch, forward::Forwarder};
+
+pub(crate) mod rules;
+
+const LOG_TARGET: &str = "cairn_node::order::supervision";
+/// The type of a message with a complaint. Earlier programs ignore it.
+const COMPLAINT: u8 = 7;
+/// Waiting is counted in ticks of this length, so that a pause of this process blames no leader.
+const TICK: Duration = Duration::from_millis(250);
+
+/// A log whose leader is supervised.
+#[async_trait::async_trait]
+pub(crate) trait Supervised: Send + Sync + 'static {
+    /// The leader, if there is one that should be able to serve.
+    fn leader(&self) -> Option<Peer>;
+
+    /// Appends a batch without following it.
+    async fn append(&self, batch: &Batch) -> Result<Position, AppendError>;
+
+    /// The end of this member's copy.
+    fn end(&self) -> watch::Receiver<Position>;
+
+    /// The encoded batch at a position of this member's copy; `None` if it is no longer at hand.
+    async fn batch_at(&self, position: Position) -> Option<Bytes>;
+}
+
+/// Completes when an append has failed (false), or is in this member's copy (true).
+type Trial = Pin<Box<dyn Future<Output = bool> + Send>>;
+
+/// The complaints that a member knows. The log asks it who is deposed.
+pub(crate) struct Supervisor {
+    forwarder: Forwarder,
+    opened: Instant,
+    complaints: Mutex<Complaints>,
+    /// The validators about which another member has complained since the last tick.
+    accused: Mutex<Vec<Peer>>,
+    trials: mpsc::Sender<Trial>,
+}
+
+impl Supervisor {
+    /// The supervisor, and the appends for [`Supervisor::run`] to follow.
+    pub(crate) fn new(forwarder: Forwarder) -> (Arc<Self>, mpsc::Receiver<Trial>) {
+        let powers = (0..forwarder.validators).map(|peer| forwarder.transport.power(peer));
+        let complaints = Mutex::new(Complaints::new(powers.collect()));
+        let (trials, receiver) = mpsc::channel(1);
+        let (opened, accused) = (Instant::now(), Mutex::default());
+        (Arc::new(Self { forwarder, opened, complaints, accused, trials }), receiver)
+    }
+
+    /// Follows appends and probes the leader, until the task is aborted.
+    pub(crate) async fn run(
+        self: Arc<Self>,
+        log: Arc<dyn Supervised>,
+        mut trials: mpsc::Receiver<Trial>,
+    ) {
+        let mut ticks = tokio::time::interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut watchdog = Watchdog::new(&self, log);
+        loop {
+            let is_idle = watchdog.trial.is_none();
+            tokio::select! {
+                biased;
+                is_served = outcome(&mut watchdog.trial) => watchdog.end(is_served),
+                _ = ticks.tick() => watchdog.tick().await,
+                Some(trial) = trials.recv(), if is_idle => watchdog.begin(trial),
+            }
+        }
+    }
+
+    /// Appends a batch, and has it followed unless others wait for that.
+    pub(crate) async fn append(
+        &self,
+        log: Arc<dyn Supervised>,
+        batch: &Batch,
+    ) -> Result<Position, AppendError> {
+        let (answer, answered) = oneshot::channel();
+        if let Ok(place) = self.trials.try_reserve() {
+            let appended = async { answered.await.ok() };
+            place.send(trial(Arc::clone(&log), batch.clone(), appended));
+        }
+        let position = log.append(batch).await?;
+        // Sending fails if the append is not followed.
+        let _ = answer.send(position);
+        Ok(position)
+    }
+
+    /// Handles a one-way message if it is a complaint, and returns whether it is one.
+    pub(crate) fn receive(&self, from: Peer, message: &[u8]) -> bool {
+        let Ok(leader) = self.decode(message) else { return false };
+        if from.max(leader) < self.forwarder.validators {
+            let mut accused = self.accused.lock();
+            if !accused.contains(&leader) {
+                accused.push(leader);
+            }
+            drop(accused);
+            if self.count(from, leader) {
+                // Some members may have received fewer complaints than this one.
+                self.broadcast(leader);
+            }
+        }
+        true
+    }
+
+    pub(crate) fn is_deposed(&self, peer: Peer) -> bool {
+        self.complaints.lock().is_deposed(peer, self.opened.elapsed())
+    }
+
+    pub(crate) fn deposed(&self) -> Vec<Peer> {
+        self.complaints.lock().deposed(self.opened.elapsed())
+    }
+
+    /// Counts a complaint, and returns whether it deposes the leader.
+    fn count(&self, by: Peer, leader: Peer) -> bool {
+        let ban = self.complaints.lock().add(by, leader, self.opened.elapsed());
+        if let Some(seconds) = ban.map(|ban| ban.as_secs()) {
+            tracing::warn!(target: LOG_TARGET, leader, seconds, "the leader of the log does not serve: it may not lead for a while");
+        }
+        ban.is_some()
+    }
+
+    fn broadcast(&self, leader: Peer) {
+        let mut writer = Writer::tagged(self.forwarder.chain.as_bytes());
+        writer.u8(COMPLAINT).u16(leader);
+        self.forwarder.transport.send_to_all(writer.finish().into());
+    }
+
+    fn decode(&self, message: &[u8]) -> Result<Peer, DecodeError> {
+        let mut reader = Reader::new("complaint", message);
+        if &reader.array::<32>()? != self.forwarder.chain.as_bytes() || reader.u8()? != COMPLAINT {
+            return Err(reader.malformed());
+        }
+        let leader = reader.u16()?;
+        reader.finish()?;
+        Ok(leader)
+    }
+
+    /// Measures the round trip with an empty request, which every program declines at once.
+    async fn round_trip(&self, to: Peer) -> Duration {
+        let begun = Instant::now();
+        drop(self.forwarder.transport.ask(to, Bytes::new(), ROUND_TRIP_MAX).await);
+        begun.elapsed()
+    }
+}
+
+/// The state of [`Supervisor::run`].
+struct Watchdog<'a> {
+    supervisor: &'a Supervisor,
+    log: Arc<dyn Supervised>,
+    /// The last permitted leader.
+    leader: Option<Peer>,
+    trial: Option<Trial>,
+    wait: Wait,
+    /// The round trip to the leader. It is measured once an append is late.
+    round_trip: Option<Duration>,
+    /// Whether the leader is probed, until it has served an append or this member has complained.
+    is_suspect: bool,
+    /// Complaints cause no further probe before this time.
+    next_suspicion: Instant,
+}
+
+impl<'a> Watchdog<'a> {
+    fn new(supervisor: &'a Supervisor, log: Arc<dyn Supervised>) -> Self {
+        let (wait, next_suspicion) = (Wait::default(), Instant::now());
+        Self {
+            supervisor,
+            log,
+            leader: None,
+            trial: None,
+            wait,
+            round_trip: None,
+            is_suspect: false,
+            next_suspicion,
+        }
+    }
+
+    fn begin(&mut self, trial: Trial) {
+        self.trial = Some(trial);
+        self.wait.begin();
+    }
+
+    fn end(&mut self, is_served: bool) {
+        self.trial = None;
+        self.wait.end(is_served);
+        self.is_suspect &= !is_served;
+    }
+
+    async fn tick(&mut self) {
+        let (supervisor, leader) = (self.supervisor, self.log.leader());
+        supervisor.complaints.lock().observe(leader, supervisor.opened.elapsed());
+        let accused = std::mem::take(&mut *supervisor.accused.lock());
+        let Some(leader) = leader.filter(|leader| !supervisor.is_deposed(*leader)) else { return };
+        if self.leader.replace(leader) != Some(leader) {
+            self.reset();
+        }
+        self.wait.pass(TICK);
+        if accused.contains(&leader) && Instant::now() >= self.next_suspicion {
+            (self.is_suspect, self.next_suspicion) = (true, Instant::now() + PATIENCE);
+        }
+        if self.is_overdue(leader).await {
+            self.complain(leader);
+        } else if self.is_suspect && self.trial.is_none() {
+            let log = Arc::clone(&self.log);
+            let appended = async move { log.append(&Batch::default()).await.ok() };
+            self.begin(trial(Arc::clone(&self.log), Batch::default(), appended));
+        }
+    }
+
+    async fn is_overdue(&mut self, leader: Peer) -> bool {
+        if self.wait.unserved() < PATIENCE {
+            self.round_trip = None;
+            return false;
+        }
+        let Some(round_trip) = self.round_trip else {
+            self.round_trip = Some(self.supervisor.round_trip(leader).await);
+            return false;
+        };
+        self.wait.unserved() >= rules::patience(round_trip, self.supervisor.deposed().len())
+    }
+
+    fn complain(&mut self, leader: Peer) {
+        tracing::debug!(target: LOG_TARGET, leader, "complains about the leader of the log");
+        self.supervisor.broadcast(leader);
+        self.supervisor.count(self.supervisor.forwarder.me, leader);
+        self.reset();
+    }
+
+    /// Forgets the append in progress too: its position may be false, and is no fault of the next leader.
+    fn reset(&mut self) {
+        (self.trial, self.is_suspect, self.wait) = (None, false, Wait::default());
+    }
+}
+
+/// Follows an append that begins now. `appended` gives the position that the leader claims.
+fn trial(
+    log: Arc<dyn Supervised>,
+    batch: Batch,
+    appended: impl Future<Output = Option<Position>> + Send + 'static,
+) -> Trial {
+    let mut end = log.end();
+    let before = *end.borrow();
+    Box::pin(async move {
+        let Some(position) = appended.await.filter(|at| *at > before) else { return false };
+        let is_reached = end.wait_for(|end| *end >= position).await.is_ok();
+        is_reached && log.batch_at(position).await.is_none_or(|there| there == batch.encode())
+    })
+}
+
+/// Never completes without a trial.
+async fn outcome(trial: &mut Option<Trial>) -> bool {
+    match trial {
+        Some(trial) => trial.await,
+        None => std::future::pending().await,
+    }
+}
