@@ -79,7 +79,7 @@ pub(crate) async fn check(
 }
 
 /// Checks that as many transactions are committed as were answered.
-fn counted(sample: &Sample, committed: usize) -> anyhow::Result<()> {
+pub(crate) fn counted(sample: &Sample, committed: usize) -> anyhow::Result<()> {
     let Sample { answered, undecided, .. } = *sample;
     if !(answered..=answered + undecided).contains(&committed) {
         bail!(
@@ -119,7 +119,7 @@ pub(crate) async fn same_height(addresses: &[String]) -> anyhow::Result<()> {
 
 /// Reads each transaction from one validator, taking turns, and checks that it is committed, or
 /// that it is not.
-async fn read_back(
+pub(crate) async fn read_back(
     addresses: &[String],
     ids: &[TransactionId],
     wanted: bool,

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use serde::Serialize;
 
 use crate::{
@@ -54,18 +54,14 @@ pub(crate) async fn measure(
         return Ok((federation, Vec::new()));
     }
     let rate = suite.about(&federation, ROW, sample).await? * LOAD;
-    let leader = leader(&federation).await?;
+    let has_log = suite.plan.kinds.has_log();
+    let leader = if has_log { leader(&federation).await? } else { 0 };
     let bystander = (leader + 1) % validators;
 
     say("latency with one validator killed ...");
     federation.kill_one(bystander)?;
     let one = offer(suite, &federation, bystander, rate, sample, None).await?;
-    let federation = federation.restarted(&suite.plan.kinds).await?;
-    let leader = self::leader(&federation).await?;
-
-    say("latency while the leader of the log changes ...");
-    let change = offer(suite, &federation, leader, rate, sample, Some(leader)).await?;
-    let federation = federation.restarted(&suite.plan.kinds).await?;
+    let mut federation = federation.restarted(&suite.plan.kinds).await?;
     let faulted = |what, seen: &Measured| Faulted {
         what,
         offered: rate,
@@ -73,15 +69,21 @@ pub(crate) async fn measure(
         undecided: seen.wrong,
         latency: seen.latencies.percentiles(),
     };
-    let faulted =
-        vec![faulted("one validator killed", &one), faulted("leader of the log killed", &change)];
-    for Faulted { what, committed, undecided, latency, .. } in &faulted {
+    let mut results = vec![faulted("one validator killed", &one)];
+    if has_log {
+        say("latency while the leader of the log changes ...");
+        let leader = self::leader(&federation).await?;
+        let change = offer(suite, &federation, leader, rate, sample, Some(leader)).await?;
+        federation = federation.restarted(&suite.plan.kinds).await?;
+        results.push(faulted("leader of the log killed", &change));
+    }
+    for Faulted { what, committed, undecided, latency, .. } in &results {
         say(&format!(
             "  {what}: {committed} committed, {undecided} undecided, p50 {:.1} ms, p99 {:.1} ms, at most {:.0} ms",
             latency.p50_ms, latency.p99_ms, latency.most_ms
         ));
     }
-    Ok((federation, faulted))
+    Ok((federation, results))
 }
 
 /// Sends to all validators but one, and kills the validator `kill` meanwhile.
@@ -125,20 +127,33 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The number of the validator that leads the log.
 pub(crate) async fn leader(federation: &Federation) -> anyhow::Result<u16> {
     for _ in 0..ATTEMPTS_MAX {
-        for (number, address) in (0..).zip(federation.admin_addresses()) {
-            let answer = Connection::open(&address).await?.get("/metrics").await?;
-            if leads(&String::from_utf8_lossy(&answer.body)) {
-                return Ok(number);
-            }
+        if let Some(leader) = leader_now(federation).await {
+            return Ok(leader);
         }
         tokio::time::sleep(PAUSE).await;
     }
     bail!("no validator leads the log")
 }
 
-fn leads(metrics: &str) -> bool {
-    let value = metrics.lines().find_map(|line| line.strip_prefix("cairn_order_leader "));
-    value.is_some_and(|value| value.trim() == "1")
+/// The running validator that leads the log at this moment.
+pub(crate) async fn leader_now(federation: &Federation) -> Option<u16> {
+    for (number, address) in (0..).zip(federation.admin_addresses()) {
+        if metric(&address, "cairn_order_leader").await.is_ok_and(|leads| leads == 1) {
+            return Some(number);
+        }
+    }
+    None
+}
+
+/// The value of a validator's counter or gauge without labels.
+pub(crate) async fn metric(admin_address: &str, name: &str) -> anyhow::Result<usize> {
+    let answer = Connection::open(admin_address).await?.get("/metrics").await?;
+    let value = value_of(&String::from_utf8_lossy(&answer.body), name);
+    value.with_context(|| format!("{admin_address} has no metric {name}"))
+}
+
+fn value_of(metrics: &str, name: &str) -> Option<usize> {
+    metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
 }
 
 #[cfg(test)]
@@ -146,15 +161,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_leader_is_recognised_by_its_metric() {
+    fn a_metric_is_found_by_its_whole_name() {
         #[rustfmt::skip]
         let table = [
-            ("# TYPE cairn_order_leader gauge\ncairn_order_leader 1\n", true),
-            ("cairn_order_leader 0\ncairn_order_leader_changes_total 1\n", false),
-            ("", false),
+            ("# TYPE cairn_order_leader gauge\ncairn_order_leader 1\n", Some(1)),
+            ("cairn_order_leader_changes_total 1\ncairn_order_leader 0\n", Some(0)),
+            ("", None),
         ];
         for (metrics, expected) in table {
-            assert_eq!(leads(metrics), expected, "{metrics}");
+            assert_eq!(value_of(metrics, "cairn_order_leader"), expected, "{metrics}");
         }
     }
 }

@@ -7,7 +7,12 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
+use cairn_faults::{
+    liar::{Liar, Lie, Replaced},
+    relay::Relay,
+};
+use cairn_ledger::genesis::Genesis;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -15,19 +20,26 @@ use tokio::{
     process::{Child, Command},
 };
 
-use crate::{clock::now, interrupt, relay::Relay, usage};
+use crate::{clock::now, interrupt, usage};
 
 /// How a federation is set up.
 #[derive(Clone, Debug)]
 pub(crate) struct Kinds {
     /// Number of validators.
     pub(crate) validators: u16,
-    /// Where the ordered log is: `raft` or `tikv`.
+    /// Where the ordered log is: `raft`, `tikv`, or `direct` for no log.
     pub(crate) order: String,
     /// Where blocks are stored: `embedded` or `tikv`.
     pub(crate) store: String,
     /// Endpoint of PD, if a TiKV cluster runs already.
     pub(crate) pd: Option<String>,
+}
+
+impl Kinds {
+    /// Whether the federation has a log, and so a leader.
+    pub(crate) fn has_log(&self) -> bool {
+        self.order != "direct"
+    }
 }
 
 /// Running validators.
@@ -91,15 +103,9 @@ impl Federation {
         // The relay chooses its ports while the validators hold theirs.
         let mut configs = Vec::new();
         for from in 0..self.validators {
-            let mut text = std::fs::read_to_string(self.directory(from).join("cairn.toml"))?;
-            for to in (0..self.validators).filter(|to| *to != from) {
-                let mesh = SocketAddr::from((Ipv4Addr::LOCALHOST, self.base_port + 10 * to + 3));
-                let (direct, relayed) = (format!("\"{mesh}\""), relay.route(from, to, mesh)?);
-                ensure!(text.contains(&direct), "validator {from} has no peer at {mesh}");
-                text = text.replace(&direct, &format!("\"{relayed}\""));
-            }
+            let text = std::fs::read_to_string(self.directory(from).join("cairn.toml"))?;
             let config = self.directory(from).join("relayed.toml");
-            std::fs::write(&config, text)?;
+            std::fs::write(&config, relay.reroute(&text, from, &self.mesh_addresses())?)?;
             configs.push(config);
         }
         self.stop().await?;
@@ -117,6 +123,35 @@ impl Federation {
             std::fs::write(config.with_file_name("pid"), id.to_string())?;
         }
         Ok(())
+    }
+
+    /// Kills a validator for good, and waits for its end. Only after [`Federation::reroute`].
+    pub(crate) async fn end_one(&mut self, validator: u16) -> anyhow::Result<()> {
+        let child = &mut self.children[usize::from(validator)];
+        interrupt::forget(child.id().context("the validator runs")?);
+        child.kill().await?;
+        Ok(std::fs::remove_file(self.directory(validator).join("pid"))?)
+    }
+
+    /// Kills a validator, and lets a liar lead in its place. Only after [`Federation::reroute`].
+    pub(crate) async fn replace(&mut self, validator: u16, lie: Lie) -> anyhow::Result<Liar> {
+        self.end_one(validator).await?;
+        let genesis =
+            Genesis::from_json(&std::fs::read_to_string(self.data.join("genesis.json"))?)?;
+        let replaced = Replaced {
+            genesis: &genesis,
+            member_key: cairn_keys::load(
+                self.data.join(format!("members/validator-{validator}.key")),
+            )?,
+            data: self.directory(validator).join("data"),
+            addresses: self.mesh_addresses(),
+        };
+        Liar::lead(replaced, lie).await
+    }
+
+    fn mesh_addresses(&self) -> Vec<SocketAddr> {
+        let address = |i| SocketAddr::from((Ipv4Addr::LOCALHOST, self.base_port + 10 * i + 3));
+        (0..self.validators).map(address).collect()
     }
 
     /// API addresses, one for each validator.
@@ -173,6 +208,13 @@ impl Federation {
         }
         self.children.clear();
         Ok(())
+    }
+
+    /// Kills all validators and removes their data.
+    pub(crate) async fn remove(mut self) -> anyhow::Result<()> {
+        self.children.retain(|child| child.id().is_some());
+        self.kill().await?;
+        Ok(std::fs::remove_dir_all(&self.data)?)
     }
 
     /// Kills all validators with SIGKILL: only what is on the disk remains.

@@ -17,11 +17,16 @@ Workloads:
   W2  half CREATE, half TRANSFER W5  TRANSFERs of four inputs, four signatures
   W3  TRANSFERs                  W6  one asset that is transferred again and again
 
-Cases of --links (a MEMBER is a number from 0, leader for the leader of the log, or follower):
-  sites              four validators in Oregon, Iowa, Belgium and Taiwan
-  rtt:MS             the same round trip between all validators
-  slow:MEMBER:MBIT   all links of one validator share so many Mbit/s; slow is slow:leader:2
-  cut:MEMBER:MEMBER  the link between two validators is cut; cut is cut:leader:follower
+Cases of --links (a MEMBER is a number from 0, leader for the leader of the log, or follower for the
+next validator; with --order direct they are 0 and 1):
+  sites                 four validators in Oregon, Iowa, Belgium and Taiwan
+  rtt:MS                the same round trip between all validators
+  slow:MEMBER:MBIT      all links of one validator share so many Mbit/s; slow is slow:leader:2
+  cut:MEMBER:MEMBER     a link delivers nothing and stays open; cut is cut:leader:follower
+  closed:MEMBER:MEMBER  a link is closed; closed is closed:leader:follower
+  dead:MEMBER           one validator is killed; dead is dead:leader
+  drop, drop:follower   the leader drops the batches of all members, or of one
+  delay:MS, delay:MS:follower   it delays them
 
 Examples:
   cairn-bench                                       W1 and W3, 1 and 100 a request, some minutes
@@ -30,7 +35,8 @@ Examples:
   cairn-bench --workload W3,W5 --per-request 100 --loads '' --live-outputs 1000000
   cairn-bench --cairn ./new --against ./old --rounds 5 --workload W3 --per-request 100
   cairn-bench --grow validators,payload --workload ''
-  cairn-bench --links sites,rtt:1,rtt:30,rtt:150,slow,cut --workload W1 --per-request 100
+  cairn-bench --links sites,rtt:30,slow,cut,dead,drop --workload W1 --per-request 100
+  cairn-bench --links sites --order direct --workload ''    only the lone clients
   cairn-bench --output json | jq '.windows[] | [.workload, .per_request, .rate, .latency.p99_ms]'
 
 What is reported: a transaction counts when its answer is committed; latency is measured from the
@@ -97,8 +103,8 @@ pub(crate) struct Flags {
     /// Outputs of each CREATE of that ledger.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=200))]
     pub(crate) outputs_each: u8,
-    /// Measures nothing but these cases of delayed, thin or cut links between the validators, each
-    /// against the same federation without delays.
+    /// Measures nothing but these cases of bad links or members, each against the same federation
+    /// without the case.
     #[arg(long, value_name = "CASE,...")]
     #[arg(conflicts_with_all = ["against", "smoke", "full", "loads", "grow", "faults", "join", "peers"])]
     links: Option<String>,
@@ -121,8 +127,8 @@ pub(crate) struct Flags {
     /// Connections for requests with one transaction.
     #[arg(long, default_value_t = 256, value_name = "N")]
     single_connections: usize,
-    /// Where the ordered log is: raft or tikv.
-    #[arg(long, default_value = "raft", value_parser = ["raft", "tikv"])]
+    /// Where the ordered log is: raft or tikv; direct has no log.
+    #[arg(long, default_value = "raft", value_parser = ["raft", "tikv", "direct"])]
     order: String,
     /// Where blocks are stored: embedded or tikv.
     #[arg(long, default_value = "embedded", value_parser = ["embedded", "tikv"])]
@@ -208,7 +214,7 @@ pub(crate) struct Plan {
     pub(crate) faults: bool,
     /// Whether peers are measured.
     pub(crate) peers: bool,
-    /// Cases of delayed, thin or cut links.
+    /// Cases of bad links or members.
     pub(crate) links: Vec<Case>,
     /// How the federation is set up.
     pub(crate) kinds: Kinds,
@@ -241,7 +247,7 @@ impl Flags {
         if self.pd.is_none() && (self.order == "tikv" || self.store == "tikv") {
             return Err("with TiKV it needs --pd; `make tikv` starts a cluster".to_owned());
         }
-        cases.iter().try_for_each(|case| case.check(self.validators))?;
+        cases.iter().try_for_each(|case| case.check(self.validators, &self.order))?;
         Ok(cases)
     }
 
@@ -397,7 +403,7 @@ mod tests {
     #[test]
     fn invalid_flags_are_rejected() {
         #[rustfmt::skip]
-        let table: [(&[&str], &str); 22] = [
+        let table: [(&[&str], &str); 28] = [
             (&["--validators", "129"],        "between 1 and 128"),
             (&["--workload", "W7"],           "W7"),
             (&["--per-request", "0"],         "between 1 and 1000"),
@@ -416,6 +422,12 @@ mod tests {
             (&["--links", "slow:4:2"],        "validators are 0 to 3"),
             (&["--links", "cut:1:1"],         "two different"),
             (&["--links", "cut:leader:1"],    "two numbers"),
+            (&["--links", "closed:0:4"],      "validators are 0 to 3"),
+            (&["--links", "dead:4"],          "validators are 0 to 3"),
+            (&["--links", "drop:leader"],     "none of sites"),
+            (&["--links", "delay:0"],         "between 0.1 and 10000 ms"),
+            (&["--links", "drop", "--order", "direct"],  "--order raft"),
+            (&["--links", "drop", "--validators", "11"], "4 to 10 validators"),
             (&["--links", "cut", "--faults"], "cannot be used with"),
             (&["--links", "cut", "--order", "tikv"],     "--pd"),
             (&["--links", "cut", "--validators", "1"],   "2 to 16"),

@@ -43,8 +43,18 @@ pub(crate) struct Measured {
     pub(crate) latencies: Latencies,
     /// For each request, the time from the moment it was due to the moment it was sent.
     pub(crate) delays: Latencies,
-    /// For each answer with a committed transaction, the time since the start; sorted.
-    pub(crate) commits: Vec<Duration>,
+    /// The answers with a committed transaction, in the order of their arrival.
+    pub(crate) commits: Vec<Commit>,
+}
+
+/// An answer with committed transactions.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Commit {
+    /// The time since the start.
+    pub(crate) at: Duration,
+    pub(crate) transactions: usize,
+    /// The index of the address that answered.
+    pub(crate) address: usize,
 }
 
 impl Measured {
@@ -73,7 +83,7 @@ struct ConnectionResult {
     first_wrong: Option<String>,
     latencies: Vec<Duration>,
     delays: Vec<Duration>,
-    commits: Vec<Duration>,
+    commits: Vec<Commit>,
 }
 
 /// How often a request that depends on another one checks whether that was answered.
@@ -96,20 +106,23 @@ pub(crate) async fn run(
 ) -> anyhow::Result<Measured> {
     let mut opened = Vec::new();
     for index in 0..connections.min(requests.len()) {
-        opened.push(Connection::open(&addresses[index % addresses.len()]).await?);
+        let address = index % addresses.len();
+        opened.push((address, Connection::open(&addresses[address]).await?));
     }
     let answered = requests.iter().map(|_| AtomicBool::new(false)).collect();
     let (next, start) = (AtomicUsize::new(0), now());
     let shared = Arc::new(Shared { requests, answered, next, schedule, start });
-    let mut tasks: JoinSet<_> =
-        opened.into_iter().map(|connection| work(connection, Arc::clone(&shared))).collect();
+    let mut tasks: JoinSet<_> = opened
+        .into_iter()
+        .map(|(address, connection)| work(address, connection, Arc::clone(&shared)))
+        .collect();
     let mut all = ConnectionResult::default();
     // The first failure ends the run: other connections may wait for an answer that will not come.
     while let Some(seen) = tasks.join_next().await {
         all.add(seen??);
     }
     let took = start.elapsed();
-    all.commits.sort_unstable();
+    all.commits.sort_unstable_by_key(|commit| commit.at);
     let ConnectionResult { committed, refused, wrong, resent, first_wrong, commits, .. } = all;
     let (latencies, delays) = (Latencies::of(all.latencies), Latencies::of(all.delays));
     Ok(Measured {
@@ -125,7 +138,11 @@ pub(crate) async fn run(
     })
 }
 
-async fn work(mut connection: Connection, shared: Arc<Shared>) -> anyhow::Result<ConnectionResult> {
+async fn work(
+    address: usize,
+    mut connection: Connection,
+    shared: Arc<Shared>,
+) -> anyhow::Result<ConnectionResult> {
     let mut seen = ConnectionResult::default();
     let is_over = |grace| match shared.schedule {
         Schedule::ClosedFor(length) => shared.start.elapsed() >= length + grace,
@@ -162,7 +179,8 @@ async fn work(mut connection: Connection, shared: Arc<Shared>) -> anyhow::Result
         seen.delays.push(sent.saturating_duration_since(due));
         let verdict = verdict::read(&answer, &request.expected);
         if verdict.committed > 0 {
-            seen.commits.push(shared.start.elapsed());
+            let (at, transactions) = (shared.start.elapsed(), verdict.committed);
+            seen.commits.push(Commit { at, transactions, address });
         }
         seen.committed += verdict.committed;
         seen.refused += verdict.refused;

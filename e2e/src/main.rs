@@ -5,7 +5,7 @@
 //! from the first block to the last.
 //!
 //! Read next: `suite` (all measurements of one federation), `window` (one measurement), `workload`
-//! (what is sent), `probe` (whether a measurement was disturbed), `links` (delayed, thin and cut links).
+//! (what is sent), `probe` (whether a measurement was disturbed), `links` (bad links and members).
 
 use std::{path::Path, process::ExitCode, time::Duration};
 
@@ -31,7 +31,6 @@ mod peers;
 mod plot;
 mod probe;
 mod progress;
-mod relay;
 mod report;
 mod suite;
 mod usage;

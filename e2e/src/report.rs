@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::{
     check::Checked,
     growth::{Curve, Point},
-    links::LinksRun,
+    links::{LinksRun, RowResult},
     machine::Machine,
     pairing::Compared,
     peers::Peer,
@@ -34,7 +34,7 @@ pub(crate) struct Report {
     pub(crate) curves: Vec<Curve>,
     /// Measurements of other systems.
     pub(crate) peers: Vec<Peer>,
-    /// Measurements with delayed, thin or cut links.
+    /// Measurements with bad links or members.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) links: Option<LinksRun>,
     /// Measurements that there was no time for.
@@ -223,34 +223,18 @@ fn table_of_run(out: &mut String, run: &Run) {
 }
 
 fn table_of_links(out: &mut String, run: &LinksRun) {
-    let _ = writeln!(out, "\n{}, {} validators, linked by a relay", run.program, run.validators);
-    for case in &run.cases {
+    let LinksRun { program, validators, order, cases } = run;
+    let _ = writeln!(out, "\n{program}, {validators} validators, order {order}, linked by a relay");
+    for case in cases {
         let _ = writeln!(out, "\n{}", case.name);
-        let leader = |leader: Option<u16>| leader.map_or("none".to_owned(), |it| it.to_string());
-        for row in &case.rows {
-            let (with, without) = (&row.with, &row.without);
-            let _ = writeln!(
-                out,
-                "  {} {} a request, leader {}: throughput {} ({:.0} ÷ {:.0} /s), longest pause {} ({:.0} ÷ {:.0} ms), {} failed{}",
-                row.workload,
-                row.per_request,
-                leader(row.leader),
-                optional(row.rate_ratio),
-                with.rate,
-                without.rate,
-                optional(row.pause_ratio),
-                with.longest_pause_ms,
-                without.longest_pause_ms,
-                with.failed,
-                mark(&[&with.disturbed[..], &without.disturbed[..]].concat()),
-            );
-        }
-        for client in &case.lone_clients {
+        case.rows.iter().for_each(|row| table_of_link_row(out, row));
+        let Some(lone) = &case.lone else { continue };
+        for client in &lone.clients {
             let _ = writeln!(
                 out,
                 "  lone client at {}, leader {}: p50 ÷ three steps {} ({:.1} ÷ {:.1} ms), {} committed, {} failed",
                 client.site,
-                leader(case.leader),
+                number(lone.leader),
                 optional(client.ratio),
                 client.p50_ms,
                 client.three_steps_ms,
@@ -258,14 +242,44 @@ fn table_of_links(out: &mut String, run: &LinksRun) {
                 client.failed,
             );
         }
-        let trips = case.round_trips.iter().map(|trip| {
+        let trips = lone.round_trips.iter().map(|trip| {
             format!("{}-{} {:.1} ({:.1})", trip.from, trip.to, trip.measured_ms, trip.asked_ms)
         });
         let trips = trips.collect::<Vec<_>>().join(", ");
         let _ = writeln!(out, "  round trips in ms, measured (asked): {trips}");
     }
     let _ = writeln!(out, "\nratios are with ÷ without the case; * marks a disturbed window");
-    table_of_checked(out, &run.checked);
+}
+
+fn table_of_link_row(out: &mut String, row: &RowResult) {
+    let RowResult { workload, per_request, connections, with, without, .. } = row;
+    let _ = writeln!(
+        out,
+        "  {workload} {per_request} a request, {connections} connections: throughput {}, sustained {}, at the slowest validator {}; leader {}, then {}",
+        optional(row.rate_ratio),
+        optional(row.sustained_ratio),
+        optional(row.slowest_ratio),
+        number(with.leader_before),
+        number(with.leader_after),
+    );
+    for (name, window) in [("without", without), ("with", with)] {
+        let _ = writeln!(
+            out,
+            "    {name:<7} {:>6.0} /s, sustained {:>6.0} /s, longest pause {:>5.0} ms, p50 {:>5.0} ms, cores idle {:>2.0} %, {} failed{}",
+            window.rates.whole,
+            window.rates.sustained,
+            window.rates.longest_pause_ms,
+            window.p50_ms,
+            window.idle * 100.0,
+            window.failed,
+            mark(&window.disturbed),
+        );
+    }
+}
+
+/// A validator's number, if there is one.
+fn number(validator: Option<u16>) -> String {
+    validator.map_or("none".to_owned(), |it| it.to_string())
 }
 
 /// A ratio, or a dash if there is none.

@@ -21,7 +21,7 @@ const LAYERS: &[&[&str]] = &[
     &["explorer"],
     &["server"],
     &["cli"],
-    &["fuzz"],
+    &["faults", "fuzz"],
 ];
 
 /// The size of a crate without its tests, in lines.

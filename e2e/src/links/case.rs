@@ -1,24 +1,13 @@
-//! The cases of `--links`, and the network that each stands for.
+//! The cases of `--links`, and the faults that each stands for.
 
-use std::{fmt, str::FromStr, time::Duration};
+use std::{fmt, ops::RangeInclusive, str::FromStr, time::Duration};
 
-use crate::relay::{Line, Network};
+use cairn_faults::{
+    liar::Lie,
+    network::{Cut, Network, SITES},
+};
 
-/// The sites of validators 0 to 3.
-const SITES: [&str; 4] = ["Oregon", "Iowa", "Belgium", "Taiwan"];
-
-/// Two sites, their round trip in ms, and their bandwidth in Mbit/s. From Gupta, Hellings, Rahnama and
-/// Sadoghi, "Building High Throughput Permissioned Blockchain Fabrics" (2020).
-const BETWEEN_SITES: [(u16, u16, f64, f64); 6] = [
-    (0, 1, 38.0, 669.0),
-    (0, 2, 136.0, 194.0),
-    (0, 3, 118.0, 188.0),
-    (1, 2, 98.0, 243.0),
-    (1, 3, 153.0, 144.0),
-    (2, 3, 252.0, 79.0),
-];
-
-/// A condition of the links between the validators.
+/// A condition of the links or of one member.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Case {
     /// Four validators at the four [`SITES`].
@@ -28,8 +17,15 @@ pub(crate) enum Case {
     /// All links of one validator share a bandwidth, in Mbit/s.
     Slow(Member, f64),
     /// The link between two validators is cut.
-    Cut(Member, Member),
+    Cut(Cut, Member, Member),
+    /// One validator is killed.
+    Dead(Member),
+    /// The leader delays forwarded batches, or drops them if there is no delay.
+    Liar { delay_ms: Option<f64>, only_follower: bool },
 }
+
+/// The others must be a quorum without the liar, and the order of their names that of their numbers.
+const VALIDATORS_WITH_LIAR: RangeInclusive<u16> = 4..=10;
 
 /// A validator, by its number or by its role in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,66 +41,74 @@ pub(crate) enum Member {
 pub(super) struct Layout {
     pub(super) network: Network,
     /// The validator that the case harms. It gets no load.
-    pub(super) impaired: Option<u16>,
+    pub(super) impaired: Option<(u16, Harm)>,
+}
+
+/// What happens to the impaired validator.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Harm {
+    Slowed,
+    Killed,
+    ReplacedByLiar(Lie),
 }
 
 impl Case {
-    /// Checks that a federation of this size can have the case.
-    pub(crate) fn check(self, validators: u16) -> Result<(), String> {
+    /// Checks that a federation of this size and order can have the case.
+    pub(crate) fn check(self, validators: u16, order: &str) -> Result<(), String> {
         let is_number = |member| matches!(member, Member::Number(_));
         let is_unknown = |member| matches!(member, Member::Number(it) if it >= validators);
         let wrong = match self {
             Self::Sites if usize::from(validators) != SITES.len() => "it needs four validators",
-            Self::Slow(member, _) | Self::Cut(member, _) | Self::Cut(_, member)
+            Self::Slow(member, _)
+            | Self::Dead(member)
+            | Self::Cut(_, member, _)
+            | Self::Cut(_, _, member)
                 if is_unknown(member) =>
             {
                 &format!("the validators are 0 to {}", validators - 1)
             }
-            Self::Cut(one, other) if one == other => "it needs two different validators",
+            Self::Cut(_, one, other) if one == other => "it needs two different validators",
             // A number and a role may turn out to be the same validator.
-            Self::Cut(one, other) if is_number(one) != is_number(other) => {
+            Self::Cut(_, one, other) if is_number(one) != is_number(other) => {
                 "it needs two numbers, or leader and follower"
+            }
+            Self::Liar { .. } if order != "raft" => "it needs --order raft",
+            Self::Liar { .. } if !VALIDATORS_WITH_LIAR.contains(&validators) => {
+                let (least, most) = VALIDATORS_WITH_LIAR.into_inner();
+                &format!("it needs {least} to {most} validators")
             }
             _ => return Ok(()),
         };
         Err(format!("{self}: {wrong}"))
     }
 
-    /// The layout of the case; `None` if it names a role and the log has no leader.
-    pub(super) fn layout(self, validators: u16, leader: Option<u16>) -> Option<Layout> {
+    /// The layout of the case while this validator leads.
+    pub(super) fn layout(self, validators: u16, leader: u16) -> Layout {
         let number = |member| match member {
-            Member::Number(number) => Some(number),
+            Member::Number(number) => number,
             Member::Leader => leader,
-            Member::Follower => Some((leader? + 1) % validators),
+            Member::Follower => (leader + 1) % validators,
         };
-        let mut layout = Layout::default();
-        let mut link = |one, other, line| {
-            layout.network.lines.extend([((one, other), line), ((other, one), line)]);
-        };
-        let line = |round_trip_ms: f64, mbit| Line {
-            delay: Duration::from_secs_f64(round_trip_ms / 2e3),
-            mbit,
-            is_cut: false,
-        };
-        match self {
-            Self::Sites => {
-                for (one, other, ms, mbit) in BETWEEN_SITES {
-                    link(one, other, line(ms, Some(mbit)));
-                }
-            }
-            Self::RoundTrip(ms) => {
-                pairs(validators).for_each(|(one, other)| link(one, other, line(ms, None)));
-            }
+        let (network, impaired) = match self {
+            Self::Sites => (Network::sites(), None),
+            Self::RoundTrip(ms) => (Network::round_trip(validators, ms), None),
             Self::Slow(member, mbit) => {
-                layout.network.member_mbit.insert(number(member)?, mbit);
-                layout.impaired = number(member);
+                (Network::slow(number(member), mbit), Some((number(member), Harm::Slowed)))
             }
-            Self::Cut(one, other) => {
-                link(number(one)?, number(other)?, Line { is_cut: true, ..Line::default() });
-                layout.impaired = number(other);
+            Self::Cut(cut, one, other) => (Network::cut([(number(one), number(other))], cut), None),
+            Self::Dead(member) => (Network::default(), Some((number(member), Harm::Killed))),
+            Self::Liar { delay_ms, only_follower } => {
+                let delay = delay_ms.map(|ms| Duration::from_secs_f64(ms / 1e3));
+                let lie = Lie { delay, victim: only_follower.then(|| number(Member::Follower)) };
+                (Network::default(), Some((leader, Harm::ReplacedByLiar(lie))))
             }
-        }
-        Some(layout)
+        };
+        Layout { network, impaired }
+    }
+
+    /// Whether the case delays links.
+    pub(super) fn has_delays(self) -> bool {
+        matches!(self, Self::Sites | Self::RoundTrip(_))
     }
 
     /// The name of a validator's site.
@@ -114,11 +118,6 @@ impl Case {
             _ => format!("validator-{validator}"),
         }
     }
-}
-
-/// Every pair of validators, once.
-pub(super) fn pairs(validators: u16) -> impl Iterator<Item = (u16, u16)> {
-    (0..validators).flat_map(move |one| (one + 1..validators).map(move |other| (one, other)))
 }
 
 /// The time from a validator's proposal until it has a quorum of precommits, if only the delays take
@@ -143,15 +142,25 @@ impl FromStr for Case {
             let number = text.parse().ok().filter(|number| (0.1..=most).contains(number));
             number.ok_or_else(|| format!("{text:?} is no number between 0.1 and {most} {unit}"))
         };
+        let only_follower = text.ends_with(":follower");
         Ok(match text.split(':').collect::<Vec<_>>()[..] {
             ["sites"] => Self::Sites,
             ["rtt", ms] => Self::RoundTrip(number(ms, 2000.0, "ms")?),
             ["slow"] => Self::Slow(Member::Leader, 2.0),
             ["slow", member, mbit] => Self::Slow(member.parse()?, number(mbit, 1e4, "Mbit/s")?),
-            ["cut"] => Self::Cut(Member::Leader, Member::Follower),
-            ["cut", one, other] => Self::Cut(one.parse()?, other.parse()?),
+            ["cut"] => Self::Cut(Cut::Silent, Member::Leader, Member::Follower),
+            ["cut", one, other] => Self::Cut(Cut::Silent, one.parse()?, other.parse()?),
+            ["closed"] => Self::Cut(Cut::Closed, Member::Leader, Member::Follower),
+            ["closed", one, other] => Self::Cut(Cut::Closed, one.parse()?, other.parse()?),
+            ["dead"] => Self::Dead(Member::Leader),
+            ["dead", member] => Self::Dead(member.parse()?),
+            ["drop"] | ["drop", "follower"] => Self::Liar { delay_ms: None, only_follower },
+            ["delay", ms] | ["delay", ms, "follower"] => {
+                Self::Liar { delay_ms: Some(number(ms, 1e4, "ms")?), only_follower }
+            }
             _ => {
-                let known = "sites, rtt:MS, slow, slow:MEMBER:MBIT, cut, cut:MEMBER:MEMBER";
+                let known = "sites, rtt:MS, slow[:MEMBER:MBIT], cut[:MEMBER:MEMBER], \
+                    closed[:MEMBER:MEMBER], dead[:MEMBER], drop[:follower], delay:MS[:follower]";
                 return Err(format!("it is none of {known}"));
             }
         })
@@ -164,7 +173,16 @@ impl fmt::Display for Case {
             Self::Sites => write!(f, "sites"),
             Self::RoundTrip(ms) => write!(f, "rtt:{ms}"),
             Self::Slow(member, mbit) => write!(f, "slow:{member}:{mbit}"),
-            Self::Cut(one, other) => write!(f, "cut:{one}:{other}"),
+            Self::Cut(Cut::Silent, one, other) => write!(f, "cut:{one}:{other}"),
+            Self::Cut(Cut::Closed, one, other) => write!(f, "closed:{one}:{other}"),
+            Self::Dead(member) => write!(f, "dead:{member}"),
+            Self::Liar { delay_ms, only_follower } => {
+                let victim = if *only_follower { ":follower" } else { "" };
+                match delay_ms {
+                    Some(ms) => write!(f, "delay:{ms}{victim}"),
+                    None => write!(f, "drop{victim}"),
+                }
+            }
         }
     }
 }
@@ -197,7 +215,7 @@ impl fmt::Display for Member {
 mod tests {
     use super::*;
 
-    fn layout(case: &str, leader: Option<u16>) -> Option<Layout> {
+    fn layout(case: &str, leader: u16) -> Layout {
         case.parse::<Case>().unwrap().layout(4, leader)
     }
 
@@ -210,7 +228,7 @@ mod tests {
             ("slow",   [0; 4]),
         ];
         for (case, expected) in table {
-            let network = layout(case, Some(0)).unwrap().network;
+            let network = layout(case, 0).network;
             let micros = [0, 1, 2, 3].map(|site| three_steps(&network, 4, site).as_micros());
             assert_eq!(micros, expected, "{case}");
         }
@@ -218,12 +236,22 @@ mod tests {
 
     #[test]
     fn roles_name_the_leader_and_the_validator_after_it() {
-        let slow = layout("slow", Some(3)).unwrap();
-        assert_eq!((slow.network.member_mbit, slow.impaired), ([(3, 2.0)].into(), Some(3)));
-        let cut = layout("cut", Some(3)).unwrap();
-        assert!(cut.network.line(0, 3).is_cut && cut.network.line(3, 0).is_cut);
-        assert_eq!((cut.network.lines.len(), cut.impaired), (2, Some(0)));
-        assert_eq!(layout("cut:3:0", None), Some(cut));
-        assert_eq!(layout("cut", None), None);
+        let liar = |delay, victim| Some((3, Harm::ReplacedByLiar(Lie { delay, victim })));
+        let (whole, second) = (Network::default, Some(Duration::from_secs(1)));
+        #[rustfmt::skip]
+        let table = [
+            ("slow:leader:2",          Network::slow(3, 2.0),               Some((3, Harm::Slowed))),
+            ("cut:leader:follower",    Network::cut([(0, 3)], Cut::Silent), None),
+            ("closed:1:2",             Network::cut([(1, 2)], Cut::Closed), None),
+            ("dead:follower",          whole(),                             Some((0, Harm::Killed))),
+            ("drop",                   whole(),                             liar(None, None)),
+            ("drop:follower",          whole(),                             liar(None, Some(0))),
+            ("delay:1000",             whole(),                             liar(second, None)),
+            ("delay:1000:follower",    whole(),                             liar(second, Some(0))),
+        ];
+        for (case, network, impaired) in table {
+            assert_eq!(layout(case, 3), Layout { network, impaired }, "{case}");
+            assert_eq!(case.parse::<Case>().unwrap().to_string(), case);
+        }
     }
 }

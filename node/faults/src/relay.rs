@@ -3,8 +3,6 @@
 //! Bytes wait in a queue until they are due, so a delay does not limit throughput and the order is
 //! kept. The relay stops reading from a sender when the line is busy, when the receiver does not read,
 //! or when the queue is full. The [`Network`] can be replaced while connections are open.
-//!
-//! This module uses nothing else of the benchmark.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -26,49 +24,14 @@ use tokio::{
     time::Instant,
 };
 
+use crate::network::{Cut, Network};
+
 #[cfg(test)]
 mod tests;
 
-/// One direction between two members. The default is as fast as loopback.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Line {
-    /// The one-way delay.
-    pub(crate) delay: Duration,
-    /// The bandwidth in Mbit/s, above zero; `None` is unlimited.
-    pub(crate) mbit: Option<f64>,
-    /// A cut line delivers nothing and closes nothing. Its bytes arrive after it is restored.
-    pub(crate) is_cut: bool,
-}
-
-/// The lines between all members. The default slows nothing down.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Network {
-    /// Lines by sender and receiver.
-    pub(crate) lines: BTreeMap<(u16, u16), Line>,
-    /// The bandwidth in Mbit/s that all lines of a member share, in each direction.
-    pub(crate) member_mbit: BTreeMap<u16, f64>,
-}
-
-impl Network {
-    /// The line from one member to another.
-    pub(crate) fn line(&self, from: u16, to: u16) -> Line {
-        self.lines.get(&(from, to)).copied().unwrap_or_default()
-    }
-
-    /// The bandwidths in Mbit/s that limit this direction.
-    fn limits(&self, from: u16, to: u16) -> impl Iterator<Item = (Bottleneck, f64)> {
-        let limits = [
-            (Bottleneck::Upload(from), self.member_mbit.get(&from).copied()),
-            (Bottleneck::Line(from, to), self.line(from, to).mbit),
-            (Bottleneck::Download(to), self.member_mbit.get(&to).copied()),
-        ];
-        limits.into_iter().filter_map(|(bottleneck, mbit)| Some((bottleneck, mbit?)))
-    }
-}
-
 /// Relays connections until it is dropped.
 #[derive(Default)]
-pub(crate) struct Relay {
+pub struct Relay {
     network: watch::Sender<Network>,
     busy_until: Arc<Mutex<BTreeMap<Bottleneck, Instant>>>,
     listeners: JoinSet<io::Result<()>>,
@@ -76,25 +39,39 @@ pub(crate) struct Relay {
 
 impl Relay {
     /// Replaces the network. Bytes that are under way keep their due time.
-    pub(crate) fn set(&self, network: Network) {
+    pub fn set(&self, network: Network) {
         self.network.send_replace(network);
     }
 
     /// Returns the address at which member `from` reaches `target`, a port of member `to`.
-    pub(crate) fn route(
-        &mut self,
-        from: u16,
-        to: u16,
-        target: SocketAddr,
-    ) -> io::Result<SocketAddr> {
+    pub fn route(&mut self, from: u16, to: u16, target: SocketAddr) -> io::Result<SocketAddr> {
         let (address, accepting) = self.listen(from, to, target)?;
         self.listeners.spawn(accepting);
         Ok(address)
     }
 
+    /// Rewrites the configuration of member `from`, so that it reaches the other members through the
+    /// relay. `meshes` has the mesh addresses of all members.
+    pub fn reroute(
+        &mut self,
+        config: &str,
+        from: u16,
+        meshes: &[SocketAddr],
+    ) -> io::Result<String> {
+        let mut config = config.to_owned();
+        for (to, mesh) in (0..).zip(meshes).filter(|(to, _)| *to != from) {
+            let direct = format!("\"{mesh}\"");
+            if !config.contains(&direct) {
+                return Err(io::Error::other(format!("member {from} has no peer at {mesh}")));
+            }
+            config = config.replace(&direct, &format!("\"{}\"", self.route(from, to, *mesh)?));
+        }
+        Ok(config)
+    }
+
     /// The shortest of some round trips of one byte over a route between two members. The line must
     /// not be cut.
-    pub(crate) async fn round_trip(&self, from: u16, to: u16) -> io::Result<Duration> {
+    pub async fn round_trip(&self, from: u16, to: u16) -> io::Result<Duration> {
         let echo = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let (address, accepting) = self.listen(from, to, echo.local_addr()?)?;
         let pinging = async {
@@ -164,6 +141,16 @@ enum Bottleneck {
     Download(u16),
 }
 
+/// The bandwidths in Mbit/s that limit one direction.
+fn limits(network: &Network, from: u16, to: u16) -> impl Iterator<Item = (Bottleneck, f64)> {
+    let limits = [
+        (Bottleneck::Upload(from), network.member_mbit.get(&from).copied()),
+        (Bottleneck::Line(from, to), network.line(from, to).mbit),
+        (Bottleneck::Download(to), network.member_mbit.get(&to).copied()),
+    ];
+    limits.into_iter().filter_map(|(bottleneck, mbit)| Some((bottleneck, mbit?)))
+}
+
 /// One direction of a connection.
 #[derive(Clone)]
 struct Direction {
@@ -186,7 +173,7 @@ impl Direction {
         let mut buffer = vec![0; CHUNK_BYTES_MAX];
         let (mut queued_bytes, mut has_ended, mut read_at) = (0, false, Instant::now());
         loop {
-            self.connected().await?;
+            self.until(None).await?;
             let now = Instant::now();
             let due = queue.front().map(|(due, _)| *due);
             if due.is_some_and(|due| due <= now)
@@ -218,16 +205,16 @@ impl Direction {
         }
     }
 
-    /// Waits while the line is cut. Fails if the relay is dropped meanwhile.
-    async fn connected(&mut self) -> io::Result<()> {
+    /// Waits until the line has this state. Fails if the relay is dropped meanwhile.
+    async fn until(&mut self, cut: Option<Cut>) -> io::Result<()> {
         let (from, to) = (self.from, self.to);
-        let restored = self.network.wait_for(|network| !network.line(from, to).is_cut).await;
-        restored.map(drop).map_err(io::Error::other)
+        let reached = self.network.wait_for(|network| network.line(from, to).cut == cut).await;
+        reached.map(drop).map_err(io::Error::other)
     }
 
     fn chunk_bytes(&self) -> usize {
         let network = self.network.borrow();
-        let limits = network.limits(self.from, self.to);
+        let limits = limits(&network, self.from, self.to);
         let mbit = limits.map(|(_, mbit)| mbit).fold(f64::INFINITY, f64::min);
         ((mbit * BYTES_PER_MBIT * CHUNK_SECONDS) as usize).clamp(CHUNK_BYTES_MIN, CHUNK_BYTES_MAX)
     }
@@ -237,7 +224,7 @@ impl Direction {
         let (network, now) = (self.network.borrow(), Instant::now());
         let mut busy_until = self.busy_until.lock().unwrap_or_else(PoisonError::into_inner);
         let mut sent = now;
-        for (bottleneck, mbit) in network.limits(self.from, self.to) {
+        for (bottleneck, mbit) in limits(&network, self.from, self.to) {
             let until = busy_until.entry(bottleneck).or_insert(now);
             let takes = Duration::from_secs_f64(bytes as f64 / (mbit * BYTES_PER_MBIT));
             *until = now.max(*until) + takes;
@@ -263,7 +250,15 @@ async fn accept(
         let (stream, _) = listener.accept().await?;
         // A failed connection is closed, which is how its ends learn of the failure.
         while connections.try_join_next().is_some() {}
-        connections.spawn(connect(stream, target, directions.clone()));
+        let (mut there, relayed) =
+            (directions[0].clone(), connect(stream, target, directions.clone()));
+        connections.spawn(async move {
+            tokio::select! {
+                biased;
+                closed = there.until(Some(Cut::Closed)) => closed,
+                ended = relayed => ended,
+            }
+        });
     }
 }
 
@@ -272,7 +267,7 @@ async fn connect(
     target: SocketAddr,
     [mut there, back]: [Direction; 2],
 ) -> io::Result<()> {
-    there.connected().await?;
+    there.until(None).await?;
     let mut far = socket()?.connect(target).await?;
     near.set_nodelay(true)?;
     far.set_nodelay(true)?;
