@@ -22,6 +22,7 @@ use cairn_mesh::{Channel, Contact, Mesh, MeshConfig, Peer, Service};
 use cairn_metrics::Counter;
 use cairn_order::{
     Lead, Order,
+    forward::MeshTransport,
     raft::{Raft, RaftConfig},
 };
 use tokio::{
@@ -95,7 +96,10 @@ impl Liar {
             member: true,
             expected: false,
             blocks: (!genesis.rules().has_direct_path()).then_some(Position(0)),
-            transport: Arc::clone(&mesh) as _,
+            transport: Arc::new(MeshTransport {
+                mesh: Arc::clone(&mesh),
+                set: Arc::clone(genesis.set()),
+            }),
             recoveries: Counter::new("recoveries", "unused")?,
         };
         let (raft, honest) = Raft::open(config).await?;
