@@ -65,6 +65,8 @@ mod members;
 mod mock;
 #[path = "processes/old_machines.rs"]
 mod old_machines;
+#[path = "processes/orders.rs"]
+mod orders;
 #[path = "processes/payments.rs"]
 mod payments;
 #[path = "sim/random.rs"]

@@ -1,7 +1,10 @@
 //! Validators whose copy of the ordered log lost entries while they were stopped, under load. Each
-//! has to recover without help, so that another validator may fail afterwards.
+//! has to recover without help, so that another validator may fail afterwards. Blocks
+//! need the log only before protocol 3.
 
 use std::{fs, path::Path};
+
+use cairn_ledger::ids::TransactionId;
 
 use super::{
     client::{Client, Load, asset_and_transfer},
@@ -201,4 +204,34 @@ fn three_go_on_without_an_entry_that_only_an_absent_validator_has() {
     acknowledged.push(federation.nodes[leader].commits());
     federation.agrees_on(&acknowledged);
     client.join().unwrap();
+}
+
+#[test]
+fn a_lost_log_costs_protocol_3_nothing() {
+    let mut federation = Federation::found_changing("independent-log", 4, 4);
+    federation.start_all();
+    let mut acknowledged = vec![commits_through_the_log(&federation.nodes[0])];
+    federation.nodes.iter_mut().for_each(Node::kill);
+    // The first validator keeps its log, and the second the record of it.
+    for (at, node) in federation.nodes.iter().enumerate().skip(1) {
+        fs::remove_dir_all(node.data().join("raft")).unwrap();
+        if at > 1 {
+            fs::remove_file(node.data().join("raft.newest")).unwrap();
+        }
+    }
+    federation.nodes[0].start_and_serve();
+    federation.start_all();
+    acknowledged.extend(federation.nodes.iter().map(commits_through_the_log));
+    let counted: Vec<_> = federation.nodes[2..].iter().map(recoveries).collect();
+    assert_eq!(counted, [Some(0); 2], "a log without a record is new, not damaged");
+    federation.agrees_on(&acknowledged);
+    federation.nothing_alarming();
+}
+
+/// Commits until a validator's copy of the log has grown.
+fn commits_through_the_log(node: &Node) -> TransactionId {
+    let before = until("its log is complete", || end_of_log(node));
+    until("its log grows", || {
+        node.tries_to_commit().filter(|_| end_of_log(node) > Some(before + 1))
+    })
 }

@@ -1,0 +1,56 @@
+//! The start of a validator with another order than Raft.
+
+use std::{collections::BTreeSet, fs};
+
+use super::federation::{Backend, Federation, Node, free_ports};
+
+fn set_order(node: &Node, from: &str, to: &str) {
+    let [from, to] = [from, to].map(|order| format!("order = \"{order}\""));
+    let config = fs::read_to_string(node.config()).unwrap();
+    fs::write(node.config(), config.replace(&from, &to)).unwrap();
+}
+
+/// The names in its data directory.
+fn files(node: &Node) -> BTreeSet<String> {
+    let entries = fs::read_dir(node.data()).unwrap();
+    entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
+}
+
+#[test]
+fn direct_is_refused_before_protocol_3_and_changes_no_file() {
+    let mut federation = Federation::found_of(2, "direct-refused", 1, 1, &super::backend());
+    let node = &mut federation.nodes[0];
+    // Before the first start, and after it.
+    for _ in 0..2 {
+        let before = files(node);
+        set_order(node, "raft", "direct");
+        let ended = node.fails();
+        assert_eq!(ended.code, Some(10), "{}", ended.said);
+        assert!(ended.said.contains("needs protocol 3"), "{}", ended.said);
+        assert_eq!(files(node), before);
+        set_order(node, "direct", "raft");
+        node.start_and_serve();
+        node.commits();
+        assert!(node.stop().success());
+    }
+}
+
+#[test]
+fn another_order_removes_the_raft_log_and_needs_no_tikv() {
+    let [nobody] = free_ports();
+    let section = format!("\n[tikv]\npd = [\"127.0.0.1:{nobody}\"]\n");
+    let mut federation =
+        Federation::found_of(3, "orders", 1, 1, &Backend { section, ..super::backend() });
+    let (mut acknowledged, mut from) = (Vec::new(), "raft");
+    for order in ["raft", "direct", "raft", "tikv"] {
+        let node = &mut federation.nodes[0];
+        set_order(node, std::mem::replace(&mut from, order), order);
+        node.start_and_serve();
+        acknowledged.push(node.commits());
+        node.votes_again();
+        let has_raft = files(node).iter().any(|name| name.starts_with("raft"));
+        assert_eq!(has_raft, order == "raft", "{order}");
+        federation.agrees_on(&acknowledged);
+        assert!(federation.nodes[0].stop().success());
+    }
+}
