@@ -20,6 +20,8 @@ mod crashes;
 mod federation;
 #[path = "tikv/full_disk.rs"]
 mod full_disk;
+#[path = "tikv/independence.rs"]
+mod independence;
 #[path = "tikv/limits.rs"]
 mod limits;
 #[path = "processes/members.rs"]
