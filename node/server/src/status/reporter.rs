@@ -381,11 +381,11 @@ impl StatusReporter {
         Some(self.recovery.notice(height).map_or(why.clone(), |notice| format!("{why}; {notice}")))
     }
 
-    /// Whether the next block needs an entry that the log lacks, and this validator may append one.
+    /// Whether the chain has no work from the log that it needs, and this validator may append. The end
+    /// of the log does not say so, because Raft's own entries count in it.
     fn waits_for_log(&self, chain: &ChainStatus) -> bool {
         self.needs_log()
             && chain.round.is_none()
-            && *self.order.end().borrow() <= chain.tip.order
             && self.mempool.admission_mode() != AdmissionMode::Held
     }
 
