@@ -128,7 +128,7 @@ cairn_metrics::metrics! {
     order_deposed: Gauges = gauges("cairn_order_deposed", "boolean", &[VALIDATOR]);
     /// Term of Raft, or of the writer of the log in TiKV.
     order_term: Gauge = gauge("cairn_order_term", "terms");
-    /// Batches that the log has ordered and that are in no stored block.
+    /// Batches that the log has ordered and that are in no stored block; before protocol 3, its entries after the last one.
     order_backlog: Gauge = gauge("cairn_order_backlog", "entries");
     /// Batches in stored blocks, by whether the log had ordered them here by then.
     batches: Counters = counters(

@@ -82,9 +82,11 @@ fn log() -> Vec<Panel> {
         Panel::lines("Ordered batches not yet in blocks", Unit::Count, "Batches that the log has ordered and that are in no stored block. The number grows when more transactions are ordered than decided: then *Decision* or the CPU of a validator is the bottleneck.")
             .query(VALIDATOR, by_validator("cairn_order_backlog")),
         Panel::lines("Append latency of the log", Unit::Seconds, "Time until an entry of the log is on the disks of a majority. Slow appends are caused by slow disks (*fsync*, raft) or a slow network between validators.")
+            .sized(12, 7)
             .query("median", quantile("0.5", "cairn_append_seconds"))
             .query("p99", quantile("0.99", "cairn_append_seconds")),
         Panel::stack("Appends, by outcome", Unit::PerSecond, "Appends to the log. *unavailable* and *unknown*: there was no leader, or it did not answer. Such batches go into blocks directly; protocols 1 and 2 append them again. If it lasts, see *Leader of the log*.")
+            .sized(12, 7)
             .query("{{outcome}}", rate_by("outcome", "cairn_appends_total")),
     ]
 }
