@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 4935ea5849a673b36c122180d9c00ade
+    cairndb.io/schema-hash: ec69b7413a14b4d78b5a985c0f0a1001
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1181,20 +1181,19 @@ spec:
               order:
                 default:
                   type: Raft
-                description: What orders the transactions. Cannot be changed.
+                description: What orders the transactions. A change reaches one validator at a time.
                 properties:
                   type:
                     default: Raft
                     description: >-
-                      Raft (replicated among the validators) or TiKV. Raft by default. Cannot be
-                      changed.
+                      Raft (a log that the validators replicate), TiKV (a log in TiKV) or Direct (no
+                      log). Raft by default. Direct, and a change of the type, need a chain of protocol
+                      3.
                     enum:
                     - Raft
                     - TiKV
+                    - Direct
                     type: string
-                    x-kubernetes-validations:
-                    - message: "order.type is immutable: the log of a chain cannot be moved"
-                      rule: self == oldSelf
                 type: object
               paused:
                 default: false
@@ -1873,9 +1872,6 @@ spec:
             - fieldPath: .validators
               message: "a backup has no keys: give each validator its earlier member key in memberKeySecret"
               rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
-            - fieldPath: .bootstrap
-              message: "a backup is restored to volumes, not to TiKV: leave out order, store and tikv"
-              rule: "!has(self.bootstrap.restore) || !has(self.tikv)"
             - fieldPath: .storage
               message: "storageClassName is immutable for validators that exist: their volumes cannot be moved; only new validators can have another class"
               rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? (has(v.storage.storageClassName) ? v.storage.storageClassName : '(default)') : (has(self.storage.data.storageClassName) ? self.storage.data.storageClassName : '(default)')) == (has(o.storage) ? (has(o.storage.storageClassName) ? o.storage.storageClassName : '(default)') : (has(oldSelf.storage.data.storageClassName) ? oldSelf.storage.data.storageClassName : '(default)'))))"
@@ -1961,7 +1957,7 @@ spec:
                 description: The image of validators that have none of their own.
                 type: string
               leader:
-                description: The validator that leads the ordered log.
+                description: The validator that leads the ordered log. Absent with the order Direct.
                 type: string
               members:
                 description: The validators of the federation.
@@ -2066,6 +2062,9 @@ spec:
                 - to
                 - type
                 type: object
+              order:
+                description: "The order that all validators ran last: Raft, TiKV or Direct. During a change it is the earlier one."
+                type: string
               protocol:
                 description: The protocol of the next block.
                 maximum: 65535
@@ -2136,6 +2135,9 @@ spec:
             self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
         - message: "spec.chain.chainId is immutable: once there is a genesis, only the value of status.chainId is valid; create another object for another chain"
           rule: "has(oldSelf.spec.chain.chainId) ? has(self.spec.chain.chainId) && self.spec.chain.chainId == oldSelf.spec.chain.chainId : !has(self.spec.chain.chainId) || !has(self.status) || !has(self.status.chainId) || self.status.chainId == self.spec.chain.chainId"
+        - fieldPath: .spec.bootstrap
+          message: "a backup is restored to volumes, not to TiKV: leave out order, store and tikv"
+          rule: "!has(self.spec.bootstrap.restore) || !has(self.spec.tikv) || (has(self.status) && has(self.status.restored) && self.status.restored)"
     selectableFields:
     - jsonPath: .spec.order.type
     - jsonPath: .spec.store.type

@@ -6,8 +6,8 @@ metadata:
   name: large
 spec:
   validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}]
-  order: {type: TiKV} # cannot be changed later, like `store`
-  store: {type: TiKV}
+  order: {type: TiKV}
+  store: {type: TiKV} # cannot be changed later
   tikv:
     pdEndpoints: ["tikv-pd.tikv.svc:2379"] # the others are discovered
     keyPrefix: large # unique for each ledger in a TiKV cluster; cannot be changed

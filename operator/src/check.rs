@@ -12,7 +12,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::{Resource, ResourceExt};
 
 use crate::{
-    crd::{BlockchainCluster, BlockchainClusterSpec, OrderKind, RestoreSpec, StoreKind},
+    crd::{
+        BlockchainCluster, BlockchainClusterSpec, OrderKind, RestoreSpec, StoreKind, ValidatorSpec,
+    },
     names::{ANNOTATION_APPROVE, ClusterName},
     observe::Observed,
     power::Power,
@@ -22,12 +24,14 @@ mod genesis;
 pub mod image;
 mod kinds;
 mod membership;
+mod order;
 mod spec;
 mod volumes;
 
 pub use crate::observe::PodDefaults;
 pub use membership::{Joining, Membership};
 pub(crate) use membership::{can_change, protocol, public_endpoint, voting_power};
+pub use order::{Backend, OrderChange};
 
 /// A spec that passed the checks.
 #[derive(Clone, Debug)]
@@ -67,6 +71,8 @@ pub struct Checked {
     pub approved: bool,
     /// How the spec's validators and those that vote differ.
     pub membership: Membership,
+    /// How far the validators are on their way to `spec.order`.
+    pub order_change: OrderChange,
     /// Validators whose volume and pod are not changed, and why.
     pub barred: BTreeMap<String, Refusal>,
     /// Fields that cannot be carried out, and why.
@@ -74,6 +80,20 @@ pub struct Checked {
 }
 
 impl Checked {
+    /// The backend that a validator gets now.
+    #[must_use]
+    pub fn backend_of(&self, validator: &ValidatorSpec) -> Backend {
+        let interim = self.order_change.interim.get(&validator.name);
+        interim.cloned().unwrap_or_else(|| Backend::of(&self.spec))
+    }
+
+    /// The image of a validator, with tag or digest.
+    #[must_use]
+    pub fn image_of(&self, validator: &ValidatorSpec) -> String {
+        let own = validator.image.as_ref();
+        own.map_or_else(|| self.image.clone(), |own| image::resolve(own, &self.image))
+    }
+
     /// Whether the validators can change by elections, now or after the upgrade that the spec approves.
     /// Before there is a genesis, as the spec says.
     #[must_use]
@@ -134,6 +154,9 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         return Err(refusals);
     }
     let found = genesis::resolve(cluster, &name, observed)?;
+    if let Some(refusal) = order::refusal_to_found(&cluster.spec, found.founded) {
+        return Err(vec![refusal]);
+    }
     let power = found.genesis.as_ref().map(|genesis| voting_power(genesis, cluster, observed));
     let (mut spec, membership) = match found.genesis.as_ref().zip(power.as_ref()) {
         Some(ledger) => membership::reconcile(cluster, &name, ledger, observed),
@@ -151,7 +174,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     let is_restored = status.is_some_and(|status| status.restored);
     let generation = cluster.metadata.generation.unwrap_or(0);
     let approval = cluster.annotations().get(ANNOTATION_APPROVE);
-    Ok(Checked {
+    let mut checked = Checked {
         owner: cluster.controller_owner_ref(&()).unwrap_or_default(),
         uid,
         generation,
@@ -168,13 +191,18 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         pod_defaults: observed.pod_defaults.clone(),
         approved: approval.is_some_and(|approval| *approval == generation.to_string()),
         membership,
+        order_change: OrderChange::default(),
         barred,
         skipped,
         name,
-    })
+    };
+    let (change, held) = order::next_step(&checked, status.and_then(|it| it.order), observed);
+    checked.order_change = change;
+    checked.skipped.extend(held);
+    Ok(checked)
 }
 
-/// Two ledgers with one prefix would overwrite each other. The older cluster keeps the prefix.
+/// Two ledgers with one prefix would overwrite each other. The cluster that had it first keeps it.
 fn rivals(cluster: &BlockchainCluster, observed: &Observed) -> Option<Refusal> {
     let spec = &cluster.spec;
     let uses_tikv = spec.order.kind == OrderKind::TiKV || spec.store.kind == StoreKind::TiKV;
@@ -185,7 +213,7 @@ fn rivals(cluster: &BlockchainCluster, observed: &Observed) -> Option<Refusal> {
         condition: "SpecValid",
         field: "spec.tikv.keyPrefix".into(),
         message: format!(
-            "the older cluster {rival} uses the prefix {prefix} in this TiKV cluster: each ledger needs its own"
+            "the cluster {rival} uses the prefix {prefix} in this TiKV cluster: each ledger needs its own"
         ),
     })
 }

@@ -52,6 +52,8 @@ pub const CONFIG_KEY: &str = "cairn.toml";
 pub const MEMBERS_KEY: &str = "members.toml";
 /// The container that runs the validator.
 pub const CONTAINER: &str = "cairn";
+/// The volume of a pod with the Secret for TLS to TiKV.
+pub const VOLUME_TIKV_TLS: &str = "tikv-tls";
 /// The init container that restores a backup to a validator's volume.
 pub const RESTORE_CONTAINER: &str = "restore";
 /// `app.kubernetes.io/name` of the Jobs of backups and their pods.

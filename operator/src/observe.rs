@@ -34,7 +34,7 @@ pub struct Observed {
     pub nodes: BTreeMap<String, Result<NodeReport, String>>,
     /// The genesis document of the ConfigMap in `bootstrap.genesisRef`, if it exists.
     pub genesis_reference: Option<String>,
-    /// Older clusters that use the same TiKV prefix, as namespace/name.
+    /// Clusters that had the same TiKV prefix first, as namespace/name.
     pub prefix_rivals: Vec<String>,
     /// Optional kinds whose CRDs are installed.
     pub installed: BTreeSet<Kind>,

@@ -152,6 +152,7 @@ pub fn report(
         observed_generation: before.observed_generation,
         chain_id: before.chain_id,
         updated_validators: before.updated_validators,
+        order: before.order,
         image: before.image,
         default_image: before.default_image,
         operation: before.operation,
@@ -159,6 +160,7 @@ pub fn report(
     if let Outcome::Planned { checked, plan, .. } = outcome {
         status.observed_generation = Some(checked.generation);
         status.updated_validators = count(plan.updated);
+        status.order = checked.order_change.completed;
         status.image = Some(checked.image.clone());
         status.default_image = Some(checked.default_image.clone());
         status.operation = plan.operation.clone();

@@ -9,6 +9,8 @@ mod backups;
 mod conditions;
 #[path = "simulation/federation.rs"]
 mod federation;
+#[path = "simulation/orders.rs"]
+mod orders;
 #[path = "simulation/properties.rs"]
 mod properties;
 #[path = "simulation/refusals.rs"]
@@ -82,7 +84,7 @@ enum Command {
     },
     /// Sets the document of `genesisRef`: `own`, `foreign`, or a text.
     Reference(String),
-    /// Adds an older cluster with the same TiKV prefix.
+    /// Adds a cluster that had the same TiKV prefix first.
     Rival(String),
     /// Prints the conditions.
     Status,

@@ -19,6 +19,13 @@ pub fn resolve(spec: &ImageSpec, base: &str) -> String {
     }
 }
 
+/// Whether a pod runs the wanted image. Admission control may have replaced the registry by a mirror, or
+/// added a digest.
+pub(super) fn is_same(runs: &str, wanted: &str) -> bool {
+    let [runs, wanted] = [runs, wanted].map(|image| image.rsplit('/').next().unwrap_or(image));
+    runs.strip_prefix(wanted).is_some_and(|rest| rest.is_empty() || rest.starts_with('@'))
+}
+
 /// Splits off the tag or digest, with the character before it. A registry's port is not a tag.
 fn split(image: &str) -> (&str, &str) {
     let path = image.rfind('/').map_or(0, |slash| slash + 1);
@@ -31,6 +38,18 @@ fn split(image: &str) -> (&str, &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mirror_or_an_added_digest_is_the_same_image() {
+        for (runs, expected) in [
+            ("mirror.example/r/cairn:1.2", true),
+            ("r.example/cairn:1.2@sha256:ab", true),
+            ("r.example/cairn:1.20", false),
+            ("r.example/other:1.2", false),
+        ] {
+            assert_eq!(is_same(runs, "r.example/cairn:1.2"), expected, "{runs}");
+        }
+    }
 
     #[test]
     fn missing_fields_are_taken_from_the_default_image() {

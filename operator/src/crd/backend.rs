@@ -9,13 +9,13 @@ use super::rules;
 /// What orders the transactions.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct OrderSpec {
-    /// Raft (replicated among the validators) or TiKV. Raft by default. Cannot be changed.
+    /// Raft (a log that the validators replicate), TiKV (a log in TiKV) or Direct (no log). Raft by
+    /// default. Direct, and a change of the type, need a chain of protocol 3.
     #[serde(rename = "type", default)]
-    #[x_kube(validation = rules::immutable("order.type", "the log of a chain cannot be moved"))]
     pub kind: OrderKind,
 }
 
-/// Where the ordered log is stored.
+/// Where the ordered log is stored, if there is one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OrderKind {
     /// Replicated by the validators.
@@ -23,6 +23,23 @@ pub enum OrderKind {
     Raft,
     /// In a TiKV cluster.
     TiKV,
+    /// No log: proposers take the batches that the validators send to each other.
+    Direct,
+}
+
+impl OrderKind {
+    /// Every order.
+    pub const ALL: [Self; 3] = [Self::Raft, Self::TiKV, Self::Direct];
+
+    /// The value of `order` in `cairn.toml`.
+    #[must_use]
+    pub fn in_config(self) -> &'static str {
+        match self {
+            Self::Raft => "raft",
+            Self::TiKV => "tikv",
+            Self::Direct => "direct",
+        }
+    }
 }
 
 /// Where blocks and state are stored.

@@ -43,12 +43,13 @@ use super::{
     printcolumn(name = "Leader", type_ = "string", json_path = ".status.leader", description = "Validator that leads the ordered log", priority = "1"),
     printcolumn(name = "Chain", type_ = "string", json_path = ".status.chainId", description = "Chain id", priority = "1"),
     validation = rules::cluster_name(),
-    validation = rules::chain_id_stays()
+    validation = rules::chain_id_stays(),
+    validation = rules::restore_is_embedded()
 )]
 #[x_kube(validation = rules::tikv_is_there(), validation = rules::tikv_is_used())]
 #[x_kube(validation = rules::members_are_not_validators(), validation = rules::federation_size())]
 #[x_kube(validation = rules::fenced_exist(), validation = rules::volumes_only_grow())]
-#[x_kube(validation = rules::restore_has_member_keys(), validation = rules::restore_is_embedded())]
+#[x_kube(validation = rules::restore_has_member_keys())]
 #[x_kube(validation = rules::volumes_keep_their_class(), validation = rules::volumes_keep_their_access_mode())]
 #[serde(rename_all = "camelCase")]
 pub struct BlockchainClusterSpec {
@@ -78,7 +79,7 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub image: ImageSpec,
 
-    /// What orders the transactions. Cannot be changed.
+    /// What orders the transactions. A change reaches one validator at a time.
     #[serde(default)]
     pub order: OrderSpec,
 

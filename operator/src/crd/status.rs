@@ -9,7 +9,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::schemas;
+use super::{OrderKind, schemas};
 
 /// The state of the cluster, as the operator observed it.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -56,7 +56,11 @@ pub struct BlockchainClusterStatus {
     /// read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restored: bool,
-    /// The validator that leads the ordered log.
+    /// The order that all validators ran last: Raft, TiKV or Direct. During a change it is the earlier one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub order: Option<OrderKind>,
+    /// The validator that leads the ordered log. Absent with the order Direct.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
     /// The validators of the federation.

@@ -6,7 +6,7 @@ use cairn_ledger::genesis::Genesis;
 use kube::{Resource, ResourceExt};
 
 use crate::{
-    check::{Checked, Membership, PodDefaults, image::resolve},
+    check::{Checked, Membership, OrderChange, PodDefaults, image::resolve},
     crd::BlockchainCluster,
     names::ClusterName,
     power::Power,
@@ -35,6 +35,7 @@ impl Checked {
             genesis,
             waiting_for: String::new(),
             membership: Membership::default(),
+            order_change: OrderChange::default(),
             barred: BTreeMap::new(),
             skipped: vec![],
             default_image: image.to_owned(),

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{federation_members, overrides::merge, pod::mounts};
 use crate::{
     check::Checked,
-    crd::{OrderKind, StoreKind, TikvSpec, ValidatorSpec},
+    crd::{StoreKind, TikvSpec, ValidatorSpec},
     names::{GENESIS_KEY, MEMBERS_KEY, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
     power::Power,
 };
@@ -34,6 +34,7 @@ pub(crate) fn member_key_path(validator: &ValidatorSpec) -> String {
 /// Fields that the operator sets, because other objects depend on them.
 fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
     let spec = &checked.spec;
+    let backend = checked.backend_of(validator);
     // On Linux, `[::]` accepts IPv4 as well.
     let any = |port: u16| format!("[::]:{port}");
     let mut config = json!({
@@ -43,7 +44,7 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
         "member_key": member_key_path(validator),
         "create_keys": true,
         "log_format": "json",
-        "order": match spec.order.kind { OrderKind::Raft => "raft", OrderKind::TiKV => "tikv" },
+        "order": backend.order.in_config(),
         "store": match spec.store.kind { StoreKind::Embedded => "embedded", StoreKind::TiKV => "tikv" },
         "listen": {
             "api": any(PORT_API),
@@ -52,7 +53,7 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
             "mesh": any(PORT_MESH),
         },
         "peers": peers(checked, validator),
-        "tikv": spec.tikv.as_ref().map(tikv),
+        "tikv": backend.tikv.as_ref().map(tikv),
     });
     if checked.members_can_change() {
         config["federation"] = json!({ "members": format!("{}/{MEMBERS_KEY}", mounts::MEMBERS) });

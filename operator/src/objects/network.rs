@@ -117,8 +117,10 @@ fn outside(checked: &Checked) -> Value {
         ["UDP", "TCP"].map(|protocol| json!({ "protocol": protocol, "port": port }))
     });
     let mut egress = vec![json!({ "ports": dns.collect::<Vec<_>>() })];
-    if let Some(tikv) = &checked.spec.tikv {
-        let pd = tikv.pd_endpoints.iter().filter_map(|endpoint| port_of(endpoint));
+    let remaining = &checked.order_change.remaining_pd_endpoints;
+    let endpoints = checked.spec.tikv.as_ref().map_or(remaining, |tikv| &tikv.pd_endpoints);
+    if !endpoints.is_empty() {
+        let pd = endpoints.iter().filter_map(|endpoint| port_of(endpoint));
         egress.push(json!({ "ports": tcp(pd.chain([PORT_TIKV])) }));
     }
     let urls = tcp(ports_of_urls(checked));

@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 
 use super::{backup_container, config::cairn_toml, overrides, unless_empty};
 use crate::{
-    check::{Checked, PodDefaults, image::resolve},
+    check::{Checked, PodDefaults},
     crd::{AntiAffinity, ApiTlsSpec, ImageSpec, ProxySpec, PullPolicy, RestoreSpec, ValidatorSpec},
     manifest::short_hash,
     names::{
         ANNOTATION_CONFIG, ANNOTATION_RESTARTED, CONFIG_KEY, CONTAINER, PORT_ADMIN, PORT_API,
-        PORT_EVENTS, PORT_MESH, RESTORE_CONTAINER,
+        PORT_EVENTS, PORT_MESH, RESTORE_CONTAINER, VOLUME_TIKV_TLS,
     },
 };
 
@@ -154,7 +154,7 @@ fn container(checked: &Checked, validator: &ValidatorSpec, volumes: &[MountedVol
     let ask = |path: &str| json!({ "path": path, "port": "admin" });
     json!({
         "name": CONTAINER,
-        "image": own.map_or_else(|| checked.image.clone(), |own| resolve(own, &checked.image)),
+        "image": checked.image_of(validator),
         "imagePullPolicy": pull_policy.unwrap_or(PullPolicy::IfNotPresent),
         "command": ["cairn", "node", "--config", format!("{}/{CONFIG_KEY}", mounts::CONFIG)],
         "env": checked.spec.proxy.as_ref().map(proxy_variables),
@@ -259,8 +259,8 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
         let item = Some((keys.key.as_str(), mounts::API_KEYS_FILE));
         volumes.push(read(mounts::API_KEYS, secret("api-keys", &keys.name, item)));
     }
-    if let Some(tls) = spec.tikv.as_ref().and_then(|tikv| tikv.tls.as_ref()) {
-        volumes.push(read(mounts::TIKV_TLS, secret("tikv-tls", &tls.secret_name, None)));
+    if let Some(tls) = checked.backend_of(validator).tikv.and_then(|tikv| tikv.tls) {
+        volumes.push(read(mounts::TIKV_TLS, secret(VOLUME_TIKV_TLS, &tls.secret_name, None)));
     }
     volumes
 }

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     clock,
-    crd::{BlockchainCluster, TikvSpec},
+    crd::{BlockchainCluster, OrderKind, StoreKind, TikvSpec},
     manifest::{Kind, Mutations},
     names::{ClusterName, FIELD_MANAGER, LABEL_CLUSTER, LABEL_VALIDATOR},
 };
@@ -210,12 +210,16 @@ fn validator(value: Value) -> Option<(String, Pod)> {
     Some((validator, pod))
 }
 
-/// Older clusters that use the same prefix in the same TiKV.
+/// Clusters that had the same prefix in the same TiKV first: older ones, except that a cluster whose order
+/// is only moving to TiKV comes after all others.
 fn rivals(cluster: &BlockchainCluster, all: &[Arc<BlockchainCluster>]) -> Vec<String> {
     let Some(tikv) = &cluster.spec.tikv else { return vec![] };
-    let age = |cluster: &BlockchainCluster| {
+    let rank = |cluster: &BlockchainCluster| {
         let meta = cluster.meta();
-        (meta.creation_timestamp.as_ref().map(|t| t.0), meta.uid.clone())
+        let order = cluster.status.as_ref().and_then(|status| status.order);
+        let is_moving = cluster.spec.store.kind != StoreKind::TiKV
+            && order.is_some_and(|order| order != OrderKind::TiKV);
+        (is_moving, meta.creation_timestamp.as_ref().map(|t| t.0), meta.uid.clone())
     };
     let claims = |other: &&Arc<BlockchainCluster>| {
         let other_tikv = other.spec.tikv.as_ref();
@@ -225,8 +229,8 @@ fn rivals(cluster: &BlockchainCluster, all: &[Arc<BlockchainCluster>]) -> Vec<St
                 && is_same_tikv(&cluster_name(other), other_tikv, &cluster_name(cluster), tikv)
         })
     };
-    let older = all.iter().filter(|other| age(other) < age(cluster) && claims(other));
-    let mut names: Vec<_> = older.map(|other| cluster_name(other).to_string()).collect();
+    let first = all.iter().filter(|other| rank(other) < rank(cluster) && claims(other));
+    let mut names: Vec<_> = first.map(|other| cluster_name(other).to_string()).collect();
     names.sort();
     names
 }
@@ -258,7 +262,28 @@ fn normalized(endpoint: &str, namespace: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::normalized;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_older_cluster_that_moves_to_tikv_takes_no_prefix_that_is_in_use() {
+        let cluster = |name: &str, year: u16, order: &str| -> Arc<BlockchainCluster> {
+            let created = format!("{year}-01-01T00:00:00Z");
+            let tikv = json!({ "pdEndpoints": ["pd:2379"], "keyPrefix": "a" });
+            let object = json!({
+                "metadata": { "name": name, "namespace": "here", "creationTimestamp": created },
+                "spec": { "validators": [], "order": { "type": "TiKV" }, "tikv": tikv },
+                "status": { "order": order },
+            });
+            Arc::new(serde_json::from_value(object).unwrap())
+        };
+        for (order_of_older, expected) in [("TiKV", [0, 1]), ("Raft", [1, 0])] {
+            let all = [cluster("older", 2030, order_of_older), cluster("newer", 2031, "TiKV")];
+            let found = all.each_ref().map(|cluster| rivals(cluster, &all).len());
+            assert_eq!(found, expected, "the older cluster runs {order_of_older}");
+        }
+    }
 
     #[test]
     fn all_notations_of_an_endpoint_are_equal() {

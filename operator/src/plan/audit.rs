@@ -2,14 +2,14 @@
 //! and nothing of the plan is carried out. To be independent, this module shares no code with the
 //! planning: it counts votes itself, from pods and validators' reports.
 
-use cairn_ledger::genesis::Genesis;
+use cairn_ledger::{genesis::Genesis, protocol::Protocol};
 use serde_json::Value;
 
 use crate::{
     check::Checked,
     crd::Retention,
-    manifest::{Kind, Manifest},
-    names::GENESIS_KEY,
+    manifest::{Kind, Manifest, short_hash},
+    names::{ANNOTATION_CONFIG, CONFIG_KEY, GENESIS_KEY},
     observe::Observed,
     plan::{Plan, PlanStep},
 };
@@ -44,6 +44,9 @@ pub enum Violation {
     /// The genesis would be replaced.
     #[error("the plan replaces the genesis")]
     GenesisReplaced,
+    /// A validator would go from one log straight to another, or leave a log that its blocks depend on.
+    #[error("the plan changes the order of {0}, which its chain does not allow")]
+    OrderChanged(String),
     /// An object of another owner would be written.
     #[error("the plan writes {0}, which has another owner")]
     NotOurs(String),
@@ -57,6 +60,7 @@ pub fn audit(plan: &Plan, checked: &Checked, observed: &Observed) -> Result<(), 
     for step in &plan.steps {
         volumes_stay(step, checked, observed)?;
         genesis_stays(step, checked, observed)?;
+        order_may_change(step, checked, observed)?;
         is_ours(step, checked, observed)?;
     }
     let stopped = stopped(plan, checked, observed);
@@ -274,6 +278,36 @@ fn genesis_stays(step: &PlanStep, checked: &Checked, observed: &Observed) -> Res
         PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } => false,
     };
     if broken { Err(Violation::GenesisReplaced) } else { Ok(()) }
+}
+
+/// Checks that a validator leaves its log only for `direct`, and only on a chain that has the direct path.
+fn order_may_change(
+    step: &PlanStep,
+    checked: &Checked,
+    observed: &Observed,
+) -> Result<(), Violation> {
+    let PlanStep::Apply(Manifest { kind: Kind::ConfigMap, name, value }) = step else {
+        return Ok(());
+    };
+    let live = |kind| observed.objects.get(&(kind, name.clone()));
+    let order_in = |config: &Value| {
+        let table: toml::Table = config["data"][CONFIG_KEY].as_str()?.parse().ok()?;
+        Some(table.get("order")?.as_str()?.to_owned())
+    };
+    // Reverting what someone else wrote into the file changes no order.
+    let is_written_by_operator = |config: &&Value| {
+        let hash = short_hash(config["data"][CONFIG_KEY].as_str().unwrap_or_default().as_bytes());
+        live(Kind::StatefulSet).is_some_and(|set| {
+            set["spec"]["template"]["metadata"]["annotations"][ANNOTATION_CONFIG] == hash
+        })
+    };
+    let before = live(Kind::ConfigMap).filter(is_written_by_operator).and_then(order_in);
+    let Some((before, after)) = before.zip(order_in(value)) else { return Ok(()) };
+    let may_leave = after == "direct" && checked.rules().is_some_and(Protocol::has_direct_path);
+    if !checked.founded || before == after || before == "direct" || may_leave {
+        return Ok(());
+    }
+    Err(Violation::OrderChanged(validator_of(checked, name)))
 }
 
 /// Checks that an object is in the cluster's namespace, and has no other owner.

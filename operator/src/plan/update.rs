@@ -225,8 +225,14 @@ fn without_changes(input: &PlanInput<'_>) -> Progress {
     if first_time && !waiting_for.is_empty() {
         return Progress::Starting { waiting_for };
     }
-    match input.checked.skipped.first() {
-        Some(refusal) => Progress::Waiting { reason: refusal.reason, message: refusal.to_string() },
-        None => Progress::Settled,
+    if let Some(refusal) = input.checked.skipped.first() {
+        return Progress::Waiting { reason: refusal.reason, message: refusal.to_string() };
     }
+    if input.checked.order_change.interim.keys().any(|name| !input.is_fenced(name)) {
+        let order = input.checked.spec.order.kind;
+        let message =
+            format!("the order {order:?} follows when all validators are ready with Direct");
+        return Progress::Waiting { reason: "NotCaughtUp", message };
+    }
+    Progress::Settled
 }

@@ -35,7 +35,8 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("NotPlanned",           "correct the spec: SpecValid names the field"),
     // The spec.
     ("SpecInvalid",          "correct the field that is named: kubectl edit bcc LEDGER"),
-    ("PrefixConflict",       "give this ledger another spec.tikv.keyPrefix, in a new object"),
+    ("PrefixConflict",       "give this ledger another spec.tikv.keyPrefix: in a new object, or after removing spec.tikv if only the order uses it"),
+    ("OrderChangeHeld",      "do what the message says, or put spec.order back; other changes go on"),
     ("NameConflict",         "delete or rename the object that is named, or the ledger"),
     ("GenesisMismatch",      "correct spec.chain.chainId or the genesis that spec.bootstrap names"),
     ("GenesisMissing",       "put the ConfigMap back, as the message says"),

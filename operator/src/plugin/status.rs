@@ -61,6 +61,7 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
     if let Some((votes, needed)) = status.quorum.as_deref().and_then(|it| it.split_once('/')) {
         line("votes", &format!("{votes}, {needed} are needed"));
     }
+    line("order", &status.order.map(|it| format!("{it:?}")).unwrap_or_default());
     line("leader", status.leader.as_deref().unwrap_or_default());
     for (secret, expiry) in &status.certificates {
         line(

@@ -152,7 +152,7 @@ pub(super) fn quorum_at_risk(input: &ReportInput<'_>) -> Finding {
     };
     let says = |status, reason, message: String| Finding::new(name, status, reason, message);
     if votes.has_spare(&votes.known) {
-        // All may vote while no blocks are committed, for example if the log is in a TiKV that is
+        // All may vote while no blocks are committed, for example if the store is in a TiKV that is
         // down.
         if let Some(finding) = Some(available(input)).filter(|finding| finding.reason == "NoQuorum")
         {

@@ -157,6 +157,27 @@ fn volumes_are_neither_deleted_nor_replaced() {
 }
 
 #[test]
+fn a_log_is_left_only_for_direct_and_only_in_protocol_3() {
+    let refused = Err(Violation::OrderChanged("alice".into()));
+    for (protocol, order, expected) in [
+        (3, "direct", Ok(())),
+        (3, "tikv", refused.clone()),
+        (2, "direct", refused),
+        (2, "raft", Ok(())),
+    ] {
+        let spec =
+            json!({ "validators": [{ "name": "alice" }], "chain": { "protocol": protocol } });
+        let mut simulation = Simulation::new(spec);
+        simulation.settle(|_, _| {}).expect("it settles");
+        let (kind, name) = (Kind::ConfigMap, "demo-alice".to_owned());
+        let mut value = simulation.objects[&(kind, name.clone())].clone();
+        value["data"]["cairn.toml"] = format!("order = \"{order}\"").into();
+        let plan = of(&simulation, "alice", vec![PlanStep::Apply(Manifest { kind, name, value })]);
+        check(&simulation, &plan, expected, &format!("to {order} in protocol {protocol}"));
+    }
+}
+
+#[test]
 fn a_genesis_is_not_replaced() {
     let mut simulation = settled(&FOUR);
     let genesis = (Kind::ConfigMap, "demo-genesis".to_owned());

@@ -75,7 +75,7 @@ const TABLE: &[(EventFn, &str, &str, &str)] = &[
                                                     "QuorumAtRisk",            "False",   "SharedNode"),
     (|w| { on(w, "carol", "n3"); on(w, "dave", "n3"); breaks(w, "bob", "silent") },
                                                     "QuorumAtRisk",            "True",    "OneMoreLoss"),
-    // As if the TiKV with the log is down: all would vote, but nothing is committed.
+    // As if the TiKV with the store is down: all would vote, but nothing is committed.
     (|w| all(w, "unready"),                         "QuorumAtRisk",            "True",    "NoQuorum"),
     (|w| spec(w, "/suspend", "true"),               "Suspended",               "True",    "Suspending"),
     (|w| { spec(w, "/suspend", "true"); w.settle(|_, _| {}).expect("rest"); },

@@ -46,6 +46,8 @@ pub(crate) struct Simulation {
     pub(crate) leader: Option<String>,
     /// Whether the validators are of an older version that does not report about others.
     pub(crate) older: bool,
+    /// The protocol that validators report, by name; others report none.
+    pub(crate) protocols: BTreeMap<String, u16>,
     /// The `quorum_margin` that validators report, instead of the computed one.
     pub(crate) margin: Option<i64>,
     /// Expiry of the API's certificate, as the validators report it; 0 without one.
@@ -85,6 +87,7 @@ impl Simulation {
             down: BTreeSet::new(),
             leader: None,
             older: false,
+            protocols: BTreeMap::new(),
             margin: None,
             certificate_expiry: 0,
             genesis: None,

@@ -192,6 +192,7 @@ impl Simulation {
             }),
             quorum_margin: (!self.older)
                 .then(|| self.margin.unwrap_or_else(|| self.margin(genesis))),
+            protocol: self.protocols.get(name).copied().unwrap_or(0),
             quorum,
             no_quorum_because: (!quorum).then(|| "too few validators can be reached".into()),
             rejected_files: Vec::from_iter(

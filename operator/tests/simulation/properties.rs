@@ -5,12 +5,13 @@ use cairn_operator::{manifest::Kind, plan::Progress};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::{put, set, simulation::Simulation};
+use super::{orders::set_order, put, set, simulation::Simulation};
 
 /// An event. Numbers select a validator, modulo their count.
 #[derive(Clone, Debug)]
 enum Event {
     Image(&'static str),
+    Order(&'static str),
     Break(usize, &'static str),
     Repair(usize),
     DeletePod(usize),
@@ -38,6 +39,7 @@ fn event() -> impl Strategy<Value = Event> {
         ["unpullable", "crashing", "unscheduled", "unready", "silent", "behind", "unreachable"];
     prop_oneof![
         2 => prop::sample::select(vec!["2", "3", "unpullable", "crashing"]).prop_map(Image),
+        2 => prop::sample::select(vec!["Raft", "Direct", "TiKV"]).prop_map(Order),
         2 => (who.clone(), prop::sample::select(fault.to_vec())).prop_map(|(who, how)| Break(who, how)),
         2 => who.clone().prop_map(Repair),
         1 => who.clone().prop_map(DeletePod),
@@ -64,6 +66,7 @@ fn happen(simulation: &mut Simulation, names: &[String], event: &Event) {
     };
     match event {
         Event::Image(tag) => edit(simulation, "/image", json!({ "tag": tag })),
+        Event::Order(order) => set_order(simulation, order),
         Event::Break(who, how) => drop(simulation.broken.insert(name(who), (*how).to_owned())),
         Event::Repair(who) => drop(simulation.broken.remove(&name(who))),
         Event::DeletePod(who) => drop(simulation.pods.remove(&name(who))),
@@ -176,6 +179,8 @@ proptest! {
         prop_assert_eq!(&plan.progress, &Progress::Settled);
         prop_assert!(plan.steps.is_empty() && plan.operation.is_none());
         prop_assert!(simulation.has_quorum());
+        let order = simulation.cluster.status.as_ref().and_then(|status| status.order);
+        prop_assert_eq!(order, Some(simulation.cluster.spec.order.kind));
         for pod in simulation.pods.values() {
             let image = pod["spec"]["containers"][0]["image"].as_str();
             prop_assert_eq!(image, Some("r.example/cairn:9"));

@@ -53,7 +53,7 @@ const BACKENDS: &[Row<'static>] = &[
     ("TiKV for the log says where",    "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: demo, plaintext: true}", "order: {type: TiKV}", "tikv is missing"),
     ("TiKV for the state says where",  "store: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: demo, tls: {secretName: t}}", "store: {type: TiKV}", "tikv is missing"),
     ("TiKV for nothing is a slip",     "{}", "tikv: {pdEndpoints: ['pd:2379'], keyPrefix: demo, plaintext: true}", "used by nothing"),
-    ("there are two logs",             "order: {type: Raft}", "order: {type: Kafka}", "supported values: \"Raft\", \"TiKV\""),
+    ("there are three orders",         "order: {type: Direct}", "order: {type: Kafka}", "supported values: \"Raft\", \"TiKV\", \"Direct\""),
     ("there are two stores",           "store: {type: Embedded}", "store: {type: tikv}", "supported values: \"Embedded\", \"TiKV\""),
     ("C14: an endpoint at least",           "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd-0.pd:2379', '10.0.0.1:2379'], keyPrefix: demo, plaintext: true}", "order: {type: TiKV}\ntikv: {pdEndpoints: [], keyPrefix: demo, plaintext: true}", "should have at least 1 items"),
     ("endpoints have ports",           "order: {type: TiKV}\ntikv: {pdEndpoints: ['[::1]:2379'], keyPrefix: demo, plaintext: true}", "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd'], keyPrefix: demo, plaintext: true}", "for example \"pd-0.pd:2379\""),
@@ -254,6 +254,9 @@ type Change = (&'static str, &'static str, &'static str, &'static str, &'static 
 const TIKV: &str =
     "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}";
 
+const STORE_IN_TIKV: &str =
+    "store: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}";
+
 #[rustfmt::skip]
 const CHANGES: &[Change] = &[
     ("C5: volumes only grow",           "storage: {data: {size: 10Gi}}", "storage: {data: {size: 11Gi}}", "storage: {data: {size: 9Gi}}", "volumes can only grow"),
@@ -268,10 +271,11 @@ const CHANGES: &[Change] = &[
     ("a class does not go",         "storage: {data: {storageClassName: a}}", "validators: [{name: bob, storage: {storageClassName: a}}]\nstorage: {data: {storageClassName: a}}", "{}", "storageClassName is immutable"),
     ("newcomers have their class",  "validators: [{name: alice}]", "validators: [{name: alice}, {name: bob, storage: {storageClassName: b}}]", "validators: [{name: alice, storage: {storageClassName: b}}]", "storageClassName is immutable"),
     ("an access mode stays",        "{}", "suspend: true", "storage: {data: {accessMode: ReadWriteOncePod}}", "accessMode is immutable"),
-    ("a log stays",                 "{}", "order: {type: Raft}", TIKV, "order.type is immutable"),
+    ("an order moves to TiKV",      "{}", TIKV, "order: {type: TiKV}", "tikv is missing"),
+    ("a store keeps its TiKV",      STORE_IN_TIKV, "order: {type: Direct}\nstore: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "order: {type: Direct}\nstore: {type: TiKV}", "tikv is missing"),
     ("a store stays",               "{}", "store: {type: Embedded}", "store: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "store.type is immutable"),
     ("TiKV may move, keys may not", TIKV, "order: {type: TiKV}\ntikv: {pdEndpoints: ['other:2379'], keyPrefix: a, tls: {secretName: t}}", "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: b, plaintext: true}", "keyPrefix is immutable"),
-    ("TiKV does not go",            TIKV, TIKV, "{}", "order.type is immutable"),
+    ("TiKV goes with the order",    TIKV, "order: {type: Direct}", "tikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "used by nothing"),
     ("a chain's name stays",        "chain: {name: a}", "chain: {name: a}", "chain: {name: b}", "name is immutable"),
     ("and does not come",           "{}", "chain: {}", "chain: {name: b}", "name is immutable"),
     ("a beginning stays",           "bootstrap: {genesisRef: {name: a}}", "bootstrap: {genesisRef: {name: a}}", "bootstrap: {genesisRef: {name: b}}", "bootstrap is immutable"),
@@ -313,6 +317,23 @@ async fn a_chain_id_may_be_added_if_it_matches_the_chain() {
     assert_eq!(may_become(&api, cluster("demo", "paused: true")).await, Ok(()), "no pin at all");
     let refusal = may_become(&api, pin(&other)).await.expect_err("a pin of another chain");
     assert!(refusal.contains("chainId is immutable"), "{refusal}");
+}
+
+#[tokio::test]
+async fn the_order_of_a_restored_chain_may_move_to_tikv() {
+    let servers = installed();
+    namespace(servers, "admission-restored");
+    let api = clusters(servers.client().await, "admission-restored");
+    let restore = "validators: [{name: alice, memberKeySecret: {name: a, key: a}}]\n\
+                   bootstrap: {restore: {from: {claimName: backups}}}";
+    let moved = || cluster("demo", &format!("{restore}\n{TIKV}"));
+    api.create(&PostParams::default(), &object(cluster("demo", restore))).await.unwrap();
+    let refusal = may_become(&api, moved()).await.expect_err("the restore is not complete");
+    assert!(refusal.contains("restored to volumes"), "{refusal}");
+
+    let status = json!({ "status": { "restored": true } });
+    api.patch_status("demo", &PatchParams::default(), &Patch::Merge(&status)).await.unwrap();
+    assert_eq!(may_become(&api, moved()).await, Ok(()));
 }
 
 #[tokio::test]

@@ -1,0 +1,246 @@
+//! Decides which order each validator gets while `spec.order` changes. A validator keeps its order
+//! until chain and images are known to allow a change, and all pass through `Direct` between two logs.
+
+use std::collections::BTreeMap;
+
+use cairn_ledger::protocol::Protocol;
+use serde_json::Value;
+
+use super::{Checked, Refusal, image};
+use crate::{
+    crd::{BlockchainClusterSpec, OrderKind, StoreKind, TikvSpec, TikvTlsSpec, ValidatorSpec},
+    manifest::{Kind, short_hash},
+    names::{ANNOTATION_CONFIG, CONFIG_KEY, CONTAINER, VOLUME_TIKV_TLS},
+    observe::Observed,
+};
+
+/// The order of a validator, and the TiKV cluster that its order or its store uses.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Backend {
+    /// What orders its transactions.
+    pub order: OrderKind,
+    /// Its TiKV cluster.
+    pub tikv: Option<TikvSpec>,
+}
+
+/// The progress of the validators towards `spec.order`.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct OrderChange {
+    /// The validators that get another backend than the spec has, for now.
+    pub interim: BTreeMap<String, Backend>,
+    /// The order that all validators ran last. `None` until they have been ready once.
+    pub completed: Option<OrderKind>,
+    /// Endpoints of PD that validators are configured with, although the spec has no TiKV.
+    pub remaining_pd_endpoints: Vec<String>,
+}
+
+impl Backend {
+    /// The backend that the spec describes.
+    pub(super) fn of(spec: &BlockchainClusterSpec) -> Self {
+        Self { order: spec.order.kind, tikv: spec.tikv.clone() }
+    }
+
+    /// Whether both have the same log, or none. Another prefix in TiKV is another log.
+    fn has_order_of(&self, other: &Self) -> bool {
+        let prefixes = self.tikv.as_ref().zip(other.tikv.as_ref());
+        let is_same_prefix = prefixes.is_some_and(|(a, b)| a.key_prefix == b.key_prefix);
+        self.order == other.order && (self.order != OrderKind::TiKV || is_same_prefix)
+    }
+
+    /// This order beside the store of the spec. The store's TiKV follows the spec at any time.
+    fn with_store_of(&self, spec: &BlockchainClusterSpec) -> Self {
+        let tikv = match spec.store.kind {
+            StoreKind::TiKV => spec.tikv.clone(),
+            StoreKind::Embedded => self.tikv.clone().filter(|_| self.order == OrderKind::TiKV),
+        };
+        Self { order: self.order, tikv }
+    }
+}
+
+/// Refuses to found a chain with an order that its protocol lacks.
+pub(super) fn refusal_to_found(spec: &BlockchainClusterSpec, founded: bool) -> Option<Refusal> {
+    let protocol = Protocol::of(spec.protocol().into());
+    // An existing chain may have a later protocol than its genesis.
+    let is_new =
+        !founded && spec.bootstrap.genesis_ref.is_none() && spec.bootstrap.restore.is_none();
+    (is_new && spec.order.kind == OrderKind::Direct && !protocol.has_direct_path()).then(|| Refusal {
+        reason: "SpecInvalid",
+        condition: "SpecValid",
+        field: "spec.order.type".into(),
+        message: format!(
+            "Direct needs protocol 3, and spec.chain.protocol is {protocol}: choose Raft or TiKV, or protocol 3"
+        ),
+    })
+}
+
+/// The next step towards `spec.order`, and why the change is held, if it is. `recorded` is `status.order`.
+pub(super) fn next_step(
+    checked: &Checked,
+    recorded: Option<OrderKind>,
+    observed: &Observed,
+) -> (OrderChange, Option<Refusal>) {
+    if !checked.founded {
+        return (OrderChange::default(), None);
+    }
+    let spec = &checked.spec;
+    let wanted = Backend::of(spec);
+    let completed = common_order(checked, observed).or(recorded);
+    let present = present_backends(checked, completed, observed);
+    let has_other_log = |it: &Backend| it.order != OrderKind::Direct && !it.has_order_of(&wanted);
+    let is_other_log_in_use = active(checked, observed)
+        .any(|validator| present.get(&validator.name).is_some_and(has_other_log))
+        || completed.is_some_and(|order| order != OrderKind::Direct && order != wanted.order);
+    let obstacle =
+        protocol_obstacle(checked, observed).or_else(|| image_obstacle(checked, observed));
+    // A validator with `Direct` on an earlier protocol does not start, and any log mends that.
+    let can_run_direct = checked.rules().is_some_and(Protocol::has_direct_path);
+    let mut change = OrderChange { completed, ..OrderChange::default() };
+    let mut held = None;
+    for (validator, has) in &present {
+        if spec.tikv.is_none() {
+            let endpoints = has.tikv.iter().flat_map(|tikv| &tikv.pd_endpoints);
+            change.remaining_pd_endpoints.extend(endpoints.cloned());
+        }
+        if has.has_order_of(&wanted) || (has.order == OrderKind::Direct && !can_run_direct) {
+            continue;
+        }
+        let needs_direct = is_other_log_in_use || has_other_log(has);
+        let interim = if let Some(obstacle) = &obstacle {
+            held = Some(hold(has.order, obstacle));
+            has
+        } else if needs_direct && wanted.order != OrderKind::Direct {
+            &Backend { order: OrderKind::Direct, tikv: None }
+        } else {
+            continue;
+        };
+        change.interim.insert(validator.clone(), interim.with_store_of(spec));
+    }
+    (change, held)
+}
+
+fn hold(kept: OrderKind, obstacle: &str) -> Refusal {
+    Refusal {
+        reason: "OrderChangeHeld",
+        condition: "SpecValid",
+        field: "spec.order.type".into(),
+        message: format!("validators keep the order {kept:?}, because {obstacle}"),
+    }
+}
+
+/// Before protocol 3 blocks depend on the log. A validator that lacks the block of the upgrade counts too.
+fn protocol_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
+    if let Some(rules) = checked.rules().filter(|rules| !rules.has_direct_path()) {
+        return Some(format!(
+            "the chain has protocol {rules} and another order needs 3: upgrade it with a current image and spec.chain.protocol: 3, or put the order back"
+        ));
+    }
+    // A validator reports 0 until it has opened its chain.
+    let mut reports = observed.nodes.values().flatten().filter(|report| report.protocol > 0);
+    let behind = reports.find(|report| !Protocol::of(report.protocol).has_direct_path())?;
+    Some(format!(
+        "{} has not reached protocol 3: the change continues when it has caught up",
+        behind.validator
+    ))
+}
+
+/// Only running the chain shows that an image knows its protocol, so a new image comes first.
+fn image_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
+    let changeable = active(checked, observed).filter(|it| !checked.barred.contains_key(&it.name));
+    changeable.into_iter().find_map(|validator| {
+        let name = &validator.name;
+        let wanted = checked.spec.pod_overrides.as_ref().and_then(image_in);
+        let wanted = wanted.map_or_else(|| checked.image_of(validator), str::to_owned);
+        let containers = observed.pods.get(name).and_then(|pod| pod.spec.as_ref());
+        let mut containers = containers.into_iter().flat_map(|spec| &spec.containers);
+        let runs = containers.find(|it| it.name == CONTAINER).and_then(|it| it.image.as_deref());
+        let runs = runs.or_else(|| image_in(template(checked, name, observed)?))?;
+        (!image::is_same(runs, &wanted)).then(|| {
+            format!(
+                "not all of them run {wanted} yet: the change continues after that update, or when the image is put back"
+            )
+        })
+    })
+}
+
+/// The validators that run, or are about to.
+fn active<'a>(
+    checked: &'a Checked,
+    observed: &'a Observed,
+) -> impl Iterator<Item = &'a ValidatorSpec> {
+    checked.spec.validators.iter().filter(|ValidatorSpec { name, .. }| {
+        let is_lost = checked.barred.contains_key(name) && !observed.pods.contains_key(name);
+        !is_lost && !checked.spec.fenced_validators.contains(name)
+    })
+}
+
+/// The order of all validators, if each is ready with its present configuration.
+fn common_order(checked: &Checked, observed: &Observed) -> Option<OrderKind> {
+    let mut orders = active(checked, observed).map(|ValidatorSpec { name, .. }| {
+        let started_with =
+            observed.pods.get(name)?.metadata.annotations.as_ref()?.get(ANNOTATION_CONFIG)?;
+        let is_current = config_hash(template(checked, name, observed)?) == Some(started_with);
+        let is_ready = observed.nodes.get(name)?.as_ref().is_ok_and(|report| report.ready);
+        Some(configured(checked, name, observed).filter(|_| is_current && is_ready)?.order)
+    });
+    let first = orders.next()??;
+    orders.all(|order| order == Some(first)).then_some(first)
+}
+
+/// The backend of each validator. Without a configuration of its own it has that of another validator,
+/// or the order that all ran last.
+fn present_backends(
+    checked: &Checked,
+    completed: Option<OrderKind>,
+    observed: &Observed,
+) -> BTreeMap<String, Backend> {
+    let names = checked.spec.validators.iter().map(|validator| &validator.name);
+    let own: Vec<_> = names.map(|name| (name, configured(checked, name, observed))).collect();
+    let last = || Some(Backend { order: completed?, tikv: checked.spec.tikv.clone() });
+    let fallback = own.iter().find_map(|(_, backend)| backend.clone()).or_else(last);
+    let known = |(name, own): (&String, Option<Backend>)| {
+        Some((name.clone(), own.or_else(|| fallback.clone())?))
+    };
+    own.into_iter().filter_map(known).collect()
+}
+
+/// The backend in a validator's `cairn.toml`. `None` if the file is missing, or is not the one that the
+/// operator wrote with the pod template.
+fn configured(checked: &Checked, validator: &str, observed: &Observed) -> Option<Backend> {
+    let template = template(checked, validator, observed)?;
+    let live = observed.objects.get(&(Kind::ConfigMap, checked.name.validator(validator)))?;
+    let text = live["data"][CONFIG_KEY].as_str()?;
+    if config_hash(template)? != short_hash(text.as_bytes()) {
+        return None;
+    }
+    let config: Value = toml::from_str(text).ok()?;
+    let order = OrderKind::ALL.into_iter().find(|order| config["order"] == order.in_config())?;
+    let tikv = config.get("tikv").and_then(|tikv| {
+        let secret = named(&template["spec"]["volumes"], VOLUME_TIKV_TLS)
+            .and_then(|volume| volume["secret"]["secretName"].as_str());
+        Some(TikvSpec {
+            pd_endpoints: serde_json::from_value(tikv["pd"].clone()).ok()?,
+            key_prefix: tikv["prefix"].as_str()?.to_owned(),
+            tls: secret.map(|name| TikvTlsSpec { secret_name: name.to_owned() }),
+            plaintext: secret.is_none(),
+        })
+    });
+    Some(Backend { order, tikv })
+}
+
+/// The pod template of a validator's StatefulSet.
+fn template<'a>(checked: &Checked, validator: &str, observed: &'a Observed) -> Option<&'a Value> {
+    let live = observed.objects.get(&(Kind::StatefulSet, checked.name.validator(validator)))?;
+    live.pointer("/spec/template")
+}
+
+fn config_hash(template: &Value) -> Option<&str> {
+    template["metadata"]["annotations"][ANNOTATION_CONFIG].as_str()
+}
+
+fn image_in(template: &Value) -> Option<&str> {
+    named(&template["spec"]["containers"], CONTAINER)?["image"].as_str()
+}
+
+fn named<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
+    list.as_array()?.iter().find(|item| item["name"] == name)
+}

@@ -1,0 +1,197 @@
+//! Tests changes of `spec.order`: the orders that validators restart with, and what holds a change.
+
+use cairn_operator::{crd::OrderKind, manifest::Kind, plan::PlanStep};
+use serde_json::{Value, json};
+
+use super::{set, simulation::Simulation};
+
+const FOUR: [&str; 4] = ["alice", "bob", "carol", "dave"];
+
+/// Sets the order, and `tikv` with it.
+pub(crate) fn set_order(simulation: &mut Simulation, order: &str) {
+    let tikv =
+        json!({ "pdEndpoints": ["pd:12379"], "keyPrefix": "a", "tls": { "secretName": "t" } });
+    let tikv = if order == "TiKV" { tikv } else { Value::Null };
+    edit(simulation, "/order/type", order);
+    edit(simulation, "/tikv", &tikv.to_string());
+}
+
+fn edit(simulation: &mut Simulation, pointer: &str, value: &str) {
+    set(simulation, pointer, value).expect("an edit");
+}
+
+fn running(names: &[&str], protocol: u16, order: &str) -> Simulation {
+    let validators: Vec<_> = names.iter().map(|name| json!({ "name": name })).collect();
+    let spec = json!({ "validators": validators, "chain": { "protocol": protocol } });
+    let mut simulation = Simulation::new(spec);
+    set_order(&mut simulation, order);
+    simulation.settle(|_, _| {}).expect("it settles");
+    simulation
+}
+
+/// The order in a validator's `cairn.toml`.
+fn configured(simulation: &Simulation, validator: &str) -> String {
+    let live = &simulation.objects[&(Kind::ConfigMap, format!("demo-{validator}"))];
+    let config: Value =
+        toml::from_str(live["data"]["cairn.toml"].as_str().expect("the operator wrote it"))
+            .expect("the operator wrote it");
+    config["order"].as_str().expect("the operator wrote it").to_owned()
+}
+
+/// Settles, and returns the order of each restart.
+fn restarts(simulation: &mut Simulation) -> String {
+    let mut orders = vec![];
+    let rest = simulation.settle(|pass, simulation| {
+        for step in pass.plan.iter().flat_map(|plan| &plan.steps) {
+            if let PlanStep::RestartPod { validator, .. } = step {
+                orders.push(configured(simulation, validator));
+            }
+        }
+    });
+    rest.expect("it settles");
+    orders.join(" ")
+}
+
+/// Four restarts with each of these orders.
+fn rounds(orders: &[&str]) -> String {
+    orders.iter().flat_map(|order| [*order; 4]).collect::<Vec<_>>().join(" ")
+}
+
+/// Reason and message of `Ready`.
+fn ready(simulation: &Simulation) -> String {
+    let ready = &simulation.cluster.status.as_ref().expect("the operator wrote it").conditions[0];
+    format!("{}: {}", ready.reason, ready.message)
+}
+
+fn completed(simulation: &Simulation) -> Option<OrderKind> {
+    simulation.cluster.status.as_ref()?.order
+}
+
+#[test]
+fn all_validators_pass_through_direct_between_two_logs() {
+    for (from, to, expected) in [
+        ("Raft", "Direct", &["direct"][..]),
+        ("Direct", "Raft", &["raft"]),
+        ("Raft", "TiKV", &["direct", "tikv"]),
+        ("TiKV", "Raft", &["direct", "raft"]),
+    ] {
+        let mut simulation = running(&FOUR, 3, from);
+        set_order(&mut simulation, to);
+        assert_eq!(restarts(&mut simulation), rounds(expected), "{from} to {to}");
+        assert_eq!(completed(&simulation), Some(simulation.cluster.spec.order.kind));
+        assert!(ready(&simulation).starts_with("Ready"), "{}", ready(&simulation));
+    }
+}
+
+#[test]
+fn the_next_log_waits_until_every_pod_has_left_the_last() {
+    let mut simulation = running(&FOUR, 3, "Raft");
+    edit(&mut simulation, "/update/strategy", "OnDelete");
+    set_order(&mut simulation, "TiKV");
+    for validator in FOUR {
+        restarts(&mut simulation);
+        assert_eq!(configured(&simulation, "alice"), "direct", "{validator} still runs Raft");
+        simulation.pods.remove(validator);
+    }
+    simulation.broken.insert("dave".into(), "unready".into());
+    restarts(&mut simulation);
+    let progress = simulation.plan_now().unwrap().2.progress;
+    assert!(format!("{progress:?}").contains("TiKV follows when all"), "{progress:?}");
+    simulation.broken.clear();
+    restarts(&mut simulation);
+    assert_eq!(configured(&simulation, "alice"), "tikv");
+}
+
+#[test]
+fn a_validator_that_was_fenced_during_a_change_restarts_no_other() {
+    let mut simulation =
+        running(&["alice", "bob", "carol", "dave", "erin", "frank", "grace"], 3, "Raft");
+    edit(&mut simulation, "/fencedValidators", r#"["bob"]"#);
+    set_order(&mut simulation, "TiKV");
+    restarts(&mut simulation);
+    assert_eq!(completed(&simulation), Some(OrderKind::TiKV));
+    edit(&mut simulation, "/fencedValidators", "[]");
+    let others = simulation.pods.clone();
+    restarts(&mut simulation);
+    assert_eq!(configured(&simulation, "bob"), "tikv");
+    assert!(others.iter().all(|(name, pod)| simulation.pods[name] == *pod));
+}
+
+#[test]
+fn an_earlier_protocol_keeps_its_order_until_all_have_the_upgrade() {
+    for (from, to, kept) in [("Raft", "Direct", "raft"), ("TiKV", "Direct", "tikv")] {
+        let mut simulation = running(&FOUR, 2, from);
+        let before = simulation.objects.clone();
+        set_order(&mut simulation, to);
+        let events = simulation.pass(usize::MAX).events;
+        assert!(events.iter().any(|it| it.warning && it.reason == "OrderChangeHeld"), "{events:?}");
+        assert_eq!(restarts(&mut simulation), "");
+        assert!(simulation.objects == before, "pods, files and policies stay as they are");
+        assert!(ready(&simulation).contains("spec.chain.protocol: 3"), "{}", ready(&simulation));
+
+        edit(&mut simulation, "/image", r#"{"tag":"2"}"#);
+        assert_eq!(restarts(&mut simulation), rounds(&[kept]), "other changes go on");
+        simulation.protocols = [("alice".into(), 3), ("bob".into(), 2)].into();
+        assert_eq!(restarts(&mut simulation), "");
+        assert!(ready(&simulation).contains("bob has not reached"), "{}", ready(&simulation));
+        simulation.protocols.insert("bob".into(), 3);
+        assert_eq!(restarts(&mut simulation), rounds(&["direct"]));
+    }
+}
+
+#[test]
+fn another_prefix_is_another_log() {
+    // The last validator on the old log goes straight to the new one.
+    for (protocol, expected) in [(2, ""), (3, "direct direct direct tikv tikv tikv tikv")] {
+        let mut simulation = running(&FOUR, protocol, "TiKV");
+        edit(&mut simulation, "/tikv/keyPrefix", "b");
+        assert_eq!(restarts(&mut simulation), expected, "protocol {protocol}");
+    }
+}
+
+#[test]
+fn a_deleted_or_edited_configuration_changes_no_order() {
+    let key = (Kind::ConfigMap, "demo-alice".to_owned());
+    let mut simulation = running(&["alice"], 2, "Raft");
+    set_order(&mut simulation, "Direct");
+    simulation.objects.remove(&key);
+    assert_eq!(restarts(&mut simulation), "");
+    assert_eq!(configured(&simulation, "alice"), "raft");
+    simulation.objects.get_mut(&key).unwrap()["data"]["cairn.toml"] = "order = \"direct\"".into();
+    assert_eq!(restarts(&mut simulation), "");
+    assert_eq!(configured(&simulation, "alice"), "raft");
+}
+
+#[test]
+fn a_new_image_runs_everywhere_before_the_order_changes() {
+    let mut simulation = running(&FOUR, 3, "Raft");
+    set_order(&mut simulation, "Direct");
+    edit(&mut simulation, "/image", r#"{"tag":"crashing"}"#);
+    assert_eq!(restarts(&mut simulation), "raft");
+    assert!(ready(&simulation).starts_with("OrderChangeHeld"), "{}", ready(&simulation));
+    edit(&mut simulation, "/image", r#"{"tag":"2"}"#);
+    assert!(restarts(&mut simulation).starts_with("raft raft raft raft direct"));
+    assert_eq!(completed(&simulation), Some(OrderKind::Direct));
+}
+
+#[test]
+fn tikv_stays_reachable_while_a_validator_is_configured_with_it() {
+    let mut simulation = running(&FOUR, 3, "TiKV");
+    set_order(&mut simulation, "Direct");
+    let is_allowed = |simulation: &Simulation| {
+        let policy = &simulation.objects[&(Kind::NetworkPolicy, "demo-outside".to_owned())];
+        policy["spec"].to_string().contains("12379")
+    };
+    let rest = simulation.settle(|_, simulation| {
+        let is_needed = FOUR.iter().any(|name| configured(simulation, name) == "tikv");
+        assert!(is_allowed(simulation) || !is_needed);
+    });
+    assert!(rest.is_some() && !is_allowed(&simulation));
+}
+
+#[test]
+fn no_chain_of_an_earlier_protocol_is_founded_with_direct() {
+    let simulation = running(&FOUR, 2, "Direct");
+    assert!(ready(&simulation).contains("Direct needs protocol 3"), "{}", ready(&simulation));
+    assert!(simulation.objects.is_empty());
+}
