@@ -8,9 +8,11 @@ mod control_plane;
 mod drain;
 mod install;
 mod lifecycle;
+mod link;
 mod members;
 mod node_crash;
 mod operator;
+mod order;
 mod organisations;
 mod partition;
 mod pods;
@@ -98,6 +100,18 @@ pub(crate) const ALL: &[Definition] = &[
         title: "other images, sizes and configuration, one validator at a time; images that cannot start",
         alone: false,
         run: upgrade::run,
+    },
+    Definition {
+        name: "order",
+        title: "the order changes from Raft to Direct and back, one validator at a time, while clients write",
+        alone: false,
+        run: order::run,
+    },
+    Definition {
+        name: "link",
+        title: "the link between the leader of the log and one validator is cut: all four take writes and vote",
+        alone: false,
+        run: link::run,
     },
     Definition {
         name: "tikv",

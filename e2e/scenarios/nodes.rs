@@ -12,6 +12,7 @@ use crate::{
     cluster::Cluster,
     federation::Federation,
     scenario::{Scenario, Unsupported},
+    validator::text,
 };
 
 /// A broken node, with the command that repairs it. Dropping it repairs the node.
@@ -57,6 +58,31 @@ pub(crate) fn break_node<'a>(
     let broken = BrokenNode { cluster: scenario.cluster, repair: Some(owned(repair)) };
     act(scenario, &owned(words))?;
     Ok(broken)
+}
+
+/// Drops all packets between the pods of two validators, on the node of the first. Other pods are not
+/// affected.
+///
+/// # Errors
+///
+/// [`Unsupported`] on a cluster whose nodes must not be broken.
+pub(crate) fn cut_link<'a>(
+    scenario: &Scenario<'a>,
+    federation: &Federation,
+    one: &str,
+    other: &str,
+) -> anyhow::Result<BrokenNode<'a>> {
+    let pod = scenario.object("pod", &federation.pod(one))?;
+    let (node, here) = (text(&pod["spec"]["nodeName"])?, text(&pod["status"]["podIP"])?);
+    let there = text(&scenario.object("pod", &federation.pod(other))?["status"]["podIP"])?;
+    let family = if here.contains(':') { "ip6" } else { "ip" };
+    let (table, pair) = (format!("inet {}", scenario.namespace), format!("{{ {here}, {there} }}"));
+    let cut = format!(
+        "add table {table}; add chain {table} cut {{ type filter hook forward priority 0; }}; \
+         add rule {table} cut {family} saddr {pair} {family} daddr {pair} drop"
+    );
+    let repair = format!("delete table {table}");
+    break_node(scenario, &["exec", &node, "nft", &cut], &["exec", &node, "nft", &repair])
 }
 
 fn act(scenario: &Scenario, words: &[String]) -> anyhow::Result<()> {

@@ -54,7 +54,6 @@ fn one_validator(
         );
         Ok(())
     })?;
-    // If alice led the log, the status may be from the time before the next leader.
     federation.wait_for(scenario, "Available", "True")?;
     client.wait_for_commits(20, TIMEOUT).context("one validator of four is down")?;
     scenario
