@@ -53,6 +53,8 @@ mod idle;
 mod joining;
 #[path = "processes/library.rs"]
 mod library;
+#[path = "processes/links.rs"]
+mod links;
 #[path = "processes/long_outage.rs"]
 mod long_outage;
 #[path = "processes/lost_log.rs"]
