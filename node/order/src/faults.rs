@@ -1,10 +1,11 @@
 //! Leaders that do not serve, for the tests of both logs.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_ledger::{encoding::Writer, ids::ChainId};
 use cairn_mesh::{AskError, Peer};
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -30,15 +31,14 @@ impl Fault {
 
     /// The request that the honest code of the leader `to` gets, or else the answer.
     pub(crate) async fn apply(
-        self,
+        faults: &Mutex<BTreeMap<Peer, Self>>,
         to: Peer,
         request: Bytes,
         within: Duration,
     ) -> Result<Bytes, Result<Bytes, AskError>> {
-        if request.get(32) != Some(&FORWARD) {
-            return Ok(request);
-        }
-        match self {
+        let fault = faults.lock().get(&to).copied().filter(|_| request.get(32) == Some(&FORWARD));
+        let Some(fault) = fault else { return Ok(request) };
+        match fault {
             Self::Drops => {
                 sleep(within).await;
                 Err(Err(AskError::Silent(to)))

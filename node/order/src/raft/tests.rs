@@ -87,13 +87,9 @@ impl Transport for Line {
             let answer = openraft::raft::AppendEntriesResponse::HigherVote(vote);
             return Ok(network::encode_append_answer(&answer));
         }
-        let fault = self.router.faults.lock().get(&to).copied();
-        let request = match fault {
-            Some(fault) => match fault.apply(to, request, within).await {
-                Ok(request) => request,
-                Err(answer) => return answer,
-            },
-            None => request,
+        let request = match Fault::apply(&self.router.faults, to, request, within).await {
+            Ok(request) => request,
+            Err(answer) => return answer,
         };
         let is_hung = |peer| self.router.hung.lock().contains(peer);
         if is_hung(&to) || is_hung(&self.me) {

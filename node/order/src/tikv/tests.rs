@@ -77,13 +77,9 @@ impl Transport for RouterTransport {
         let Some(service) = self.router.between(self.me, to) else {
             return Err(AskError::Disconnected(to));
         };
-        let fault = self.router.faults.lock().get(&to).copied();
-        let request = match fault {
-            Some(fault) => match fault.apply(to, request, within).await {
-                Ok(request) => request,
-                Err(answer) => return answer,
-            },
-            None => request,
+        let request = match Fault::apply(&self.router.faults, to, request, within).await {
+            Ok(request) => request,
+            Err(answer) => return answer,
         };
         let asked = tokio::time::timeout(within, service.answer(self.me, request)).await;
         match (asked, self.router.between(self.me, to)) {
