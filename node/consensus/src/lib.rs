@@ -1,12 +1,13 @@
 //! The voting protocol of Cairn, as a pure state machine. It is Tendermint ("The latest gossip on BFT
-//! consensus", Buchman, Kwon and Milosevic, 2018), run over a log that is already ordered.
+//! consensus", Buchman, Kwon and Milosevic, 2018), run over transactions that
+//! the validators already have.
 //!
 //! # The problem
 //!
-//! Raft or TiKV puts transactions into one order, and every validator reads that log. The log
-//! tolerates crashes, but its leader or its administrator could show each validator another order. So
-//! the validators vote on every block: a *header* that names a slice of the log and the results of its
-//! execution. A wrong log can delay the chain. It cannot fork it.
+//! Raft or TiKV puts batches of transactions into one order. The log tolerates crashes, but its leader
+//! or its administrator could show each validator another order. So the validators vote on every block:
+//! a *header* that commits to transactions and the results of their execution. A wrong log cannot fork
+//! the chain. From protocol 3 on it cannot delay it either (`cairn-direct`).
 //!
 //! Each validator has a voting power, and less than a third of the total may be faulty in any way. A
 //! *quorum* has more than two thirds. Messages may be lost, repeated or late.
@@ -20,15 +21,15 @@
 //!            propose             prevote              precommit
 //! proposer ── header ──▶ all ── prevotes ──▶ all ── precommits ──▶ certificate
 //!                         │                   │                     │
-//!                 execute the slice    quorum for the block:  quorum for the block:
+//!                 execute the block    quorum for the block:  quorum for the block:
 //!                 and compare          lock it                store it
 //! ```
 //!
-//! 1. **Propose.** The proposer executes the next slice of the log and signs the header. If it has
+//! 1. **Propose.** The proposer executes the next transactions and signs the header. If it has
 //!    seen a block get a quorum of prevotes in an earlier round, it proposes that block again and
 //!    names the round.
-//! 2. **Prevote.** A validator executes the same slice of its own copy of the log. If that copy differs
-//!    or is late, it fetches the transactions from a peer. It prevotes for the block if the results
+//! 2. **Prevote.** A validator executes its own copy of the same transactions. If that copy differs
+//!    or is late, it fetches them from a peer. It prevotes for the block if the results
 //!    match the header and its lock allows it. Otherwise, or after a timeout, it prevotes *nil*.
 //! 3. **Precommit.** A quorum of prevotes for one block is a *polka*. A validator that sees one *locks*
 //!    the block and precommits it. It precommits nil after a quorum of prevotes for nil, or after a
@@ -69,8 +70,8 @@
 //!
 //! Progress needs a quorum that is connected, with messages that arrive in time. Timeouts grow with
 //! each round, up to a limit ([`machine::Timeouts`]), and the proposer changes. So a round comes with
-//! a correct proposer that knows the latest polka, and all correct validators accept its block. The
-//! ordered log must deliver too: a block takes its transactions from it.
+//! a correct proposer that knows the latest polka, and all correct validators accept its block. In
+//! protocols 1 and 2 the ordered log must deliver too: a block takes its transactions from it.
 //!
 //! Tendermint assumes that gossip delivers every message. Here each validator announces its height and
 //! the votes that it has seen: every 250 ms while a height is in progress, every five seconds on an
@@ -86,11 +87,11 @@
 //!
 //! | topic | Tendermint | Cairn |
 //! |---|---|---|
-//! | proposal | carries the transactions | is a header; the transactions arrive through the log |
+//! | proposal | carries the transactions | is a header; the transactions arrive before it |
 //! | execution | follows the decision | precedes the prevote, so a certificate proves each outcome |
 //! | idle chain | makes empty blocks | begins a height only with transactions, or when more than a third of the power has begun it |
-//! | proposer | has turns in proportion to its power | is validator `(height + round) mod n`, whatever its power |
-//! | absent proposer | gets the whole timeout | gets 150 ms in round 0, if it is not connected |
+//! | proposer | has turns in proportion to its power | is validator `(height + round) mod n`, whatever its power; one that keeps failing is passed over ([`turns`]) |
+//! | absent proposer | gets the whole timeout | gets 150 ms and a round trip in round 0 |
 //! | quorum of nil precommits | is followed by a timeout | ends the round at once |
 //! | certificate | is part of the next block | is stored beside its block; each validator keeps the quorum that it saw |
 //! | time of a block | is the median of the times in the last precommits | is the median of the clocks that the proposer sees ([`reports`]); voters refuse one too far ahead |
@@ -110,8 +111,9 @@
 //! | [`message`] | proposals, votes, certificates and statuses, their bytes and their validation |
 //! | [`core`] | Malachite's voting rules behind one function `step` |
 //! | [`machine`] | the chain around these rules: heights, proposed blocks, lost messages, catching up |
+//! | [`turns`] | who proposes in which round |
 //! | [`record`] | what the machine writes to the journal |
-//! | [`reports`] | the clocks and votes of the peers |
+//! | [`reports`] | the clocks, round trips and votes of the peers |
 //!
 //! `docs/internals/consensus.md` describes what surrounds the protocol: the log, syncs, pace and time.
 

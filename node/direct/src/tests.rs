@@ -1,1 +1,208 @@
+//! One validator's direct path, fed by hand. The simulation in `node/tests/sim` runs many together.
 
+use std::{sync::Arc, time::Duration};
+
+use cairn_ledger::{
+    block::Body,
+    execution::candidates,
+    ids::{BlockId, Hash, Height, Peer},
+};
+use cairn_store::testing::Federation;
+
+use super::*;
+
+const IDLE: Situation = Situation { proposer: None, is_voting: true };
+
+fn ms(ms: u64) -> Duration {
+    Duration::from_millis(ms)
+}
+
+fn body(texts: &[&str]) -> Body {
+    texts.iter().map(|text| text.as_bytes().into()).collect()
+}
+
+/// Validator 0 of four, at height 10.
+struct Validator {
+    federation: Federation,
+    path: DirectPath,
+}
+
+impl Validator {
+    fn new(has_log: bool) -> Self {
+        let federation = Federation::newest(4);
+        let set = Arc::clone(federation.genesis.set());
+        let start = Start { set, me: 0, epoch: Height(5), tip: Height(10), has_log };
+        let mut path = DirectPath::new(&start);
+        (1..4).for_each(|peer| path.connected(peer));
+        path.take_actions();
+        Self { federation, path }
+    }
+
+    fn sign(&self, origin: Origin, transactions: Body) -> Arc<SignedBatch> {
+        let member = self.federation.member(origin.validator.try_into().unwrap());
+        Arc::new(SignedBatch::sign(self.federation.genesis.chain(), &member, origin, transactions))
+    }
+
+    fn batch(&self, validator: Peer, sequence: u64, texts: &[&str]) -> Arc<SignedBatch> {
+        self.sign(Origin { validator, height: Height(10), sequence, previous: None }, body(texts))
+    }
+
+    /// Returns whether the pool has taken it.
+    fn receive(&mut self, batch: &Arc<SignedBatch>, at_ms: u64) -> bool {
+        self.path.received(batch.origin().validator, batch, ms(at_ms));
+        self.path.checked(&batch.id(), candidates(batch.transactions(), |_| None));
+        self.path.take_actions().iter().any(|action| matches!(action, Action::Check(_)))
+    }
+
+    fn selected(&self, at_ms: u64) -> Vec<BatchId> {
+        self.path.select(ms(at_ms)).unwrap_or_default().batches
+    }
+}
+
+#[test]
+fn a_batch_counts_only_as_its_origin_has_signed_it() {
+    let validator = Validator::new(true);
+    let set = validator.federation.genesis.set();
+    let batch = validator.batch(2, 7, &["one", "two"]);
+    let read = SignedBatch::verify(batch.bytes().clone(), set).unwrap();
+    assert_eq!((read.id(), read.transactions()), (batch.id(), batch.transactions()));
+    for at in 0..batch.bytes().len() {
+        let mut changed = batch.bytes().to_vec();
+        changed[at] ^= 1;
+        assert!(SignedBatch::verify(changed.into(), set).is_err(), "byte {at} was changed");
+        assert!(SignedBatch::verify(batch.bytes().slice(..at), set).is_err(), "cut at {at}");
+    }
+    let other = Federation::named("other", 4);
+    assert!(SignedBatch::verify(batch.bytes().clone(), other.genesis.set()).is_err());
+    let large = validator.sign(*batch.origin(), vec![[0; 65_000].into(); 17]);
+    let refusal = SignedBatch::verify(large.bytes().clone(), set).err();
+    assert_eq!(refusal, Some("the batch is too large"));
+}
+
+#[test]
+fn notes_survive_the_wire_and_are_bounded() {
+    let id = BatchId(Hash([3; 32]));
+    for note in [
+        Note::Contents(BlockId([1; 32]), vec![id, id]),
+        Note::Holds(vec![(2, id)]),
+        Note::Wants(vec![id]),
+        Note::Relay { messages: 1 << 127, batches: 2 },
+    ] {
+        let bytes = note.encode();
+        assert!(Note::is_note(&bytes));
+        assert!((0..bytes.len()).all(|end| Note::decode(&bytes[..end]).is_err()));
+        assert_eq!(Note::decode(&bytes), Ok(note));
+    }
+    assert!(Note::decode(&Note::Wants(vec![id; 1025]).encode()).is_err());
+}
+
+#[test]
+fn the_log_gives_the_order_and_an_origin_keeps_its_own() {
+    let mut validator = Validator::new(true);
+    let [first, second, other, unordered] =
+        [(1, 1), (1, 2), (2, 1), (3, 1)].map(|(origin, at)| validator.batch(origin, at, &["x"]));
+    validator.path.ordered(&[other.id()], ms(0));
+    for batch in [&unordered, &first, &second, &other] {
+        validator.receive(batch, 0);
+    }
+    validator.path.ordered(&[second.id()], ms(1));
+    assert_eq!(validator.selected(49), [other.id(), first.id(), second.id()]);
+    assert_eq!(validator.selected(50), [other.id(), first.id(), second.id(), unordered.id()]);
+}
+
+#[test]
+fn a_proposer_waits_for_the_log_only_while_it_is_in_time() {
+    let mut validator = Validator::new(true);
+    let batches = [1, 2, 3].map(|at| validator.batch(1, at, &[&at.to_string()]));
+    validator.receive(&batches[0], 0);
+    assert_eq!(validator.path.deadline(false), Some(PATIENCE));
+    assert_eq!(validator.path.decided(Height(11), &body(&["1"]), ms(60)), [Ending::Direct]);
+    validator.receive(&batches[1], 100);
+    assert!(validator.path.has_work(ms(100)), "the log was late");
+    validator.path.decided(Height(12), &body(&["2"]), ms(105));
+    validator.path.ordered(&[batches[1].id()], ms(110));
+    validator.receive(&batches[2], 200);
+    assert!(!validator.path.has_work(ms(200)), "the log was in time again");
+
+    let mut without_log = Validator::new(false);
+    without_log.receive(&batches[0], 0);
+    assert!(without_log.path.has_work(ms(0)));
+}
+
+#[test]
+fn a_batch_waits_a_moment_for_the_one_before_it() {
+    let mut validator = Validator::new(false);
+    let parent = validator.batch(1, 1, &["parent"]);
+    let origin = Origin { sequence: 2, previous: Some(parent.id()), ..*parent.origin() };
+    let child = validator.sign(origin, body(&["child"]));
+    validator.receive(&child, 0);
+    assert_eq!((validator.selected(99), validator.selected(100)), (vec![], vec![child.id()]));
+    validator.receive(&parent, 1);
+    assert_eq!(validator.selected(1), [parent.id(), child.id()]);
+}
+
+#[test]
+fn a_batch_is_for_one_block_within_its_lifetime() {
+    let mut validator = Validator::new(false);
+    validator.path.decided(Height(11), &body(&["a", "b", "c"]), ms(0));
+    #[rustfmt::skip]
+    let table = [
+        (10, &["a", "b"][..], false, "it has come after its block"),
+        (10, &["a", "d"],     true,  "a part is in no block"),
+        (11, &["a"],          true,  "it was made after that block"),
+        (4,  &["e"],          false, "it is of earlier validators"),
+    ];
+    for (sequence, (height, texts, is_taken, why)) in (0..).zip(table) {
+        let origin = Origin { validator: 1, height: Height(height), sequence, previous: None };
+        let batch = validator.sign(origin, body(texts));
+        assert_eq!(validator.receive(&batch, 0), is_taken, "{why}");
+    }
+    let mut expiry = |height| validator.path.decided(Height(height), &body(&["z"]), ms(0));
+    assert!((12..138).all(|height| expiry(height).is_empty()));
+    assert_eq!((expiry(138), expiry(139)), (vec![Ending::Expired], vec![Ending::Expired]));
+}
+
+#[test]
+fn a_member_that_floods_fills_only_its_own_room() {
+    let mut validator = Validator::new(false);
+    let flood: Vec<_> = (0..200).map(|at| validator.batch(1, at, &[&at.to_string()])).collect();
+    assert_eq!(flood.iter().filter(|batch| validator.receive(batch, 0)).count(), 128);
+    let other = validator.batch(2, 0, &["other"]);
+    assert!(validator.receive(&other, 0));
+    let origin = Origin { height: Height(u64::MAX), ..*validator.batch(3, 0, &[]).origin() };
+    let never = validator.sign(origin, body(&["never"]));
+    validator.receive(&never, 0);
+    assert!(!validator.selected(0).contains(&never.id()), "no block could end it");
+}
+
+#[test]
+fn a_peer_that_is_not_heard_is_asked_for_through_others() {
+    let mut validator = Validator::new(false);
+    let busy = Situation { proposer: Some(1), ..IDLE };
+    let mut asked = Vec::new();
+    for tick in 0..5 {
+        [1, 2].into_iter().for_each(|peer| validator.path.heard(peer));
+        validator.path.advance(busy, ms(250 * tick));
+        let relayed = validator.path.take_actions().into_iter().filter_map(|action| match action {
+            Action::Note(to, Note::Relay { messages: 0b1000, batches }) => Some((to, batches)),
+            _ => None,
+        });
+        asked.push(relayed.collect::<Vec<_>>());
+    }
+    assert_eq!(asked, [vec![], vec![], vec![], vec![], vec![(1, 0), (2, 0b1000)]]);
+
+    validator.path.note(2, Note::Relay { messages: 0b10, batches: 0b10 });
+    assert!(validator.path.relayed_to(1).eq([2]));
+    validator.path.received(1, &validator.batch(1, 0, &["x"]), ms(0));
+    assert!(matches!(validator.path.take_actions()[..], [Action::Batch(2, _), Action::Check(_)]));
+}
+
+#[test]
+fn a_height_without_batches_gets_an_empty_one() {
+    for (situation, expected) in [(Situation { proposer: Some(1), ..IDLE }, 1), (IDLE, 0)] {
+        let mut path = Validator::new(false).path;
+        (0..10).for_each(|tick| _ = path.advance(situation, ms(250 * tick)));
+        let empty = path.take_actions().into_iter().filter(|it| matches!(it, Action::EmptyBatch));
+        assert_eq!(empty.count(), expected);
+    }
+}

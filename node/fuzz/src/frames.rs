@@ -1,4 +1,4 @@
-//! The frames of the mesh, and the consensus messages and reports in them.
+//! The frames of the mesh, and the consensus messages, reports, batches and notes in them.
 
 use std::sync::LazyLock;
 
@@ -10,11 +10,13 @@ use cairn_consensus::{
     },
     reports::Report,
 };
+use cairn_direct::{Note, Origin, SignedBatch};
 use cairn_ledger::{
     block::Header,
     encoding::Writer,
     limits::VALIDATORS_MAX,
     protocol::Protocol,
+    signature::SigningKey,
     vote::{VoteKind, proposal_sign_bytes},
 };
 use cairn_mesh::{Channel, Frame, FrameError, take_frame};
@@ -30,6 +32,13 @@ pub const TARGET: Target = Target { name: "frames", check, seeds };
 
 /// The only block that the validators have proposed and voted for.
 static HEADER: LazyLock<Header> = LazyLock::new(|| federation::block(Protocol::V3, &[]).header);
+
+/// The only batch that a validator has signed.
+static BATCH: LazyLock<SignedBatch> = LazyLock::new(|| {
+    let origin = Origin { validator: 0, height: HEIGHT, sequence: 1, previous: None };
+    let member = SigningKey::from_seed([100; 32]);
+    SignedBatch::sign(GENESIS.chain(), &member, origin, vec![b"{}".as_slice().into()])
+});
 
 fn check(input: &[u8]) {
     let (frames, error) = bounded(input, || receive(input, input.len().max(1)));
@@ -49,7 +58,14 @@ fn seeds() -> Vec<Vec<u8>> {
     let key = Some(KEYS[0].public());
     let report = Report { unix_ms: 7, votes: true, height: HEIGHT, voted: HEIGHT, key };
     let mut payloads: Vec<_> = messages().iter().map(Message::encode).collect();
-    payloads.push(report.encode());
+    payloads.extend([report.encode(), BATCH.bytes().to_vec()]);
+    let notes = [
+        Note::Contents(HEADER.id(), vec![BATCH.id()]),
+        Note::Holds(vec![(0, BATCH.id())]),
+        Note::Relay { messages: 6, batches: 2 },
+    ];
+    payloads.extend(notes.iter().map(Note::encode));
+    assert!(SignedBatch::verify(BATCH.bytes().clone(), GENESIS.set()).is_ok(), "the seed is valid");
     let frame = |kind: u8, payload: &[u8]| {
         let mut frame = Writer::default();
         frame.u8(Channel::Chain as u8).u8(kind).u64(9).raw(payload);
@@ -121,6 +137,9 @@ fn check_payload(payload: &[u8]) {
     if let Ok(report) = bounded(payload, || Report::decode(payload)) {
         assert_eq!(Report::decode(&report.encode()), Ok(report));
     }
+    round_trip(payload, Note::decode, Note::encode);
+    let batch = bounded(payload, || SignedBatch::verify(payload.to_vec().into(), GENESIS.set()));
+    assert!(batch.is_err() || payload == BATCH.bytes(), "verified, but never signed: {batch:?}");
     let decode = |count| round_trip(payload, |it| Message::decode(it, count), Message::encode);
     let (of_few, of_many) = (decode(VALIDATORS), decode(VALIDATORS_MAX));
     assert!(of_few.is_none() || of_few == of_many, "more validators allow more messages");

@@ -32,6 +32,11 @@ impl ClockFaults {
         }
     }
 
+    /// Whether all clocks are right.
+    pub(crate) fn are_right(&self) -> bool {
+        self.set_ms == 0 && self.ahead_ms.iter().all(|ms| *ms == 0)
+    }
+
     pub(crate) fn of(random: &mut Random, validators: u8) -> Self {
         let count = usize::from(validators);
         let wrong = random.pick(&[0, 0, 1, count / 2, count - 1, count]);

@@ -7,7 +7,7 @@ use std::{
 
 use cairn_direct::SignedBatch;
 use cairn_ledger::{
-    block::{Block, Tip},
+    block::{Block, Body, Tip},
     execution::Outcome,
     federation::FederationTip,
     genesis::Genesis,
@@ -49,8 +49,8 @@ pub(crate) struct Invariants {
     unspent: HashMap<OutputReference, (TransactionId, u64)>,
     used_keys: HashSet<IdempotencyKey>,
     pub(crate) committed: HashSet<TransactionId>,
-    /// The last block that has each transaction, whatever its outcome.
-    in_blocks: HashMap<Arc<[u8]>, Height>,
+    /// The transactions of each block, from 1 on.
+    bodies: Vec<Body>,
     pub(crate) evidence: usize,
     /// The round in which the last block was decided.
     pub(crate) last_round: u32,
@@ -84,10 +84,12 @@ impl Invariants {
         self.committed.contains(&self.admitted[bytes].id())
     }
 
-    /// Whether blocks that came after a batch have its transactions.
+    /// Whether a block that came after a batch has its transactions in their order. In another order some
+    /// may have come before their inputs, and a mempool sends those again.
     pub(crate) fn has_decided(&self, batch: &SignedBatch) -> bool {
-        let has = |bytes| self.in_blocks.get(bytes).is_some_and(|at| *at > batch.origin().height);
-        batch.transactions().iter().all(has)
+        let all = batch.transactions();
+        let mut later = self.bodies.iter().skip(usize::try_from(batch.origin().height.0).unwrap());
+        all.is_empty() || later.any(|body| body.windows(all.len()).any(|part| part == all))
     }
 
     /// Checks that a key which has signed counts at that height.
@@ -171,7 +173,7 @@ impl Invariants {
         if self.federation().rules().has_direct_path() {
             self.log_taken_before_direct_path.get_or_insert(header.order_to.0);
         }
-        self.in_blocks.extend(block.body.iter().map(|bytes| (Arc::clone(bytes), header.height)));
+        self.bodies.push(block.body.clone());
         self.last_round = block.certificate.round;
         self.account(block);
     }

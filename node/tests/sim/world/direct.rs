@@ -110,7 +110,7 @@ impl World {
         let are_all_well = faults.byzantine.is_none()
             && faults.silent.is_none()
             && faults.put_back.is_none()
-            && !faults.clocks.are_faults_of_validators();
+            && faults.clocks.are_right();
         if !are_all_well || link == Link::Thin && faults.lasting.flooder.is_some() {
             return;
         }
