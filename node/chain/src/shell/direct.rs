@@ -2,11 +2,11 @@
 //! executor, and hands its actions to the host.
 //!
 //! The tasks of a validator's process: [`sender`] makes its own batches, [`lines`] sends batches to peers,
-//! [`intake`] receives and checks theirs, [`references`] writes and reads the ordered log. [`tasks`] starts
+//! [`receiver`] receives and checks theirs, [`references`] writes and reads the ordered log. [`tasks`] starts
 //! them.
 
-mod intake;
 mod lines;
+mod receiver;
 mod references;
 mod sender;
 pub(super) mod tasks;

@@ -8,8 +8,8 @@ use cairn_mesh::{Channel, Mesh};
 use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle};
 
 use super::{
-    intake::{self, Intake},
     lines::Lines,
+    receiver::{self, BatchReceiver},
     references,
     sender::{Sender, Window},
 };
@@ -48,9 +48,9 @@ pub(in crate::shell) fn start(
 ) -> Vec<JoinHandle<()>> {
     let Parts { mesh, order, metrics, .. } = parts;
     let (inbox, window) = (chain.host.inbox.clone(), Arc::<Window>::default());
-    mesh.serve(Channel::Batches, Arc::new(Intake::new(parts.set().clone(), inbox.clone())));
+    mesh.serve(Channel::Batches, Arc::new(BatchReceiver::new(parts.set().clone(), inbox.clone())));
     let (checks, unchecked) = mpsc::unbounded_channel();
-    let mut tasks = vec![runtime.spawn(intake::check(unchecked, inbox.clone(), metrics.clone()))];
+    let mut tasks = vec![runtime.spawn(receiver::check(unchecked, inbox.clone(), metrics.clone()))];
     let references = (!order.is_absent()).then(|| {
         let (references, own) = mpsc::channel(REFERENCES_MAX);
         tasks.push(runtime.spawn(references::append(order.clone(), own, metrics.clone())));

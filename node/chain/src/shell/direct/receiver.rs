@@ -21,13 +21,13 @@ use crate::shell::{Event, Inbox, reader::WORTH_A_THREAD};
 const WAITING_LOAD_MAX: usize = 8 << 20;
 
 /// The service of [`cairn_mesh::Channel::Batches`].
-pub(super) struct Intake {
+pub(super) struct BatchReceiver {
     set: Arc<ValidatorSet>,
     inbox: Inbox,
     room: Vec<Arc<Semaphore>>,
 }
 
-impl Intake {
+impl BatchReceiver {
     pub(super) fn new(set: Arc<ValidatorSet>, inbox: Inbox) -> Self {
         let room = set.validators().iter().map(|_| Arc::new(Semaphore::new(WAITING_LOAD_MAX)));
         Self { room: room.collect(), set, inbox }
@@ -35,7 +35,7 @@ impl Intake {
 }
 
 #[async_trait::async_trait]
-impl Service for Intake {
+impl Service for BatchReceiver {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
