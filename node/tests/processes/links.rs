@@ -22,11 +22,14 @@ use super::{
 const BY_LOG: &str = "cairn_batches_total{path=\"log\"}";
 const DIRECTLY: &str = "cairn_batches_total{path=\"direct\"}";
 const DUPLICATES: &str = "cairn_refused_transactions_total{code=\"TX_DUPLICATE\"}";
+const RECEIVED: &str = "cairn_mesh_received_bytes_total";
 const BLOCKS: &str = "cairn_rounds_count";
 const ROUNDS: &str = "cairn_rounds_sum";
 
 /// More blocks than a proposer is passed over for: 64 turns, each one of four blocks.
 const BLOCKS_MAX: usize = 300;
+
+const LARGE_ASSET_BYTES: usize = 60_000;
 
 #[test]
 fn both_ends_of_a_silent_link_to_the_leader_commit_and_vote() {
@@ -63,17 +66,25 @@ fn both_ends_commit_and_vote(order: &'static str, cut: Cut) {
 #[test]
 fn the_others_commit_more_than_the_leaders_thin_line_carries() {
     let Linked { federation, relay, runtime: _runtime } = Linked::start("thin", "raft");
-    let leader = federation.leader();
-    let others: Vec<_> = (1..4).map(|after| &federation.nodes[(leader + after) % 4]).collect();
-    relay.set(Network::slow(member(leader), 2.0));
-    const BYTES: usize = 60_000;
     let mut acknowledged = Vec::new();
-    until("the others are two megabytes ahead of the leader", || {
-        acknowledged.extend(commit_at_once(&others, 10, BYTES)?);
-        let received = metric(&federation.nodes[leader], "cairn_mesh_received_bytes_total");
-        (acknowledged.len() * BYTES > received + 2_000_000).then_some(())
+    // Each attempt looks the leader up, because one on a thin line is replaced after a while.
+    let leader = until("the others commit large batches that the log has not ordered", || {
+        let leader = federation.leader();
+        let others: Vec<_> = (1..4).map(|after| &federation.nodes[(leader + after) % 4]).collect();
+        let counters = || {
+            let by_log: usize = others.iter().map(|node| metric(node, BY_LOG)).sum();
+            let batches: usize = metrics(others[0], [BY_LOG, DIRECTLY]).iter().sum();
+            [by_log, batches, metric(&federation.nodes[leader], RECEIVED)]
+        };
+        let before = counters();
+        relay.set(Network::slow(member(leader), 2.0));
+        let ids = commit_at_once(&others, 20, LARGE_ASSET_BYTES);
+        let [by_log, batches, received] = growth(before, counters());
+        relay.set(Network::default());
+        acknowledged.extend(ids.iter().flatten());
+        // A proposer that waited for the log would count each of its batches.
+        (by_log < batches && received < ids?.len() * LARGE_ASSET_BYTES).then_some(leader)
     });
-    relay.set(Network::default());
     federation.nodes[leader].votes_again();
     acknowledged.push(federation.nodes[leader].commits());
     federation.agrees_on(&acknowledged);
@@ -144,22 +155,18 @@ fn one_round_and_nothing_twice(order: &'static str) {
     let sites: Vec<_> = federation.nodes.iter().collect();
     // The last site answers last, so it has counted all blocks.
     let counters = || metrics(sites[3], [BLOCKS, ROUNDS, BY_LOG, DIRECTLY, DUPLICATES]);
-    let since = |before: [usize; 5]| {
-        let now = counters();
-        std::array::from_fn(|at| now[at] - before[at])
-    };
     let mut acknowledged = Vec::new();
     until("each transaction of a lone client takes one batch, one block and one round", || {
         let before = counters();
         acknowledged.extend(sites.iter().map(|site| site.commits()));
-        let [blocks, rounds, by_log, directly, duplicates] = since(before);
+        let [blocks, rounds, by_log, directly, duplicates] = growth(before, counters());
         ([blocks, rounds, by_log + directly, duplicates] == [4, 4, 4, 0]).then_some(())
     });
     until("batches from all sites share blocks of one round", || {
         let before = counters();
         acknowledged.extend(commit_at_once(&sites.repeat(3), 20, 400)?);
         acknowledged.push(sites[3].commits());
-        let [blocks, rounds, by_log, directly, duplicates] = since(before);
+        let [blocks, rounds, by_log, directly, duplicates] = growth(before, counters());
         (rounds == blocks && by_log + directly > blocks && duplicates == 0).then_some(())
     });
     assert!(order != "direct" || metric(sites[3], BY_LOG) == 0);
@@ -287,13 +294,17 @@ fn metric(node: &Node, series: &str) -> usize {
     metrics(node, [series])[0]
 }
 
+fn growth<const N: usize>(before: [usize; N], after: [usize; N]) -> [usize; N] {
+    std::array::from_fn(|at| after[at] - before[at])
+}
+
 /// Commits through a validator until four blocks in a row, a turn of each validator, take one round.
 fn commits_in_round_0(node: &Node) {
     let mut since = metrics(node, [BLOCKS, ROUNDS]);
     for _ in 0..BLOCKS_MAX {
         node.commits();
         let now = metrics(node, [BLOCKS, ROUNDS]);
-        let (blocks, rounds) = (now[0] - since[0], now[1] - since[1]);
+        let [blocks, rounds] = growth(since, now);
         if rounds > blocks {
             since = now;
         } else if blocks >= 4 {
