@@ -36,6 +36,10 @@ use cairn_mesh::{AskError, Peer};
 const ENTRIES_MAX: usize = 1024;
 /// The pause after a failed request to a peer.
 const BACKOFF: Duration = Duration::from_millis(100);
+/// After so many failures in a row the pause is longer. The peer may have another order for good, and each
+/// request carries the entries that it lacks.
+const QUICK_RETRIES: usize = 200;
+const LONG_BACKOFF: Duration = Duration::from_secs(1);
 
 /// A request of one member to another.
 #[derive(Debug)]
@@ -328,6 +332,8 @@ impl RaftNetwork<Types> for Client {
     }
 
     fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(BACKOFF))
+        Backoff::new(
+            std::iter::repeat_n(BACKOFF, QUICK_RETRIES).chain(std::iter::repeat(LONG_BACKOFF)),
+        )
     }
 }
