@@ -135,7 +135,7 @@ fn changes_of_the_federation_are_safe_and_finally_live() {
 }
 
 #[test]
-fn no_leader_link_or_flood_holds_up_the_ledger() {
+fn lying_leaders_cut_links_and_floods_are_safe_and_finally_live() {
     run_seeds(DIRECT, &|seed| _ = world::run(seed, Planted::Nothing));
 }
 

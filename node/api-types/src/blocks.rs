@@ -86,7 +86,8 @@ pub struct HeaderFields {
     /// The block contains the part of the ordered log after this position …
     #[schema(value_type = u64)]
     pub order_from: Position,
-    /// … up to and including this one.
+    /// … up to and including this one. From protocol 3 on the two only count the batches that a log has
+    /// ordered, and may be equal.
     #[schema(value_type = u64)]
     pub order_to: Position,
     /// Number of transactions, including refused ones.

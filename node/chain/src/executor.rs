@@ -9,7 +9,10 @@
 //! On the direct path the transactions come from batches instead: [`Executor::build_of`] and
 //! [`Executor::offer_candidates`].
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use cairn_ledger::{
     block::{self, Block, Body, FederationLink, Header, HeaderFault, Tip},
@@ -32,9 +35,6 @@ use cairn_store::{Store, StoreError};
 /// The maximum number of executed blocks, and of fetched bodies, for one height. At most two
 /// proposals per round are accepted, and few rounds fail.
 const KEPT_MAX: usize = 8;
-
-/// The maximum number of blocks of one height whose batches are kept, to execute them again.
-const OF_BATCHES_MAX: usize = 64;
 
 /// The number of positions by which a proposal may be ahead of this validator's log. The log may be
 /// late here, but after a block whose `order_to` no log ever reaches, no other could follow.
@@ -149,8 +149,11 @@ pub struct Executor {
     log: VecDeque<Prepared>,
     /// Blocks executed on the tip, oldest first.
     executed: VecDeque<(BlockId, Executed)>,
-    /// The transactions of blocks on the direct path, oldest first.
-    of_batches: VecDeque<(BlockId, Vec<Candidate>)>,
+    /// The transactions of the valid blocks on the direct path. None is dropped before the height is
+    /// decided, because validators may be locked on it and no log has it.
+    of_batches: BTreeMap<BlockId, Vec<Candidate>>,
+    /// The bodies that the journal had at the start, for the same reason.
+    journaled: BTreeMap<BlockId, Body>,
     /// Bodies from peers, oldest first.
     fetched: VecDeque<(BlockId, Body)>,
     #[cfg(feature = "planted-bugs")]
@@ -184,7 +187,8 @@ impl Executor {
             federation,
             log: VecDeque::new(),
             executed: VecDeque::new(),
-            of_batches: VecDeque::new(),
+            of_batches: BTreeMap::new(),
+            journaled: BTreeMap::new(),
             fetched: VecDeque::new(),
             #[cfg(feature = "planted-bugs")]
             plant: None,
@@ -279,11 +283,12 @@ impl Executor {
     /// Adds the transactions of the batches that a block is said to have. They are compared with its header
     /// when it is examined.
     pub fn offer_candidates(&mut self, id: BlockId, candidates: Vec<Candidate>) {
-        self.of_batches.retain(|(block, _)| *block != id);
-        if self.of_batches.len() == OF_BATCHES_MAX {
-            self.of_batches.pop_front();
-        }
-        self.of_batches.push_back((id, candidates));
+        self.of_batches.insert(id, candidates);
+    }
+
+    /// Adds the body of a block that was valid before a restart.
+    pub fn restore_body(&mut self, id: BlockId, body: Body) {
+        self.journaled.insert(id, body);
     }
 
     /// The header of the last block.
@@ -334,9 +339,10 @@ impl Executor {
                 self.keep(id, executed);
                 return Ok(Verdict::Valid);
             }
-            self.of_batches.retain(|(block, _)| *block != id);
+            self.of_batches.remove(&id);
         }
-        let Some((_, body)) = self.fetched.iter().find(|(block, _)| *block == id) else {
+        let fetched = || self.fetched.iter().find(|it| it.0 == id).map(|it| &it.1);
+        let Some(body) = self.journaled.get(&id).or_else(fetched) else {
             return Ok(Verdict::Missing);
         };
         let executed = self.execute(candidates(&body.clone(), |_| None), Some(header))?;
@@ -368,8 +374,7 @@ impl Executor {
     /// that far.
     fn slice(&self, header: &Header) -> Option<Vec<Candidate>> {
         if self.federation.rules().has_direct_path() {
-            let id = header.id();
-            return self.of_batches.iter().find(|it| it.0 == id).map(|it| it.1.clone());
+            return self.of_batches.get(&header.id()).cloned();
         }
         let inside = self.log.iter().take_while(|entry| entry.position <= header.order_to);
         (self.end() >= header.order_to)
@@ -410,7 +415,7 @@ impl Executor {
         self.executed.iter().find(|(block, _)| block == id).map(|(_, executed)| executed)
     }
 
-    /// Adds a body that a peer or the journal has for a block. It is verified when the block is
+    /// Adds a body that a peer has for a block. It is verified when the block is
     /// examined. A newer one replaces it.
     pub fn offer_body(&mut self, id: BlockId, body: Body) {
         self.fetched.retain(|(block, _)| *block != id);
@@ -500,6 +505,7 @@ impl Executor {
         self.store.commit(&block, &changes)?;
         self.executed.clear();
         self.of_batches.clear();
+        self.journaled.clear();
         self.fetched.clear();
         let decided = block.header.order_to;
         while self.log.front().is_some_and(|entry| entry.position <= decided) {

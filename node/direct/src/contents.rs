@@ -1,7 +1,7 @@
 //! Which batches the proposed blocks have, as peers say, and the wait for those that are missing.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::Duration,
 };
 
@@ -15,6 +15,9 @@ use crate::{batch::BatchId, pool::Pool};
 
 /// The number of blocks whose contents are kept for each peer. They may be of the next height.
 const KEPT_MAX: usize = 8;
+
+/// A peer, and whether it has only relayed what it says.
+type Source = (Peer, bool);
 
 /// What a voter does while batches of a block are missing, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,12 +44,16 @@ struct Awaited {
     since: Duration,
     /// `None` while all its batches are here, and some are being checked.
     next: Option<Step>,
+    /// The batches whose check was moved to the front.
+    hurried: BTreeSet<BatchId>,
 }
 
 /// What the wait for a block has come to.
 pub(crate) enum Progress {
     /// Ask for batches: this peer, or else others.
     Ask(Option<Peer>, Vec<BatchId>),
+    /// Check a batch before others.
+    Hurry(BatchId),
     /// The wait is over, with or without the batches.
     Over(Box<Header>),
 }
@@ -54,26 +61,27 @@ pub(crate) enum Progress {
 /// The contents of proposed blocks.
 #[derive(Default)]
 pub(crate) struct Contents {
-    said: BTreeMap<Peer, VecDeque<(BlockId, Vec<BatchId>)>>,
+    said: BTreeMap<Source, VecDeque<(BlockId, Vec<BatchId>)>>,
     awaited: BTreeMap<BlockId, Awaited>,
 }
 
 impl Contents {
-    /// Keeps what a peer says. Returns whether the block is new.
-    pub(crate) fn add(&mut self, from: Peer, block: BlockId, batches: Vec<BatchId>) -> bool {
-        let is_new = self.said.values().flatten().all(|(known, _)| *known != block);
+    /// Keeps what a peer says, or has relayed.
+    pub(crate) fn add(&mut self, from: Source, block: BlockId, batches: Vec<BatchId>) {
         let said = self.said.entry(from).or_default();
         said.push_front((block, batches));
         said.truncate(KEPT_MAX);
-        is_new
+    }
+
+    /// The batches of a block, if this source has named them.
+    pub(crate) fn said_by(&self, from: Source, block: BlockId) -> Option<&[BatchId]> {
+        self.said.get(&from)?.iter().find(|it| it.0 == block).map(|it| it.1.as_slice())
     }
 
     /// The batches of a block and who names them: its proposer if possible.
     fn of(&self, block: BlockId, proposer: Peer) -> Option<(Peer, &[BatchId])> {
-        let mut peers = self.said.get_key_value(&proposer).into_iter().chain(&self.said);
-        peers.find_map(|(peer, said)| {
-            said.iter().find(|(known, _)| *known == block).map(|(_, ids)| (*peer, ids.as_slice()))
-        })
+        let mut sources = [(proposer, false)].into_iter().chain(self.said.keys().copied());
+        sources.find_map(|from| Some((from.0, self.said_by(from, block)?)))
     }
 
     /// The transactions of a block, if all its batches are here and checked. A liar may name others.
@@ -92,8 +100,8 @@ impl Contents {
     }
 
     pub(crate) fn wait_for(&mut self, header: Header, now: Duration) {
-        let next = Some(Step::AskSender);
-        self.awaited.entry(header.id()).or_insert(Awaited { header, since: now, next });
+        let (next, hurried) = (Some(Step::AskSender), BTreeSet::new());
+        self.awaited.entry(header.id()).or_insert(Awaited { header, since: now, next, hurried });
     }
 
     /// The height is decided.
@@ -118,7 +126,13 @@ impl Contents {
             let is_over = match self.of(block, awaited.header.proposer) {
                 None => due.is_some() || awaited.next.is_none(),
                 Some((_, ids)) if ids.iter().all(|id| pool.candidates(id).is_some()) => true,
+                // One of them is in an earlier block, and will not be taken again.
+                Some((_, ids)) if ids.iter().any(|id| pool.knows(id) && !pool.holds(id)) => true,
                 Some((sender, ids)) => {
+                    let unchecked =
+                        ids.iter().filter(|id| pool.holds(id) && pool.candidates(id).is_none());
+                    let new = unchecked.filter(|id| awaited.hurried.insert(**id));
+                    progress.extend(new.copied().map(Progress::Hurry));
                     let missing: Vec<_> =
                         ids.iter().copied().filter(|id| !pool.holds(id)).collect();
                     let (ask, next) = match due {

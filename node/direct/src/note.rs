@@ -16,6 +16,8 @@ const FIRST: u8 = 16;
 pub enum Note {
     /// The batches of a block, in order. The proposer sends it just before its proposal.
     Contents(BlockId, Vec<BatchId>),
+    /// The same, as the proposer has told the sender, which relays the proposal.
+    RelayedContents(BlockId, Vec<BatchId>),
     /// Batches that the sender has held for a while, each with its origin.
     Holds(Vec<(Peer, BatchId)>),
     /// The sender lacks these batches.
@@ -40,6 +42,9 @@ impl Note {
         let mut writer = Writer::default();
         match self {
             Self::Contents(block, batches) => put_ids(writer.u8(FIRST).raw(&block.0), batches),
+            Self::RelayedContents(block, batches) => {
+                put_ids(writer.u8(FIRST + 4).raw(&block.0), batches);
+            }
             Self::Holds(batches) => {
                 put_count(writer.u8(FIRST + 1), batches.len());
                 for (origin, BatchId(hash)) in batches {
@@ -68,6 +73,10 @@ impl Note {
                 messages: u128::from_be_bytes(reader.array()?),
                 batches: u128::from_be_bytes(reader.array()?),
             },
+            4 => {
+                let block = BlockId(reader.array()?);
+                Self::RelayedContents(block, take_all(&mut reader, BatchId::read)?)
+            }
             _ => return Err(reader.malformed()),
         };
         reader.finish()?;

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cairn_consensus::reports::RoundTrips;
+use cairn_consensus::{message::Message, record::SignedKind, reports::RoundTrips};
 use cairn_ledger::{
     block::{Body, Header},
     execution::Candidate,
@@ -62,6 +62,8 @@ pub enum Action {
     WantedBatch(Peer, Arc<SignedBatch>),
     /// Check the transactions of a batch, and answer with [`DirectPath::checked`].
     Check(Arc<SignedBatch>),
+    /// Check this batch before the others that wait for it, because a vote does.
+    CheckFirst(BatchId),
     /// An own batch is in a block or has expired. Its transactions that are still pending need a new one.
     Ended(BatchId),
     /// Make a batch without transactions. A height has begun whose batches were lost in a crash, and only a
@@ -159,16 +161,40 @@ impl DirectPath {
         self.actions.extend(requests.into_iter().map(|(peer, note)| Action::Note(peer, note)));
     }
 
-    /// Records that a message came from a peer.
-    pub fn heard(&mut self, peer: Peer) {
-        if self.is_other(peer) {
-            self.relays.heard(peer);
+    /// Handles a verified message of the voting protocol, in the given round of the height in progress.
+    /// Returns the peers to which the caller passes it on, after the actions.
+    pub fn relay(&mut self, from: Peer, message: &Message, round: u32) -> Vec<Peer> {
+        if !self.is_other(from) {
+            return Vec::new();
         }
-    }
-
-    /// The peers to which this validator passes on the proposals and votes of another.
-    pub fn relayed_to(&self, signer: Peer) -> impl Iterator<Item = Peer> {
-        self.relays.for_messages(signer)
+        self.relays.heard(from);
+        let (signer, of_round, kind) = match message {
+            Message::Proposal(it) => (it.validator, it.round, SignedKind::Proposal),
+            Message::Vote(it) => (it.validator, it.round, it.kind.into()),
+            Message::PolkaCertificate(_) | Message::RoundCertificate(_) | Message::Status(_) => {
+                return Vec::new();
+            }
+        };
+        let ahead = message.height().0.checked_sub(self.pool.tip().0);
+        let is_current = match ahead {
+            Some(0) => kind != SignedKind::Proposal && of_round <= 1,
+            Some(1) => of_round <= round + 1,
+            Some(2) => of_round == 0,
+            _ => false,
+        };
+        if signer != from || !is_current {
+            return Vec::new();
+        }
+        let peers = self.relays.for_message((message.height(), of_round, kind, signer));
+        if let (Message::Proposal(proposal), false) = (message, peers.is_empty())
+            && let block = proposal.header.id()
+            && let Some(batches) = self.contents.said_by((from, false), block)
+        {
+            let note =
+                |to: &Peer| Action::Note(*to, Note::RelayedContents(block, batches.to_vec()));
+            self.actions.extend(peers.iter().map(note));
+        }
+        peers
     }
 
     /// Takes a batch of this validator, with its checked transactions, and sends it.
@@ -182,9 +208,16 @@ impl DirectPath {
 
     /// Takes a batch from a peer, which need not be its origin.
     pub fn received(&mut self, from: Peer, batch: &Arc<SignedBatch>, now: Duration) {
-        if !self.is_other(from)
-            || self.pool.offer(batch, self.contents.awaits(&batch.id()), now) != Offered::New
-        {
+        let (origin, is_proposed) = (batch.origin(), self.contents.awaits(&batch.id()));
+        // Only its origin can say that a batch from before this validator's start is in no block.
+        let may_be_replayed = self.pool.is_from_before(origin) && from != origin.validator;
+        if !self.is_other(from) || may_be_replayed && !is_proposed {
+            return;
+        }
+        if is_proposed && origin.validator != self.me && !self.pool.holds(&batch.id()) {
+            self.pool.make_room(origin.validator, |id| self.contents.awaits(id));
+        }
+        if self.pool.offer(batch, is_proposed, now) != Offered::New {
             return;
         }
         if self.passes_on() {
@@ -211,11 +244,9 @@ impl DirectPath {
         }
         self.relays.heard(from);
         match note {
-            Note::Contents(block, batches) => {
-                if self.contents.add(from, block, batches.clone()) {
-                    let pass_on = |peer| Action::Note(peer, Note::Contents(block, batches.clone()));
-                    self.actions.extend(self.relays.for_messages(from).map(pass_on));
-                }
+            Note::Contents(block, batches) => self.contents.add((from, false), block, batches),
+            Note::RelayedContents(block, batches) => {
+                self.contents.add((from, true), block, batches)
             }
             Note::Holds(mut batches) => {
                 batches.retain(|(of, id)| !self.pool.knows(id) && self.pool.has_room(*of, false));
@@ -279,6 +310,7 @@ impl DirectPath {
     /// Handles a stored block. Returns the batches that have left the pool.
     pub fn decided(&mut self, height: Height, body: &Body, now: Duration) -> Vec<Ending> {
         self.contents.stop_waiting();
+        self.relays.decided(height);
         self.empty_ticks = 0;
         let ended = self.pool.decided(height, body, now);
         let own = ended.iter().filter(|it| it.batch.origin().validator == self.me);
@@ -308,6 +340,7 @@ impl DirectPath {
         for progress in self.contents.advance(&self.pool, self.round_trip, now) {
             match progress {
                 Progress::Over(header) => over.push(*header),
+                Progress::Hurry(id) => self.actions.push(Action::CheckFirst(id)),
                 Progress::Ask(whom, batches) => {
                     let peers = whom.map_or_else(|| self.some_peers(), |peer| vec![peer]);
                     let ask = |peer| Action::Note(peer, Note::Wants(batches.clone()));

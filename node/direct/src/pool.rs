@@ -101,6 +101,7 @@ pub(crate) struct Pool {
     limits: Limits,
     has_log: bool,
     tip: Height,
+    first_tip: Height,
     /// The last block of the previous validators, whose batches do not count.
     epoch: Height,
     queues: Vec<Queue>,
@@ -122,6 +123,7 @@ impl Pool {
             limits: Limits::of(&start.set),
             has_log: start.has_log,
             tip: start.tip,
+            first_tip: start.tip,
             epoch: start.epoch,
             queues: start.set.validators().iter().map(|_| Queue::default()).collect(),
             places: HashMap::new(),
@@ -149,6 +151,10 @@ impl Pool {
         self.queues.iter().flat_map(|queue| queue.held.values())
     }
 
+    pub(crate) fn tip(&self) -> Height {
+        self.tip
+    }
+
     pub(crate) fn holds(&self, id: &BatchId) -> bool {
         self.places.contains_key(id)
     }
@@ -172,6 +178,29 @@ impl Pool {
         origin.height < self.epoch || origin.height.0.saturating_add(LIFETIME.into()) <= self.tip.0
     }
 
+    /// Whether a batch may be in a block that this pool has not seen, because it began later.
+    pub(crate) fn is_from_before(&self, origin: &Origin) -> bool {
+        origin.height < self.first_tip
+    }
+
+    /// Drops the last batches of an origin, except those to `keep`, until a proposed one has room. An origin
+    /// that lies could otherwise fill its room here and give the proposer other batches.
+    pub(crate) fn make_room(&mut self, origin: Peer, keep: impl Fn(&BatchId) -> bool) {
+        while !self.has_room(origin, true) {
+            let queue = &self.queues[usize::from(origin)];
+            let Some(&(_, id)) = queue.held.keys().rfind(|(_, id)| !keep(id)) else { return };
+            self.remove(&id);
+        }
+    }
+
+    fn remove(&mut self, id: &BatchId) -> Option<Held> {
+        let (origin, sequence) = self.places.remove(id)?;
+        let queue = &mut self.queues[usize::from(origin)];
+        let held = queue.held.remove(&(sequence, *id))?;
+        queue.load -= held.batch.load();
+        Some(held)
+    }
+
     pub(crate) fn offer(
         &mut self,
         batch: &Arc<SignedBatch>,
@@ -186,7 +215,8 @@ impl Pool {
             self.ended.add(id, (*validator, now));
             return Offered::Over;
         }
-        if !self.has_room(*validator, is_proposed) {
+        let is_too_early = origin.height.0 > self.tip.0.saturating_add(LIFETIME.into());
+        if is_too_early || !self.has_room(*validator, is_proposed) {
             return Offered::Dropped;
         }
         let (queue, ordered) =
@@ -363,12 +393,10 @@ impl Pool {
         let ended = |held: &Held| Some(Ended { ending: ending(held)?, batch: held.batch.clone() });
         let ended: Vec<_> = self.all().filter_map(ended).collect();
         for Ended { batch, ending } in &ended {
-            let (id, Origin { validator, sequence, .. }) = (batch.id(), *batch.origin());
-            let queue = &mut self.queues[usize::from(validator)];
-            let Held { arrived, .. } = queue.held.remove(&(sequence, id)).expect("it was held");
-            queue.load -= batch.load();
-            queue.is_log_late |= *ending == Ending::Direct && now >= arrived + PATIENCE;
-            self.places.remove(&id);
+            let (id, validator) = (batch.id(), batch.origin().validator);
+            let Held { arrived, .. } = self.remove(&id).expect("it was held");
+            self.queues[usize::from(validator)].is_log_late |=
+                *ending == Ending::Direct && now >= arrived + PATIENCE;
             self.ended.add(id, (validator, arrived));
         }
         self.served.push_front(ended.iter().map(|it| Arc::clone(&it.batch)).collect());

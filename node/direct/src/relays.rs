@@ -1,10 +1,13 @@
 //! The way around a link that is cut or slow: a validator asks peers that it hears well to pass on what
 //! comes from those that it does not. All of that is signed, so a relay can only withhold it.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use cairn_consensus::reports::RoundTrips;
-use cairn_ledger::ids::Peer;
+use cairn_consensus::{record::SignedKind, reports::RoundTrips};
+use cairn_ledger::ids::{Height, Peer};
 
 use crate::Note;
 
@@ -24,6 +27,8 @@ pub(crate) struct Relays {
     quiet: BTreeMap<Peer, u32>,
     /// Whose messages and whose batches each peer has asked for.
     asked: BTreeMap<Peer, (u128, u128)>,
+    /// The messages that were passed on, so that a validator cannot flood through its relays.
+    passed_on: BTreeSet<(Height, u32, SignedKind, Peer)>,
     ticks: usize,
 }
 
@@ -50,10 +55,16 @@ impl Relays {
         self.asked.insert(by, (messages, batches));
     }
 
-    /// The peers that want the proposals and votes of a validator.
-    pub(crate) fn for_messages(&self, of: Peer) -> impl Iterator<Item = Peer> {
-        let asking = self.asked.iter().filter(move |(by, it)| **by != of && it.0 & bit(of) != 0);
-        asking.map(|(by, _)| *by)
+    /// The peers that want a proposal or vote of a validator; none if it has signed one such before.
+    pub(crate) fn for_message(&mut self, message: (Height, u32, SignedKind, Peer)) -> Vec<Peer> {
+        let (.., of) = message;
+        let asking = self.asked.iter().filter(|(by, it)| **by != of && it.0 & bit(of) != 0);
+        let asking: Vec<_> = asking.map(|(by, _)| *by).collect();
+        if !asking.is_empty() && self.passed_on.insert(message) { asking } else { Vec::new() }
+    }
+
+    pub(crate) fn decided(&mut self, tip: Height) {
+        self.passed_on.retain(|(height, ..)| *height >= tip);
     }
 
     /// The peers that want the batches of an origin.

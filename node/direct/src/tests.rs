@@ -2,12 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
+use cairn_consensus::message::{Message, SignedVote};
 use cairn_ledger::{
-    block::Body,
+    block::{Body, Header},
     execution::candidates,
     ids::{BlockId, Hash, Height, Peer},
+    vote::VoteKind,
 };
-use cairn_store::testing::Federation;
+use cairn_store::{memory::MemoryStore, testing::Federation};
 
 use super::*;
 
@@ -54,6 +56,16 @@ impl Validator {
         self.path.take_actions().iter().any(|action| matches!(action, Action::Check(_)))
     }
 
+    /// A block that validator 2 proposes with these batches, and for which this validator waits.
+    fn wait_for(&mut self, batches: &[&Arc<SignedBatch>]) {
+        let store = MemoryStore::new(&self.federation.genesis);
+        let header = self.federation.decide(&store, &body(&["x"])).0.header.clone();
+        let header = Header { proposer: 2, ..header };
+        let batches = batches.iter().map(|batch| batch.id()).collect();
+        self.path.note(2, Note::Contents(header.id(), batches));
+        self.path.wait_for(header, ms(0));
+    }
+
     fn selected(&self, at_ms: u64) -> Vec<BatchId> {
         self.path.select(ms(at_ms)).unwrap_or_default().batches
     }
@@ -84,6 +96,7 @@ fn notes_survive_the_wire_and_are_bounded() {
     let id = BatchId(Hash([3; 32]));
     for note in [
         Note::Contents(BlockId([1; 32]), vec![id, id]),
+        Note::RelayedContents(BlockId([1; 32]), vec![id]),
         Note::Holds(vec![(2, id)]),
         Note::Wants(vec![id]),
         Note::Relay { messages: 1 << 127, batches: 2 },
@@ -169,10 +182,10 @@ fn a_member_that_floods_fills_only_its_own_room() {
     assert_eq!(flood.iter().filter(|batch| validator.receive(batch, 0)).count(), 128);
     let other = validator.batch(2, 0, &["other"]);
     assert!(validator.receive(&other, 0));
-    let origin = Origin { height: Height(u64::MAX), ..*validator.batch(3, 0, &[]).origin() };
+    let origin = Origin { height: Height(11), ..*validator.batch(3, 0, &[]).origin() };
     let never = validator.sign(origin, body(&["never"]));
     validator.receive(&never, 0);
-    assert!(!validator.selected(0).contains(&never.id()), "no block could end it");
+    assert!(!validator.selected(0).contains(&never.id()), "the next block could not end it");
 }
 
 #[test]
@@ -181,7 +194,7 @@ fn a_peer_that_is_not_heard_is_asked_for_through_others() {
     let busy = Situation { proposer: Some(1), ..IDLE };
     let mut asked = Vec::new();
     for tick in 0..5 {
-        [1, 2].into_iter().for_each(|peer| validator.path.heard(peer));
+        [1, 2].into_iter().for_each(|peer| validator.path.note(peer, Note::Wants(Vec::new())));
         validator.path.advance(busy, ms(250 * tick));
         let relayed = validator.path.take_actions().into_iter().filter_map(|action| match action {
             Action::Note(to, Note::Relay { messages: 0b1000, batches }) => Some((to, batches)),
@@ -192,7 +205,14 @@ fn a_peer_that_is_not_heard_is_asked_for_through_others() {
     assert_eq!(asked, [vec![], vec![], vec![], vec![], vec![(1, 0), (2, 0b1000)]]);
 
     validator.path.note(2, Note::Relay { messages: 0b10, batches: 0b10 });
-    assert!(validator.path.relayed_to(1).eq([2]));
+    let mut relayed = |from, height, round| {
+        let (kind, height, signature) = (VoteKind::Prevote, Height(height), [0; 64]);
+        let vote = SignedVote { kind, height, round, block: None, validator: 1, signature };
+        validator.path.relay(from, &Message::Vote(vote), 0) == [2]
+    };
+    assert!(!relayed(3, 11, 0), "it has come through another relay");
+    assert!(relayed(1, 11, 0) && !relayed(1, 11, 0), "each vote once");
+    assert!(!relayed(1, 11, 2) && !relayed(1, 13, 0) && !relayed(1, 9, 0), "none of another time");
     validator.path.received(1, &validator.batch(1, 0, &["x"]), ms(0));
     assert!(matches!(validator.path.take_actions()[..], [Action::Batch(2, _), Action::Check(_)]));
 }
@@ -205,4 +225,30 @@ fn a_height_without_batches_gets_an_empty_one() {
         let empty = path.take_actions().into_iter().filter(|it| matches!(it, Action::EmptyBatch));
         assert_eq!(empty.count(), expected);
     }
+}
+
+#[test]
+fn a_proposed_batch_is_taken_and_checked_first_whatever_its_origin_has_sent() {
+    let mut validator = Validator::new(false);
+    let full = |at| validator.sign(*validator.batch(1, at, &[]).origin(), vec![[0].into(); 1024]);
+    let (flood, proposed): (Vec<_>, _) = ((0..20).map(full).collect(), full(20));
+    validator.wait_for(&flood.iter().collect::<Vec<_>>());
+    flood.iter().for_each(|batch| validator.path.received(1, batch, ms(0)));
+    validator.path.decided(Height(11), &body(&["other"]), ms(0));
+    validator.wait_for(&[&proposed]);
+    validator.path.received(2, &proposed, ms(0));
+    validator.path.take_actions();
+    validator.path.advance(IDLE, ms(0));
+    let actions = validator.path.take_actions();
+    assert!(matches!(actions[..], [Action::CheckFirst(id)] if id == proposed.id()), "{actions:?}");
+}
+
+#[test]
+fn a_batch_from_before_the_start_is_taken_only_from_its_origin() {
+    let mut validator = Validator::new(false);
+    let origin = Origin { validator: 1, height: Height(9), sequence: 0, previous: None };
+    let batch = validator.sign(origin, body(&["perhaps in block 10"]));
+    validator.path.received(3, &batch, ms(0));
+    assert!(validator.path.take_actions().is_empty());
+    assert!(validator.receive(&batch, 0));
 }

@@ -516,8 +516,13 @@ impl Order for Raft {
                     )
                 }
             }
+            // Without a majority no election replaces a leader that has left the log.
             leader => leader
                 .and_then(peer_of)
+                .filter(|it| {
+                    !reachable.contains(it)
+                        || member.leader_contact.leader(ANSWERED_WITHIN).is_some()
+                })
                 .map_or_else(|| Lead::Unknown("the log has no leader".to_owned()), Lead::There),
         }
     }

@@ -132,6 +132,7 @@ pub(crate) fn note(note: Note, network: &mut Network) -> Note {
             Note::Contents(block, batches.into_iter().rev().collect())
         }
         (Note::Contents(block, _), 2) => Note::Contents(block, Vec::new()),
+        (Note::RelayedContents(block, _), 0..3) => Note::RelayedContents(block, vec![unknown]),
         (Note::Holds(_) | Note::Wants(_), 0) => Note::Holds(vec![(0, unknown), (999, unknown)]),
         (Note::Relay { .. }, 0) => Note::Relay { messages: u128::MAX, batches: u128::MAX },
         (note, _) => note,

@@ -73,7 +73,10 @@ impl SimulatedHost {
             && self.disk.holds_durably(&signed.signature)
         {
             self.record(Output::Durable(signed.signature));
-            self.check_body_is_durable(&signed);
+            // A validator whose journal was restored repeats its earlier votes to single peers.
+            if to.is_none() {
+                self.check_body_is_durable(&signed);
+            }
         }
         if self.power.lock().lasts() {
             self.outputs.push(Output::Message(to, message.clone()));

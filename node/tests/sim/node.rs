@@ -102,8 +102,6 @@ pub(crate) struct Node {
     examined: HashSet<BlockId>,
     /// Own batches that are in no block yet.
     pub(crate) pending: Vec<Arc<SignedBatch>>,
-    /// Blocks whose batches a peer has named.
-    heard_of: HashSet<BlockId>,
     /// The messages to the chain and its outputs, when a single seed is run.
     diary: Option<Vec<String>>,
 }
@@ -150,7 +148,6 @@ impl Node {
             durable: HashSet::new(),
             examined: HashSet::new(),
             pending: Vec::new(),
-            heard_of: HashSet::new(),
             diary: std::env::var("CAIRN_SIM_SEED").is_ok().then(Vec::new),
         }
     }

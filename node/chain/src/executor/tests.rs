@@ -146,3 +146,18 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
         assert_eq!(stored.federation.protocol(), protocol);
     }
 }
+
+#[test]
+fn a_body_from_the_journal_outlasts_any_number_of_others() {
+    let federation = Federation::new(4);
+    let mut builder = executor(&federation);
+    builder.take(prepare(&[entry(1, &[&asset("locked")])], |_| None));
+    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
+    let mut restarted = executor(&federation);
+    restarted.restore_body(header.id(), builder.body_of(&header.id()).unwrap().unwrap());
+    for other in 0..100 {
+        restarted.restore_body(BlockId([other; 32]), Vec::new());
+        restarted.offer_body(BlockId([other; 32]), Vec::new());
+    }
+    assert!(restarted.commit(&header, federation.certify(&header)).is_ok());
+}

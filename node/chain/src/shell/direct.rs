@@ -2,9 +2,10 @@
 //! executor, and hands its actions to the host.
 //!
 //! The tasks of a validator's process: [`sender`] makes its own batches, [`lines`] sends batches to peers,
-//! [`receiver`] receives and checks theirs, [`references`] writes and reads the ordered log. [`tasks`] starts
+//! [`receiver`] receives theirs, [`checks`] checks them, [`references`] writes and reads the ordered log. [`tasks`] starts
 //! them.
 
+mod checks;
 mod lines;
 mod receiver;
 mod references;
@@ -63,17 +64,9 @@ impl<H: Host> Chain<H> {
     /// Passes a peer's own proposal or vote on to those that do not hear that peer.
     pub(super) fn relay(&mut self, from: Peer, message: &Message) {
         let Some(direct) = &mut self.direct else { return };
-        direct.heard(from);
-        let signer = match message {
-            Message::Proposal(proposal) => proposal.validator,
-            Message::Vote(vote) => vote.validator,
-            Message::PolkaCertificate(_) | Message::RoundCertificate(_) | Message::Status(_) => {
-                return;
-            }
-        };
-        for peer in direct.relayed_to(signer).filter(|_| signer == from) {
-            self.host.send(peer, message);
-        }
+        let peers = direct.relay(from, message, self.machine.round().unwrap_or(0));
+        self.run_direct_actions();
+        peers.into_iter().for_each(|peer| self.host.send(peer, message));
     }
 
     /// Does what is due on the direct path, and tells the machine when there is work.

@@ -259,6 +259,10 @@ impl<H: Host> Chain<H> {
     /// Examines a proposed block. While the log or its batches may still provide its body, there is no
     /// response yet.
     pub(super) fn examine(&mut self, header: Header, asked_a_peer: bool) -> Result<(), Fatal> {
+        // A body may come after its height is decided.
+        if header.height <= self.machine.tip().height {
+            return Ok(());
+        }
         let id = header.id();
         self.proposals.saw(id, self.timers.now());
         let is_timely = self.proposals.is_timely(&id);

@@ -66,7 +66,7 @@ impl SigningState {
             .filter_map(|record| match record {
                 journal::Record::Input(bytes) => Record::decode(&bytes, validators).ok(),
                 journal::Record::Body { block, transactions } => {
-                    executor.offer_body(block, transactions);
+                    executor.restore_body(block, transactions);
                     None
                 }
             })

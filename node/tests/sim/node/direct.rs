@@ -101,9 +101,6 @@ impl Node {
     }
 
     pub(crate) fn note(&mut self, from: Peer, note: Note, scene: &mut Scene<'_>) {
-        if let Note::Contents(block, _) = &note {
-            self.heard_of.insert(*block);
-        }
         self.handle_direct(DirectEvent::Note(self.roster.index(from), note), scene);
     }
 
@@ -129,9 +126,7 @@ impl Node {
         let is_liar = scene.invariants.byzantine == Some(from);
         match action {
             Action::Note(to, note) => {
-                if let Note::Contents(block, batches) = &note
-                    && self.is_own_contents(block)
-                {
+                if let Note::Contents(_, batches) = &note {
                     self.check_shares(batches, scene);
                 }
                 let note = if is_liar { byzantine::note(note, scene.network) } else { note };
@@ -150,6 +145,8 @@ impl Node {
                 let takes = scene.network.random.below(4);
                 scene.network.at(takes, Event::Check { node: from, life, batch });
             }
+            // Checks take a moment only.
+            Action::CheckFirst(_) => {}
             Action::Ended(id) => {
                 for batch in self.pending.extract_if(.., |batch| batch.id() == id) {
                     if !scene.invariants.has_decided(&batch) {
@@ -160,11 +157,6 @@ impl Node {
             }
             Action::EmptyBatch => scene.network.at(0, Event::EmptyBatch { node: from, life }),
         }
-    }
-
-    /// Whether this node has built the block, and does not relay what another says about it.
-    fn is_own_contents(&self, block: &BlockId) -> bool {
-        !self.heard_of.contains(block)
     }
 
     /// Checks that a new block has a batch of each origin whose batches are due here.

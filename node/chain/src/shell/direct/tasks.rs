@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use cairn_direct::{Action, SignedBatch};
+use cairn_direct::Action;
 use cairn_ledger::signature::SigningKey;
 use cairn_mesh::{Channel, Mesh};
 use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle};
 
 use super::{
+    checks::Checks,
     lines::Lines,
-    receiver::{self, BatchReceiver},
+    receiver::BatchReceiver,
     references,
     sender::{Sender, Window},
 };
@@ -23,7 +24,7 @@ pub(in crate::shell) struct DirectTasks {
     mesh: Arc<Mesh>,
     lines: Arc<Lines>,
     window: Arc<Window>,
-    checks: mpsc::UnboundedSender<Arc<SignedBatch>>,
+    checks: Arc<Checks>,
 }
 
 impl DirectTasks {
@@ -32,8 +33,8 @@ impl DirectTasks {
             Action::Note(to, note) => _ = self.mesh.send(to, Channel::Chain, note.encode().into()),
             Action::Batch(to, batch) => self.lines.send(to, &batch, false),
             Action::WantedBatch(to, batch) => self.lines.send(to, &batch, true),
-            // The task ends only after the chain.
-            Action::Check(batch) => _ = self.checks.send(batch),
+            Action::Check(batch) => self.checks.push(&batch),
+            Action::CheckFirst(id) => self.checks.move_to_front(id),
             Action::Ended(id) => self.window.ended(id),
             Action::EmptyBatch => self.window.ask_for_empty_batch(),
         }
@@ -49,8 +50,8 @@ pub(in crate::shell) fn start(
     let Parts { mesh, order, metrics, .. } = parts;
     let (inbox, window) = (chain.host.inbox.clone(), Arc::<Window>::default());
     mesh.serve(Channel::Batches, Arc::new(BatchReceiver::new(parts.set().clone(), inbox.clone())));
-    let (checks, unchecked) = mpsc::unbounded_channel();
-    let mut tasks = vec![runtime.spawn(receiver::check(unchecked, inbox.clone(), metrics.clone()))];
+    let checks = Arc::<Checks>::default();
+    let mut tasks = vec![runtime.spawn(checks.clone().run(inbox.clone(), metrics.clone()))];
     let references = (!order.is_absent()).then(|| {
         let (references, own) = mpsc::channel(REFERENCES_MAX);
         tasks.push(runtime.spawn(references::append(order.clone(), own, metrics.clone())));

@@ -1,0 +1,148 @@
+//! Checks the transactions of peers' batches ahead of the votes. Origins take turns, so that one that
+//! floods delays no other, and what a vote waits for comes first.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::{Arc, Weak},
+};
+
+use cairn_base::clock::Stopwatch;
+use cairn_direct::{BatchId, SignedBatch};
+use cairn_ledger::execution::candidates;
+use cairn_mesh::Peer;
+use cairn_telemetry::metrics::Metrics;
+use parking_lot::Mutex;
+use tokio::{sync::Notify, task::JoinSet};
+
+use super::DirectEvent;
+use crate::shell::{Event, Inbox, reader::WORTH_A_THREAD};
+
+type Queue = VecDeque<Weak<SignedBatch>>;
+
+/// The batches that wait for their check, for as long as the pool has them.
+#[derive(Default)]
+struct Waiting {
+    first: Queue,
+    of_origin: BTreeMap<Peer, Queue>,
+    /// The origin whose turn it was last.
+    last: Peer,
+}
+
+impl Waiting {
+    fn push(&mut self, batch: &Arc<SignedBatch>) {
+        let queue = self.of_origin.entry(batch.origin().validator).or_default();
+        queue.retain(|batch| batch.strong_count() > 0);
+        queue.push_back(Arc::downgrade(batch));
+    }
+
+    fn move_to_front(&mut self, id: BatchId) {
+        self.first.retain(|batch| batch.strong_count() > 0);
+        for queue in self.of_origin.values_mut() {
+            let at = queue.iter().position(|it| it.upgrade().is_some_and(|it| it.id() == id));
+            self.first.extend(at.and_then(|at| queue.remove(at)));
+        }
+    }
+
+    fn is_worth_a_thread(&self) -> bool {
+        let all = self.first.iter().chain(self.of_origin.values().flatten());
+        all.filter_map(Weak::upgrade).map(|batch| batch.load()).sum::<usize>() >= WORTH_A_THREAD
+    }
+
+    fn next_in_turn(&mut self) -> Option<Weak<SignedBatch>> {
+        let waiting = self.of_origin.iter_mut().filter(|(_, queue)| !queue.is_empty());
+        let (origin, queue) = waiting.min_by_key(|(origin, _)| **origin <= self.last)?;
+        self.last = *origin;
+        queue.pop_front()
+    }
+
+    /// The batches for one check. Several small ones go together, because it is cheaper to verify many
+    /// signatures at once.
+    fn take(&mut self) -> Vec<Arc<SignedBatch>> {
+        let (mut taken, mut load, is_urgent) = (Vec::new(), 0, !self.first.is_empty());
+        while load < WORTH_A_THREAD {
+            let is_done = is_urgent && !taken.is_empty();
+            let urgent = self.first.pop_front();
+            let Some(next) = urgent.or_else(|| (!is_done).then(|| self.next_in_turn())?) else {
+                break;
+            };
+            if let Some(batch) = next.upgrade() {
+                load += batch.load();
+                taken.push(batch);
+            }
+        }
+        taken
+    }
+}
+
+/// The queue of the checks.
+#[derive(Default)]
+pub(super) struct Checks {
+    waiting: Mutex<Waiting>,
+    added: Notify,
+}
+
+impl Checks {
+    pub(super) fn push(&self, batch: &Arc<SignedBatch>) {
+        self.waiting.lock().push(batch);
+        self.added.notify_one();
+    }
+
+    pub(super) fn move_to_front(&self, id: BatchId) {
+        self.waiting.lock().move_to_front(id);
+    }
+
+    /// Runs until it is aborted. While a check runs, another begins only if enough is waiting.
+    pub(super) async fn run(self: Arc<Self>, inbox: Inbox, metrics: Arc<Metrics>) {
+        let workers = std::thread::available_parallelism().map_or(1, usize::from);
+        let mut running = JoinSet::new();
+        loop {
+            let may_begin = running.is_empty()
+                || running.len() < workers && self.waiting.lock().is_worth_a_thread();
+            let taken = if may_begin { self.waiting.lock().take() } else { Vec::new() };
+            if taken.is_empty() {
+                tokio::select! {
+                    () = self.added.notified() => {}
+                    _ = running.join_next(), if !running.is_empty() => {}
+                }
+            } else {
+                let (inbox, metrics) = (inbox.clone(), metrics.clone());
+                running.spawn_blocking(move || check_now(&taken, &inbox, &metrics));
+            }
+        }
+    }
+}
+
+fn check_now(batches: &[Arc<SignedBatch>], inbox: &Inbox, metrics: &Metrics) {
+    let watch = Stopwatch::start();
+    let all: Vec<_> = batches.iter().flat_map(|batch| batch.transactions()).cloned().collect();
+    let mut checked = candidates(&all, |_| None).into_iter();
+    metrics.checked("log", all.len(), watch.seconds());
+    let each = batches
+        .iter()
+        .map(|batch| (batch.id(), checked.by_ref().take(batch.transactions().len()).collect()));
+    inbox.put(Event::Direct(DirectEvent::Checked(each.collect()), None));
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_direct::Origin;
+    use cairn_ledger::ids::{ChainId, Height};
+    use cairn_store::testing::key;
+
+    use super::*;
+
+    #[test]
+    fn origins_take_turns_after_what_a_vote_waits_for() {
+        let full = |(sequence, validator)| {
+            let origin = Origin { validator, height: Height(0), sequence, previous: None };
+            Arc::new(SignedBatch::sign(ChainId([1; 32]), &key(1), origin, vec![[0].into(); 1024]))
+        };
+        let mut batches: Vec<_> = (0..).zip([1, 1, 1, 1, 1, 2, 3]).map(full).collect();
+        let mut waiting = Waiting::default();
+        batches.iter().for_each(|batch| waiting.push(batch));
+        waiting.move_to_front(batches[4].id());
+        batches.remove(1);
+        let order = std::iter::from_fn(|| waiting.take().pop()).map(|it| it.origin().sequence);
+        assert_eq!(order.collect::<Vec<_>>(), [4, 0, 5, 6, 2, 3], "1 has left the pool");
+    }
+}
