@@ -106,6 +106,6 @@ impl Machine {
         }
         let is_recent = |height: Height| height.0.saturating_add(BEHIND) > tip.0;
         let votes = self.voted.get(&first).is_some_and(|height| is_recent(*height));
-        !votes && !view.is_some_and(|view| view.height.is_none_or(is_recent))
+        !votes && !view.and_then(|view| view.height).is_some_and(is_recent)
     }
 }
