@@ -217,7 +217,11 @@ impl DirectPath {
         if is_proposed && origin.validator != self.me && !self.pool.holds(&batch.id()) {
             self.pool.make_room(origin.validator, |id| self.contents.awaits(id));
         }
-        if self.pool.offer(batch, is_proposed, now) != Offered::New {
+        let is_new = self.pool.offer(batch, is_proposed, now) == Offered::New;
+        if is_new || !may_be_replayed {
+            self.pool.set_for_vote_only(&batch.id(), may_be_replayed);
+        }
+        if !is_new {
             return;
         }
         if self.passes_on() {

@@ -86,6 +86,8 @@ struct Held {
     arrived: Duration,
     /// Its place among the references that the log has brought.
     ordered: Option<u64>,
+    /// Whether it is here only for the vote on a block that names it.
+    is_for_vote_only: bool,
 }
 
 /// The batches of one origin.
@@ -98,6 +100,7 @@ struct Queue {
 
 /// The batches of all origins.
 pub(crate) struct Pool {
+    me: Peer,
     limits: Limits,
     has_log: bool,
     tip: Height,
@@ -120,6 +123,7 @@ pub(crate) struct Pool {
 impl Pool {
     pub(crate) fn new(start: &Start) -> Self {
         Self {
+            me: start.me,
             limits: Limits::of(&start.set),
             has_log: start.has_log,
             tip: start.tip,
@@ -215,7 +219,9 @@ impl Pool {
             self.ended.add(id, (*validator, now));
             return Offered::Over;
         }
-        let is_too_early = origin.height.0 > self.tip.0.saturating_add(LIFETIME.into());
+        // A validator that catches up makes its own batches for the height of its peers.
+        let is_too_early =
+            *validator != self.me && origin.height.0 > self.tip.0.saturating_add(LIFETIME.into());
         if is_too_early || !self.has_room(*validator, is_proposed) {
             return Offered::Dropped;
         }
@@ -224,9 +230,17 @@ impl Pool {
         queue.is_log_late &= ordered.is_none();
         queue.load += batch.load();
         let (batch, ordered) = (Arc::clone(batch), ordered.copied());
-        queue.held.insert((*sequence, id), Held { batch, candidates: None, arrived: now, ordered });
+        let held = Held { batch, candidates: None, arrived: now, ordered, is_for_vote_only: false };
+        queue.held.insert((*sequence, id), held);
         self.places.insert(id, (*validator, *sequence));
         Offered::New
+    }
+
+    /// Sets whether a batch is never proposed here, and dropped with the next block.
+    pub(crate) fn set_for_vote_only(&mut self, id: &BatchId, is_for_vote_only: bool) {
+        if let Some(held) = self.held_mut(id) {
+            held.is_for_vote_only = is_for_vote_only;
+        }
     }
 
     pub(crate) fn checked(&mut self, id: &BatchId, candidates: Vec<Candidate>) {
@@ -259,7 +273,7 @@ impl Pool {
     fn ready<'q>(&self, queue: &'q Queue) -> impl Iterator<Item = &'q Held> + use<'q> {
         let tip = self.tip;
         let is_ready = move |it: &&Held| it.candidates.is_some() && it.batch.origin().height <= tip;
-        queue.held.values().take_while(is_ready)
+        queue.held.values().filter(|held| !held.is_for_vote_only).take_while(is_ready)
     }
 
     /// When a batch has waited long enough, for the log and for the batch before it.
@@ -398,6 +412,10 @@ impl Pool {
             self.queues[usize::from(validator)].is_log_late |=
                 *ending == Ending::Direct && now >= arrived + PATIENCE;
             self.ended.add(id, (validator, arrived));
+        }
+        let unused = self.all().filter(|held| held.is_for_vote_only).map(|held| held.batch.id());
+        for id in unused.collect::<Vec<_>>() {
+            self.remove(&id);
         }
         self.served.push_front(ended.iter().map(|it| Arc::clone(&it.batch)).collect());
         self.served.truncate(SERVED_BLOCKS);

@@ -250,5 +250,23 @@ fn a_batch_from_before_the_start_is_taken_only_from_its_origin() {
     let batch = validator.sign(origin, body(&["perhaps in block 10"]));
     validator.path.received(3, &batch, ms(0));
     assert!(validator.path.take_actions().is_empty());
-    assert!(validator.receive(&batch, 0));
+    validator.wait_for(&[&batch]);
+    validator.path.received(3, &batch, ms(0));
+    validator.path.checked(&batch.id(), Vec::new());
+    assert!(!validator.path.has_work(ms(0)), "a proposal names it, which is no proof either");
+    validator.path.decided(Height(11), &body(&["other"]), ms(0));
+    validator.path.take_actions();
+    assert!(validator.receive(&batch, 0) && validator.path.has_work(ms(0)));
+}
+
+#[test]
+fn a_validator_that_is_far_behind_sends_its_batches() {
+    let mut validator = Validator::new(false);
+    let origin = Origin { validator: 0, height: Height(1000), sequence: 0, previous: None };
+    let own = validator.sign(origin, body(&["own"]));
+    validator.path.own(&own, Vec::new(), ms(0));
+    let actions = validator.path.take_actions();
+    assert!(matches!(actions[..], [Action::Batch(..), Action::Batch(..), Action::Batch(..)]));
+    let other = validator.sign(Origin { validator: 1, ..origin }, body(&["other"]));
+    assert!(!validator.receive(&other, 0), "it will come in a block");
 }

@@ -161,7 +161,7 @@ impl Node {
 
     /// Checks that a new block has a batch of each origin whose batches are due here.
     fn check_shares(&mut self, proposed: &[BatchId], scene: &Scene<'_>) {
-        let batches = &mut self.process.as_mut().expect("it is up").batches;
+        let Process { batches, started_at, .. } = self.process.as_mut().expect("it is up");
         batches.proposed = proposed.to_vec();
         let mut of_origin = BTreeMap::<_, Vec<_>>::new();
         for (batch, came) in batches.held.values() {
@@ -169,7 +169,8 @@ impl Node {
         }
         for (origin, held) in of_origin {
             let are_due = held.iter().all(|(batch, came)| {
-                *came + DUE_MS < scene.network.now_ms && batch.origin().height <= self.seen
+                *came + DUE_MS < scene.network.now_ms
+                    && (*started_at..=self.seen).contains(&batch.origin().height)
             });
             let has_share = held.iter().any(|(batch, _)| proposed.contains(&batch.id()));
             assert!(has_share || !are_due, "validator {} left {origin} out of its block", self.me);
