@@ -21,7 +21,7 @@ use crate::{
 /// The interval at which an active validator says what it holds and what it wants relayed.
 const TICK: Duration = Duration::from_millis(250);
 
-/// A height that has had no batch for so many ticks gets an empty one.
+/// A validator that has waited so many ticks for a block, without an own batch, makes an empty one.
 const EMPTY_TICKS: u32 = 8;
 
 /// The number of peers that are asked for a missing batch, or told of the batches of other origins.
@@ -66,8 +66,8 @@ pub enum Action {
     CheckFirst(BatchId),
     /// An own batch is in a block or has expired. Its transactions that are still pending need a new one.
     Ended(BatchId),
-    /// Make a batch without transactions. A height has begun whose batches were lost in a crash, and only a
-    /// block ends it.
+    /// Make a batch without transactions. A height has begun for which the others may have no batch, because
+    /// they have crashed since, and only a block ends it.
     EmptyBatch,
 }
 
@@ -211,8 +211,11 @@ impl DirectPath {
         let (origin, is_proposed) = (batch.origin(), self.contents.awaits(&batch.id()));
         // Only its origin can say that a batch from before this validator's start is in no block.
         let may_be_replayed = self.pool.is_from_before(origin) && from != origin.validator;
-        if !self.is_other(from) || may_be_replayed && !is_proposed {
+        if !self.is_other(from) {
             return;
+        }
+        if may_be_replayed && !is_proposed {
+            return self.pool.refuse(batch, now);
         }
         if is_proposed && origin.validator != self.me && !self.pool.holds(&batch.id()) {
             self.pool.make_room(origin.validator, |id| self.contents.awaits(id));
@@ -373,7 +376,8 @@ impl DirectPath {
                 self.actions.push(Action::Note(peer, Note::Holds(held)));
             }
         }
-        let is_empty = situation.proposer.is_some() && self.pool.first_due().is_none();
+        let is_empty =
+            situation.proposer.is_some() && self.pool.of_origin(self.me).next().is_none();
         self.empty_ticks = if is_empty && situation.is_voting { self.empty_ticks + 1 } else { 0 };
         if self.empty_ticks == EMPTY_TICKS {
             self.empty_ticks = 0;

@@ -187,6 +187,11 @@ impl Pool {
         origin.height < self.first_tip
     }
 
+    /// Remembers a batch that is not taken, so that it is not asked for again.
+    pub(crate) fn refuse(&mut self, batch: &SignedBatch, now: Duration) {
+        self.ended.add(batch.id(), (batch.origin().validator, now));
+    }
+
     /// Drops the last batches of an origin, except those to `keep`, until a proposed one has room. An origin
     /// that lies could otherwise fill its room here and give the proposer other batches.
     pub(crate) fn make_room(&mut self, origin: Peer, keep: impl Fn(&BatchId) -> bool) {
@@ -216,7 +221,7 @@ impl Pool {
             return Offered::Dropped;
         }
         if self.is_expired(origin) || self.blocks.have(batch, usize::MAX) {
-            self.ended.add(id, (*validator, now));
+            self.refuse(batch, now);
             return Offered::Over;
         }
         // A validator that catches up makes its own batches for the height of its peers.

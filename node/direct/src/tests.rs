@@ -249,7 +249,8 @@ fn a_batch_from_before_the_start_is_taken_only_from_its_origin() {
     let origin = Origin { validator: 1, height: Height(9), sequence: 0, previous: None };
     let batch = validator.sign(origin, body(&["perhaps in block 10"]));
     validator.path.received(3, &batch, ms(0));
-    assert!(validator.path.take_actions().is_empty());
+    validator.path.note(3, Note::Holds(vec![(1, batch.id())]));
+    assert!(validator.path.take_actions().is_empty(), "it is neither checked nor asked for again");
     validator.wait_for(&[&batch]);
     validator.path.received(3, &batch, ms(0));
     validator.path.checked(&batch.id(), Vec::new());
