@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: ec69b7413a14b4d78b5a985c0f0a1001
+    cairndb.io/schema-hash: 298938ed4bb335c8a176370dc372f12b
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1879,6 +1879,8 @@ spec:
               message: "accessMode is immutable for validators that exist: their volumes keep it; only new validators can have another mode"
               rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? v.storage.accessMode : self.storage.data.accessMode) == (has(o.storage) ? o.storage.accessMode : oldSelf.storage.data.accessMode)))"
           status:
+            default:
+              observedGeneration: -1
             description: The state of the cluster, as the operator observed it.
             properties:
               certificates:
@@ -2027,7 +2029,9 @@ spec:
                   vote 2 of 3".
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status describes.
+                description: >-
+                  The generation of the spec that this status describes; -1 until the operator
+                  has seen the object.
                 format: int64
                 type: integer
               operation:

@@ -1,5 +1,4 @@
-# Additional annotations of the CRDs. Argo CD needs `argocd.argoproj.io/sync-options: ServerSideApply=true`,
-# because the CRDs are large.
+# Additional annotations of the CRDs.
 annotations: {}
 # Additional labels of the CRDs.
 labels: {}

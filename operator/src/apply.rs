@@ -171,7 +171,10 @@ impl Writer<'_> {
             }
             PlanStep::RestartPod { pod, uid, .. } => self.delete(WatchedKind::Pod, pod, uid).await,
             PlanStep::AnnotatePod { pod, annotation, value } => {
-                self.annotate_pod(pod, annotation, value).await
+                self.patch_pod(pod, json!({ "annotations": { *annotation: value } })).await
+            }
+            PlanStep::LabelPod { pod, label, value } => {
+                self.patch_pod(pod, json!({ "labels": { *label: value } })).await
             }
         }
     }
@@ -291,14 +294,13 @@ impl Writer<'_> {
         }
     }
 
-    async fn annotate_pod(
+    async fn patch_pod(
         &self,
         pod: &str,
-        annotation: &str,
-        value: &str,
+        metadata: Value,
     ) -> Result<Option<WrittenObject>, ApplyError> {
         // A merge patch, because server-side apply would create the pod if it was just deleted.
-        let patch = json!({"metadata": {"annotations": {annotation: value}}});
+        let patch = json!({ "metadata": metadata });
         let parameters =
             PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
         match self.api(WatchedKind::Pod).patch(pod, &parameters, &Patch::Merge(patch)).await {
@@ -344,6 +346,7 @@ fn described(step: &PlanStep) -> String {
         PlanStep::Delete { kind, name, .. } => format!("delete {} {name}", kind.names().1),
         PlanStep::RestartPod { pod, .. } => format!("restart {pod}"),
         PlanStep::AnnotatePod { pod, .. } => format!("annotate {pod}"),
+        PlanStep::LabelPod { pod, value, .. } => format!("label {pod} as {value}"),
     }
 }
 

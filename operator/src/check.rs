@@ -30,7 +30,7 @@ mod volumes;
 
 pub use crate::observe::PodDefaults;
 pub use membership::{Joining, Membership};
-pub(crate) use membership::{can_change, protocol, public_endpoint, voting_power};
+pub(crate) use membership::{can_change, elected_address, protocol, public_endpoint, voting_power};
 pub use order::{Backend, OrderChange};
 
 /// A spec that passed the checks.

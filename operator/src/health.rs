@@ -155,7 +155,8 @@ impl<'a> Health<'a> {
         self.pod_is_ready() && matches!(self.answer, Some(Err(_)))
     }
 
-    fn pod_is_ready(&self) -> bool {
+    /// Whether its pod is ready and not being deleted.
+    pub(crate) fn pod_is_ready(&self) -> bool {
         let conditions = self.pod.and_then(|pod| pod.status.as_ref()?.conditions.as_ref());
         let ready =
             |c: &k8s_openapi::api::core::v1::PodCondition| c.type_ == "Ready" && c.status == "True";
@@ -317,7 +318,7 @@ pub fn one_line(words: &str) -> String {
 }
 
 /// Removes numbers such as heights, so that the status does not change with every block.
-pub(crate) fn without_numbers(words: &str) -> String {
+fn without_numbers(words: &str) -> String {
     let words: Vec<_> =
         words.split_whitespace().filter(|word| word.parse::<u64>().is_err()).collect();
     one_line(&words.join(" "))

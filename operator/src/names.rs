@@ -10,6 +10,12 @@ pub const FIELD_MANAGER: &str = "cairn-operator";
 pub const LABEL_CLUSTER: &str = "cairndb.io/cluster";
 /// Label: the validator that an object belongs to.
 pub const LABEL_VALIDATOR: &str = "cairndb.io/validator";
+/// Label: what an object is. The client Service selects pods with [`COMPONENT_VALIDATOR`].
+pub const LABEL_COMPONENT: &str = "app.kubernetes.io/component";
+/// The component of a validator's objects, and of each new pod.
+pub const COMPONENT_VALIDATOR: &str = "validator";
+/// The component of a pod that the operator has taken out of the client Service.
+pub const COMPONENT_READER: &str = "reader";
 /// Label of volumes and of the genesis: the first 63 characters of the chain id.
 pub const LABEL_CHAIN: &str = "cairndb.io/chain";
 /// Label of the Jobs of backups and their pods: the cluster that they read.
@@ -169,8 +175,8 @@ impl ClusterName {
         labels.extend([
             ("app.kubernetes.io/instance".into(), self.name.clone()),
             (
-                "app.kubernetes.io/component".into(),
-                if validator.is_some() { "validator" } else { "cluster" }.into(),
+                LABEL_COMPONENT.into(),
+                if validator.is_some() { COMPONENT_VALIDATOR } else { "cluster" }.into(),
             ),
             ("app.kubernetes.io/managed-by".into(), FIELD_MANAGER.into()),
             ("app.kubernetes.io/part-of".into(), "cairn".into()),

@@ -4,6 +4,7 @@
 
 pub mod audit;
 mod changes;
+mod endpoints;
 mod founding;
 mod guard;
 mod input;
@@ -69,6 +70,15 @@ pub enum PlanStep {
         annotation: &'static str,
         /// The annotation's value.
         value: String,
+    },
+    /// Changes a label of a pod, to take it out of the client Service or to put it back.
+    LabelPod {
+        /// The pod.
+        pod: String,
+        /// The label's key.
+        label: &'static str,
+        /// The label's value.
+        value: &'static str,
     },
 }
 
@@ -139,6 +149,7 @@ pub fn plan(cluster: &BlockchainCluster, checked: &Checked, observed: &Observed)
     applies.sort_by_key(writes::position);
     // The genesis comes first, because labels of volumes contain its chain id.
     let mut steps: Vec<PlanStep> = founding::publish(&input).into_iter().chain(applies).collect();
+    steps.extend(endpoints::labels(&input));
     steps.extend(founding::annotations_for_genesis(&input));
     steps.extend(validators::annotations_for_members(&input));
     steps.extend(writes::delete_unneeded(&input));

@@ -38,7 +38,7 @@ pub async fn reconcile(
         Err(refusals) => {
             let status = report(&cluster, &observed, &Outcome::Refused(&refusals));
             context.publish(name, &cluster, status).await?;
-            return Ok(context.requeue(None));
+            return Ok(context.at_rest());
         }
     };
     audit(&plan, &checked, &observed)?;

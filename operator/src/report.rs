@@ -17,10 +17,12 @@ use crate::{
     power::Power,
 };
 
+mod availability;
 mod certificates;
 mod conditions;
 mod events;
 mod federation;
+mod gitops;
 mod members;
 mod membership;
 mod ready;
@@ -148,8 +150,8 @@ pub fn report(
         certificates: certificates::certificates(&input),
         conditions: conditions::conditions(&input),
         members,
+        observed_generation: cluster.metadata.generation,
         // Only a plan updates the following fields.
-        observed_generation: before.observed_generation,
         chain_id: before.chain_id,
         updated_validators: before.updated_validators,
         order: before.order,
@@ -158,7 +160,6 @@ pub fn report(
         operation: before.operation,
     };
     if let Outcome::Planned { checked, plan, .. } = outcome {
-        status.observed_generation = Some(checked.generation);
         status.updated_validators = count(plan.updated);
         status.order = checked.order_change.completed;
         status.image = Some(checked.image.clone());

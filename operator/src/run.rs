@@ -4,6 +4,7 @@
 mod backups;
 pub mod command;
 mod context;
+mod polling;
 pub(crate) mod queue;
 mod unchanged;
 
@@ -52,7 +53,7 @@ pub struct Settings {
     pub concurrency: usize,
     /// The timeout of a request to a validator.
     pub probe_timeout: Duration,
-    /// How often a cluster is reconciled without a change.
+    /// The longest time between two passes over a cluster.
     pub interval: Duration,
     /// Namespace and name of the Lease.
     pub lease: (String, String),

@@ -9,12 +9,18 @@ mod backups;
 mod conditions;
 #[path = "simulation/federation.rs"]
 mod federation;
+#[path = "simulation/gitops.rs"]
+mod gitops;
 #[path = "simulation/orders.rs"]
 mod orders;
 #[path = "simulation/properties.rs"]
 mod properties;
 #[path = "simulation/refusals.rs"]
 mod refusals;
+#[path = "simulation/released.rs"]
+mod released;
+#[path = "simulation/serving.rs"]
+mod serving;
 #[path = "simulation/mod.rs"]
 mod simulation;
 
@@ -309,6 +315,7 @@ fn step(step: &PlanStep) -> String {
         PlanStep::Delete { kind, name, .. } => format!("delete {} {name}", kind.names().1),
         PlanStep::RestartPod { pod, .. } => format!("restart {pod}"),
         PlanStep::AnnotatePod { pod, .. } => format!("annotate {pod}"),
+        PlanStep::LabelPod { pod, value, .. } => format!("label {pod} as {value}"),
     }
 }
 
@@ -347,6 +354,10 @@ fn changed(before: Option<&BlockchainClusterStatus>, simulation: &Simulation) ->
 }
 
 fn line(condition: &k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition) -> String {
+    // They repeat other conditions, and `gitops` tests them.
+    if ["Reconciling", "Stalled"].contains(&condition.type_.as_str()) {
+        return String::new();
+    }
     format!(
         "  {}={} {}: {}\n",
         condition.type_, condition.status, condition.reason, condition.message

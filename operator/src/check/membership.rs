@@ -138,7 +138,7 @@ pub(crate) fn public_endpoint(
 }
 
 /// The address that an election records. `None` until its load balancer has one.
-fn elected_address(
+pub(crate) fn elected_address(
     name: &ClusterName,
     validator: &ValidatorSpec,
     observed: &Observed,

@@ -108,7 +108,8 @@ pub(super) fn barred(
             Some(live) if live.pointer("/metadata/deletionTimestamp").is_some() => (
                 "VolumeTerminating",
                 format!(
-                    "the volume {claim_name} is marked for deletion, and is deleted when the pod of {validator} ends: keep the pod running, copy the volume, and restore it from the copy"
+                    "the volume {claim_name} is marked for deletion, and is deleted when the pod of {validator} ends: {}",
+                    before_deletion(founder, protocol)
                 ),
             ),
             Some(live) => match (label(live), &chain) {
@@ -127,6 +128,18 @@ pub(super) fn barred(
         barred.insert(validator.clone(), refusal);
     }
     barred
+}
+
+/// What to do about a claim that is being deleted. With a copy of its volume, a validator could sign twice.
+fn before_deletion(validator: &ValidatorSpec, protocol: Option<u16>) -> String {
+    let keep = "to keep the volume, keep the pod running until its PersistentVolume has the reclaim policy Retain, then fence the validator and create the claim again with spec.volumeName; never use a copy or a snapshot";
+    let registers_keys = protocol.map(Protocol::of).is_some_and(Protocol::changes_validators);
+    if registers_keys && validator.member_key_secret.is_some() {
+        return format!(
+            "if the others have a quorum, delete the pod, and the validator votes again on an empty volume; {keep}"
+        );
+    }
+    keep.to_owned()
 }
 
 /// Whether a validator that votes may get an empty volume: the federation knows its member key, and it is

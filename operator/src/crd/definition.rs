@@ -61,6 +61,11 @@ fn bare(typed: CustomResourceDefinition) -> Value {
         let root = &mut version["schema"]["openAPIV3Schema"];
         tidy(root);
         bound(&mut root["properties"]["spec"]);
+        // Flux takes an object without a status for healthy.
+        let status = &mut root["properties"]["status"];
+        if status["properties"].get("observedGeneration").is_some() {
+            status["default"] = json!({ "observedGeneration": -1 });
+        }
     }
     crd
 }

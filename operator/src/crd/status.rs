@@ -15,7 +15,7 @@ use super::{OrderKind, schemas};
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BlockchainClusterStatus {
-    /// The generation of the spec that this status describes.
+    /// The generation of the spec that this status describes; -1 until the operator has seen the object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// The chain id: the hash of the genesis document. It never changes.

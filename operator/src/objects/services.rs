@@ -7,7 +7,7 @@ use crate::{
     check::Checked,
     crd::ServiceSpec,
     manifest::{Kind, Manifest},
-    names::{PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
+    names::{COMPONENT_VALIDATOR, LABEL_COMPONENT, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
 };
 
 pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
@@ -59,11 +59,12 @@ fn mesh_service(checked: &Checked, validator: &str, spec: &ServiceSpec) -> Manif
     owned(checked, Kind::Service, checked.name.mesh_service(validator), Some(validator), rest)
 }
 
-/// The client API of all validators that are ready.
+/// The client API of the validators that are ready, except those whose label `plan::endpoints` has changed.
 fn client_service(checked: &Checked) -> Manifest {
     let protocol = if checked.spec.api.tls.is_some() { "https" } else { "http" };
     let mut rest = exposed(checked, &checked.spec.api.service);
     rest["spec"]["selector"] = json!(checked.name.selector());
+    rest["spec"]["selector"][LABEL_COMPONENT] = COMPONENT_VALIDATOR.into();
     rest["spec"]["ports"] = json!([
         { "name": "http", "port": PORT_API, "targetPort": "api", "protocol": "TCP", "appProtocol": protocol },
         { "name": "events", "port": PORT_EVENTS, "targetPort": "events", "protocol": "TCP", "appProtocol": protocol },

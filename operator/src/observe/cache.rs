@@ -139,6 +139,11 @@ impl Cache {
         pods.filter_map(|(_, kept)| serde_json::from_str(&kept.body).ok()).collect()
     }
 
+    /// The number of clusters.
+    pub(crate) fn count(&self) -> usize {
+        self.lock().clusters.len()
+    }
+
     /// A hash of everything in the cache that belongs to a cluster.
     pub(super) fn fingerprint(&self, name: &ClusterName) -> u64 {
         let state = self.lock();

@@ -275,7 +275,9 @@ fn genesis_stays(step: &PlanStep, checked: &Checked, observed: &Observed) -> Res
             is_it(manifest) && live.is_none_or(|live| live["data"] != manifest.value["data"])
         }
         PlanStep::Delete { kind, name, .. } => *kind == Kind::ConfigMap && *name == genesis,
-        PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } => false,
+        PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } | PlanStep::LabelPod { .. } => {
+            false
+        }
     };
     if broken { Err(Violation::GenesisReplaced) } else { Ok(()) }
 }
@@ -321,7 +323,9 @@ fn is_ours(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<()
         }
         // A volume that outlives its cluster has no owner.
         PlanStep::Delete { kind, name, .. } => (*kind, name, *kind != Kind::PersistentVolumeClaim),
-        PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } => return Ok(()),
+        PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } | PlanStep::LabelPod { .. } => {
+            return Ok(());
+        }
     };
     let owners = observed
         .objects

@@ -39,7 +39,7 @@ fn conditions(cluster: &BlockchainCluster) -> impl Iterator<Item = &Condition> {
 pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> String {
     let name = cluster.name_any();
     let place = format!("{name} in namespace {}", cluster.namespace().unwrap_or_default());
-    let Some(status) = &cluster.status else {
+    let Some(status) = cluster.status.as_ref().filter(|it| !it.conditions.is_empty()) else {
         return format!(
             "{place}: no status\n  The operator has not seen it. Does it run, and watch this namespace?\n    \
              kubectl get pods --all-namespaces --selector app.kubernetes.io/name=cairn-operator\n"
@@ -166,8 +166,8 @@ fn needs_attention(condition: &Condition) -> bool {
     let Condition { type_, status, reason, .. } = condition;
     let fine = if FINE_IF_FALSE.contains(&type_.as_str()) { "False" } else { "True" };
     let is_asked = reason != "NotRequested" && !CHOICES.contains(&type_.as_str());
-    // `Ready` repeats another condition.
-    type_ != "Ready" && is_asked && (status != fine || NOTABLE.contains(&reason.as_str()))
+    let repeats_another = ["Ready", "Reconciling", "Stalled"].contains(&type_.as_str());
+    !repeats_another && is_asked && (status != fine || NOTABLE.contains(&reason.as_str()))
 }
 
 /// A duration in its largest unit.

@@ -2,7 +2,9 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
-use super::{ReportInput, certificates, federation, membership, ready::ready, work};
+use super::{
+    ReportInput, availability, certificates, federation, gitops, membership, ready::ready, work,
+};
 use crate::{
     check::Refusal, health::Health, manifest::Kind, names::ClusterName, observe::NodeReport,
 };
@@ -13,6 +15,16 @@ pub(super) enum ConditionStatus {
     True,
     False,
     Unknown,
+}
+
+impl ConditionStatus {
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::True => "True",
+            Self::False => "False",
+            Self::Unknown => "Unknown",
+        }
+    }
 }
 
 /// A condition without its transition time.
@@ -42,8 +54,8 @@ impl Finding {
 
 /// All conditions, `Ready` first.
 pub(super) fn conditions(input: &ReportInput<'_>) -> Vec<Condition> {
-    let mut known = vec![
-        federation::available(input),
+    let known = vec![
+        availability::available(input),
         work::progressing(input),
         work::degraded(input),
         federation::quorum_at_risk(input),
@@ -60,18 +72,20 @@ pub(super) fn conditions(input: &ReportInput<'_>) -> Vec<Condition> {
         federation::trusted(input),
         membership::condition(input),
     ];
-    known.insert(0, ready(&known));
-    known.into_iter().map(|finding| condition(input, finding)).collect()
+    let ready = ready(&known);
+    let for_gitops = gitops::conditions(input, &ready, &known);
+    [ready]
+        .into_iter()
+        .chain(known)
+        .chain(for_gitops)
+        .map(|finding| condition(input, finding))
+        .collect()
 }
 
 /// Adds the transition time, which only changes with the status, not with the message.
 fn condition(input: &ReportInput<'_>, finding: Finding) -> Condition {
     let Finding { name, status, reason, message } = finding;
-    let status = match status {
-        ConditionStatus::True => "True",
-        ConditionStatus::False => "False",
-        ConditionStatus::Unknown => "Unknown",
-    };
+    let status = status.as_str();
     let before = input.cluster.status.iter().flat_map(|status| &status.conditions);
     let same = before.into_iter().find(|was| was.type_ == name && was.status == status);
     let since = same.map(|was| was.last_transition_time.clone());

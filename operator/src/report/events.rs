@@ -21,7 +21,8 @@ pub struct ConditionEvent {
 pub(super) const PROBLEMS: &[&str] = &["Degraded", "QuorumAtRisk", "MembershipChangePending"];
 
 /// Conditions without Events: they follow from the others, or only from an edit of the spec.
-const WITHOUT_EVENTS: &[&str] = &["Ready", "FederationTrust", "MonitoringConfigured"];
+const WITHOUT_EVENTS: &[&str] =
+    &["Ready", "Reconciling", "Stalled", "FederationTrust", "MonitoringConfigured"];
 
 /// The Events for the differences between two statuses. Pure. A new condition has an Event only if
 /// it reports a problem, or is `Progressing`. Conditions with the same reason have one cause, and one

@@ -6,52 +6,16 @@ use cairn_ledger::quorum;
 
 use super::{
     ReportInput,
+    availability::{CONNECTING, available, most_received},
     conditions::{ConditionStatus, Finding, running, unasked},
 };
 use crate::{
     crd::TrustStatus,
-    health::{Health, one_line},
+    health::Health,
     manifest::Kind,
     power::Power,
     votes::{Vote, Votes},
 };
-
-/// Whether blocks are committed: a validator that is ready sees a quorum.
-pub(super) fn available(input: &ReportInput<'_>) -> Finding {
-    let name = "Available";
-    if input.is_stopped() {
-        return Finding::new(name, ConditionStatus::False, "Suspended", "no validator runs");
-    }
-    if !input.is_founded() {
-        return Finding::new(name, ConditionStatus::False, "Founding", "there is no chain yet");
-    }
-    let running = running(input);
-    let reports = || running.iter().filter_map(|(_, health)| Some((health, health.report()?)));
-    if reports().any(|(health, report)| health.is_ready() && report.quorum) {
-        return Finding::new(
-            name,
-            ConditionStatus::True,
-            "QuorumAnswers",
-            "the federation commits blocks",
-        );
-    }
-    let starting = |health: &Health<'_>| !matches!(health.answer, Some(Err(_)));
-    if reports().next().is_none() && !running.iter().all(|(_, health)| starting(health)) {
-        let why = unasked(&running).unwrap_or_default();
-        return Finding::new(name, ConditionStatus::Unknown, "NotAsked", why);
-    }
-    if input.is_starting() {
-        return Finding::new(
-            name,
-            ConditionStatus::False,
-            "Starting",
-            "the validators are starting",
-        );
-    }
-    let why = reports().find_map(|(_, report)| report.no_quorum_because.clone());
-    let why = why.unwrap_or_else(|| "no validator is ready".into());
-    Finding::new(name, ConditionStatus::False, "NoQuorum", one_line(&why))
-}
 
 /// The voting power that votes now.
 struct VotingPower<'a> {
@@ -61,8 +25,8 @@ struct VotingPower<'a> {
     /// Power of the validators of which nothing is known, because older versions do not report
     /// about others.
     unknown: Vec<u64>,
-    /// Whether a validator sees a quorum.
-    quorum_is_seen: bool,
+    /// The most voting power whose votes reach one validator.
+    received: u64,
     /// How many validators may be lost, as they report it.
     margin: Option<usize>,
 }
@@ -71,9 +35,7 @@ impl VotingPower<'_> {
     /// The voting power that certainly votes. A validator that sees a quorum has received enough
     /// votes, even if it is not known from whom.
     fn least(&self) -> u64 {
-        let known = self.known.iter().sum();
-        let counted = self.quorum_is_seen && !self.unknown.is_empty();
-        if counted { self.power.needed().max(known) } else { known }
+        self.received.max(self.known.iter().sum())
     }
 
     /// Whether any one of these validators may be lost.
@@ -94,8 +56,8 @@ fn voting_power<'a>(input: &ReportInput<'a>) -> Option<VotingPower<'a>> {
             Vote::Missing => {}
         }
     }
-    let (quorum_is_seen, margin) = (votes.see_quorum(), votes.margin());
-    Some(VotingPower { power, known, unknown, quorum_is_seen, margin })
+    let (received, margin) = (most_received(input, power), votes.margin());
+    Some(VotingPower { power, known, unknown, received, margin })
 }
 
 /// A node whose loss would stop writes, and the validators that run on it.
@@ -116,7 +78,8 @@ fn shared_node<'a>(input: &ReportInput<'a>, votes: &VotingPower<'_>) -> Option<(
     Some((node, names.join(", ")))
 }
 
-fn is_local(input: &ReportInput<'_>, validator: &str) -> bool {
+/// Whether this Kubernetes cluster runs a validator.
+pub(super) fn is_local(input: &ReportInput<'_>, validator: &str) -> bool {
     let spec = &input.cluster.spec;
     let elsewhere = spec.federation.iter().flat_map(|federation| &federation.members);
     let elsewhere = elsewhere.into_iter().any(|member| member.name == validator);
@@ -151,12 +114,15 @@ pub(super) fn quorum_at_risk(input: &ReportInput<'_>) -> Finding {
         };
     };
     let says = |status, reason, message: String| Finding::new(name, status, reason, message);
+    let available = available(input);
+    if available.reason == CONNECTING {
+        return available.renamed(name, ConditionStatus::Unknown);
+    }
     if votes.has_spare(&votes.known) {
         // All may vote while no blocks are committed, for example if the store is in a TiKV that is
         // down.
-        if let Some(finding) = Some(available(input)).filter(|finding| finding.reason == "NoQuorum")
-        {
-            return says(ConditionStatus::True, "NoQuorum", finding.message);
+        if available.reason == "NoQuorum" {
+            return available.renamed(name, ConditionStatus::True);
         }
         if let Some((node, validators)) = shared_node(input, &votes) {
             let message = format!(

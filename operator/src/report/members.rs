@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::ReportInput;
+use super::{ReportInput, availability::why_no_vote};
 use crate::{
-    check::public_endpoint,
+    check::{elected_address, public_endpoint},
     crd::{Lag, MemberRole, MemberStatus},
-    health::{Health, blocks_behind, without_numbers},
+    health::{Health, blocks_behind},
     manifest::Kind,
     names::ClusterName,
     observe::NodeReport,
@@ -40,7 +40,12 @@ fn member(input: &ReportInput<'_>, name: &str) -> MemberStatus {
     let held = input.power.filter(|_| has_vote).map(|power| power.held_by(name));
     let power = held.map_or(power, |held| u32::try_from(held).unwrap_or(u32::MAX));
     let mut member = MemberStatus { name: name.to_owned(), role, power, ..MemberStatus::default() };
-    let endpoint = own.and_then(|own| public_endpoint(&cluster_name(input), own, input.observed));
+    let endpoint = own.and_then(|own| {
+        // Other organisations have to vote for the very address that this one proposes.
+        let is_shared = own.mesh_service.is_some() || spec.federation.is_some();
+        let address = if is_shared { elected_address } else { public_endpoint };
+        address(&cluster_name(input), own, input.observed)
+    });
     member.endpoint = endpoint.or_else(|| elsewhere.map(|member| member.endpoint.clone()));
     if let Some(founder) = founder {
         member.consensus_key = Some(founder.consensus_key.to_string());
@@ -78,11 +83,8 @@ fn local(input: &ReportInput<'_>, member: &mut MemberStatus) {
     member.ready = asked.then(|| health.is_ready());
     if !health.is_ready() && member.role != MemberRole::Fenced && !input.cluster.spec.suspend {
         member.message = Some(health.why_not_ready());
-    } else if let Some(report) = health.report().filter(|report| !report.voting) {
-        // It is ready, but its vote is missing.
-        let why = report.not_voting_because.as_deref().map(without_numbers);
-        let why = why.map_or_else(String::new, |why| format!(": {why}"));
-        member.message = Some(format!("it does not vote{why}"));
+    } else if let Some(report) = health.report() {
+        member.message = why_no_vote(input, report);
     }
     let report = health.report().filter(|report| report.phase == "running");
     member.lag = report.map(|report| match blocks_behind(input.observed, report) {

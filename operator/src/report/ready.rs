@@ -48,12 +48,16 @@ pub(super) fn ready(input: &[Finding]) -> Finding {
 }
 
 /// A cause that matters more than the first one: a lost quorum more than a field of the spec, and a fault
-/// more than the start that it prevents.
+/// more than the start or the vote that it prevents.
 fn worse<'a>(input: &'a [Finding], first: &Finding) -> Option<&'a Finding> {
     input.iter().find(|other| match (first.name, first.reason) {
         ("SpecValid", _) => other.name == "Available" && other.reason == "NoQuorum",
         (_, "Founding" | "Starting") => {
             other.name == "Degraded" && other.status == ConditionStatus::True
+        }
+        (_, "NotVoting") => {
+            ["KeysAvailable", "StorageHealthy"].contains(&other.name)
+                && other.status == ConditionStatus::False
         }
         _ => false,
     })

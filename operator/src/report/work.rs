@@ -2,6 +2,7 @@
 
 use super::{
     Outcome, ReportInput,
+    availability::not_voting,
     conditions::{ConditionStatus, Finding, refused, running},
 };
 use crate::{
@@ -203,6 +204,10 @@ pub(super) fn degraded(input: &ReportInput<'_>) -> Finding {
     }
     if let Some(refusal) = checked.skipped.first() {
         return says(refusal.reason, refusal.to_string());
+    }
+    // Restored validators vote once all of them have registered their new keys.
+    if let Some(finding) = not_voting(input, &running).filter(|_| checked.restore.is_none()) {
+        return finding;
     }
     if !unasked.is_empty() {
         return Finding::new(name, ConditionStatus::Unknown, "NotAsked", sentences(&unasked));

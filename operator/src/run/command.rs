@@ -68,7 +68,8 @@ pub struct Arguments {
     #[arg(long, env = "CAIRN_PROBE_TIMEOUT", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=30))]
     probe_timeout: u64,
 
-    /// Seconds after which a cluster is reconciled again without a change
+    /// Most seconds between two passes over a cluster. With few clusters it is a fifteenth of this, and at
+    /// least 2
     #[arg(long, env = "CAIRN_LOOK_INTERVAL", default_value_t = 30, value_parser = clap::value_parser!(u64).range(5..=600))]
     look_interval: u64,
 

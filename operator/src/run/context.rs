@@ -11,6 +11,7 @@ use tracing::{debug, info, warn};
 
 use super::{
     Settings,
+    polling::Polling,
     queue::PassResult,
     unchanged::{UnchangedCache, health_summary},
 };
@@ -32,9 +33,6 @@ use crate::{
 /// How long the watches may take to show what the previous pass wrote. After that, the API server
 /// is asked.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// How often a cluster is reconciled while it is being changed.
-const BUSY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A cluster, and what was observed of it.
 pub(crate) type ObservedCluster = (Arc<BlockchainCluster>, Observed);
@@ -140,15 +138,13 @@ impl Context {
         self.watches.cache.cluster(name)?.metadata.generation
     }
 
-    /// When to reconcile a cluster again in which nothing changes: the state of validators is not
-    /// visible in Kubernetes.
-    pub(crate) fn requeue(&self, progress: Option<&Progress>) -> PassResult {
-        PassResult::Settled(match progress {
-            None | Some(Progress::Settled | Progress::Paused | Progress::Suspended) => {
-                self.interval
-            }
-            Some(_) => self.interval.min(BUSY_INTERVAL),
-        })
+    fn polling(&self) -> Polling {
+        Polling::of(self.watches.cache.count(), self.interval)
+    }
+
+    /// When to reconcile a cluster again in which the operator has nothing to do.
+    pub(crate) fn at_rest(&self) -> PassResult {
+        PassResult::Settled(self.polling().at_rest)
     }
 
     /// Ends a pass that had nothing to write. Returns when to reconcile again.
@@ -164,7 +160,11 @@ impl Context {
         if *progress == Progress::Settled && is_ready {
             self.unchanged.remember(name, health_summary(observed.nodes.clone(), max_lag(cluster)));
         }
-        self.requeue(Some(progress))
+        match progress {
+            Progress::Settled | Progress::Paused if is_ready => self.at_rest(),
+            Progress::Suspended => self.at_rest(),
+            _ => PassResult::Settled(self.polling().busy),
+        }
     }
 
     /// Ends the pass early if nothing has changed since a pass that had nothing to write. Returns
@@ -184,7 +184,7 @@ impl Context {
         let reports = health_summary(observer.reports(&cluster).await, max_lag(&cluster));
         self.unchanged
             .has_same_reports(name, &reports)
-            .then_some(PassResult::Unchanged(self.interval))
+            .then_some(PassResult::Unchanged(self.polling().at_rest))
     }
 
     /// The cluster and its objects, or `None` if it is deleted or being deleted. They are never

@@ -9,7 +9,7 @@ use std::{
 
 use crate::{names::ClusterName, observe::NodeReport};
 
-/// Every tenth pass is a full one, which is every five minutes by default. Only the warning about
+/// Every tenth pass is a full one, which is at least every five minutes by default. Only the warning about
 /// certificates that expire depends on time alone, and it comes two weeks before.
 const FULL_PASS_EVERY: u32 = 10;
 

@@ -129,7 +129,11 @@ impl Simulation {
 
     /// Runs one pass of the operator, which crashes after `writes` steps.
     pub(crate) fn pass(&mut self, writes: usize) -> Pass {
-        let observed = self.observe();
+        self.pass_over(self.observe(), writes)
+    }
+
+    /// The same, with this observation.
+    pub(crate) fn pass_over(&mut self, observed: Observed, writes: usize) -> Pass {
         let before = self.cluster.status.clone();
         let checked = check(&self.cluster, &observed);
         let (status, plan, died) = match &checked {
@@ -180,6 +184,10 @@ impl Simulation {
                 assert_eq!(gone["metadata"]["uid"], uid.as_str());
                 let kept = !before || self.has_quorum() || !self.could_spare(validator);
                 assert!(kept, "stopping {validator} stopped the federation");
+            }
+            PlanStep::LabelPod { pod, label, value } => {
+                let pod = self.pods.values_mut().find(|p| p["metadata"]["name"] == pod.as_str());
+                pod.expect("it exists")["metadata"]["labels"][*label] = (*value).into();
             }
             PlanStep::AnnotatePod { pod, annotation, value } => {
                 let pod = self.pods.values_mut().find(|p| p["metadata"]["name"] == pod.as_str());
