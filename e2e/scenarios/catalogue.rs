@@ -19,6 +19,8 @@ mod pods;
 mod prometheus;
 mod protocol;
 mod recovery;
+mod service;
+mod successors;
 mod tikv;
 mod upgrade;
 mod volume_lost;
@@ -72,8 +74,14 @@ pub(crate) const ALL: &[Definition] = &[
         run: members::run,
     },
     Definition {
+        name: "successors",
+        title: "a founder returns with new keys, a member key is rotated, all founders are replaced, and empty volumes still join",
+        alone: false,
+        run: successors::run,
+    },
+    Definition {
         name: "organisations",
-        title: "two organisations found a ledger; a new validator waits while one refuses, and joins when both agree",
+        title: "two organisations found a ledger; a new validator waits while one refuses, and joins when both agree; a refused removal is taken back",
         alone: false,
         run: organisations::run,
     },
@@ -112,6 +120,12 @@ pub(crate) const ALL: &[Definition] = &[
         title: "the link between the leader of the log and one validator is cut: all four take writes and vote",
         alone: false,
         run: link::run,
+    },
+    Definition {
+        name: "service",
+        title: "a validator with a full disk, or cut off, leaves the Service; without a quorum reads go on",
+        alone: false,
+        run: service::run,
     },
     Definition {
         name: "tikv",

@@ -136,7 +136,7 @@ fn block(url: &str, height: u64) -> anyhow::Result<String> {
 }
 
 /// Sends a GET request, and repeats it for a while: the validator may have been restarted just now.
-fn get(url: &str) -> anyhow::Result<String> {
+pub(crate) fn get(url: &str) -> anyhow::Result<String> {
     let begun = Instant::now();
     loop {
         let got = ureq::get(url)

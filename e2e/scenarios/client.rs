@@ -91,6 +91,11 @@ impl Client {
         self.seen.lock().expect("clients do not panic").acknowledged.len()
     }
 
+    /// Requests that were sent again so far.
+    pub(crate) fn retries(&self) -> usize {
+        self.seen.lock().expect("clients do not panic").again
+    }
+
     /// Transactions that were acknowledged after `then`.
     pub(crate) fn since(&self, then: Instant) -> Vec<TransactionId> {
         let seen = self.seen.lock().expect("clients do not panic");

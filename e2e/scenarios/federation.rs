@@ -3,7 +3,7 @@
 use anyhow::{Context, bail, ensure};
 use serde_json::{Value, json};
 
-use crate::{cluster::host_and_port, scenario::Scenario};
+use crate::{cluster::host_and_port, scenario::Scenario, validator::text};
 
 /// The port of the API.
 pub(crate) const PORT_API: u16 = 9984;
@@ -78,6 +78,22 @@ impl Federation {
             ensure!(found["status"] == status, "{kind}: {found}");
             Ok(found["reason"].as_str().unwrap_or_default().to_owned())
         })
+    }
+
+    /// Waits until a condition has this reason, and returns its message.
+    pub(crate) fn wait_for_reason(
+        &self,
+        scenario: &Scenario,
+        kind: &str,
+        reason: &str,
+    ) -> anyhow::Result<String> {
+        let message = scenario.until(&format!("{kind} of {} says {reason}", self.name), || {
+            let found = self.condition(scenario, kind)?;
+            ensure!(found["reason"] == reason, "{kind}: {found}");
+            text(&found["message"])
+        })?;
+        scenario.print(format!("  {message}"));
+        Ok(message)
     }
 
     /// Waits until a field of the status has this value.

@@ -15,6 +15,7 @@ mod plugin;
 mod report;
 mod rollout;
 mod scenario;
+mod serving;
 mod validator;
 mod volume;
 

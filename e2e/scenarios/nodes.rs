@@ -60,26 +60,29 @@ pub(crate) fn break_node<'a>(
     Ok(broken)
 }
 
-/// Drops all packets between the pods of two validators, on the node of the first. Other pods are not
+/// Drops all packets between the pod of one validator and those of others, on its node. Other links are not
 /// affected.
 ///
 /// # Errors
 ///
 /// [`Unsupported`] on a cluster whose nodes must not be broken.
-pub(crate) fn cut_link<'a>(
+pub(crate) fn cut_links<'a>(
     scenario: &Scenario<'a>,
     federation: &Federation,
     one: &str,
-    other: &str,
+    others: &[&str],
 ) -> anyhow::Result<BrokenNode<'a>> {
     let pod = scenario.object("pod", &federation.pod(one))?;
     let (node, here) = (text(&pod["spec"]["nodeName"])?, text(&pod["status"]["podIP"])?);
-    let there = text(&scenario.object("pod", &federation.pod(other))?["status"]["podIP"])?;
+    let address =
+        |other: &&str| text(&scenario.object("pod", &federation.pod(other))?["status"]["podIP"]);
+    let there = others.iter().map(address).collect::<anyhow::Result<Vec<_>>>()?.join(", ");
     let family = if here.contains(':') { "ip6" } else { "ip" };
-    let (table, pair) = (format!("inet {}", scenario.namespace), format!("{{ {here}, {there} }}"));
+    let table = format!("inet {}", scenario.namespace);
     let cut = format!(
         "add table {table}; add chain {table} cut {{ type filter hook forward priority 0; }}; \
-         add rule {table} cut {family} saddr {pair} {family} daddr {pair} drop"
+         add rule {table} cut {family} saddr {here} {family} daddr {{ {there} }} drop; \
+         add rule {table} cut {family} daddr {here} {family} saddr {{ {there} }} drop"
     );
     let repair = format!("delete table {table}");
     break_node(scenario, &["exec", &node, "nft", &cut], &["exec", &node, "nft", &repair])

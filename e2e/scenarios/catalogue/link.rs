@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::{
     client::{Client, ClientRecord},
     federation::Federation,
-    nodes::{cut_link, pod_runs},
+    nodes::{cut_links, pod_runs},
     scenario::{Scenario, TIMEOUT},
 };
 
@@ -26,7 +26,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let other = federation.validators.iter().find(|it| **it != leader).context("there are four")?;
     scenario.print(format!("--- the link between {leader}, the leader of the log, and {other}"));
     let since = Instant::now();
-    let cut = cut_link(scenario, &federation, &leader, other)?;
+    let cut = cut_links(scenario, &federation, &leader, &[other])?;
     has_peers(scenario, &federation, [&leader, other], 2)?;
     // A validator acknowledges a write when it has stored the block itself.
     all_commit(&clients)?;

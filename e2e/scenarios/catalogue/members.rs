@@ -24,6 +24,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let client = Client::start(&federation.service(scenario)?, 2);
     client.wait_for_commits(20, TIMEOUT)?;
     let before = federation.run(scenario, "bob")?;
+    let status = federation.watch_status(scenario)?;
 
     scenario.print("--- four become seven");
     let names = ["alice", "bob", "carol", "dave", "erin", "frank", "grace"];
@@ -39,19 +40,13 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     ensure!(federation.run(scenario, "bob")? == before, "bob was restarted for a change of others");
 
     scenario.print("--- dave, whose member key is in a Secret, loses its volume");
-    let old = federation.identity(scenario, "dave")?;
-    lose(scenario, &federation, "dave")?;
-    scenario.until("dave votes with a new key", || {
-        federation.votes(scenario, "dave")?;
-        let new = federation.identity(scenario, "dave")?;
-        ensure!(new.consensus_key != old.consensus_key, "it has its old key");
-        Ok(())
-    })?;
+    votes_on_an_empty_volume(scenario, &federation, "dave")?;
 
     scenario.print("--- alice replaces erin, on its old volume");
     let names = ["alice", "bob", "carol", "dave"];
     change(scenario, &mut federation, &names, &validators(&names))?;
     client.wait_for_commits(20, TIMEOUT)?;
+    status.was_true(scenario, &client)?;
     scenario.check(&federation, client)
 }
 
@@ -69,5 +64,22 @@ pub(super) fn change(
     for name in names {
         scenario.until(&format!("{name} votes"), || federation.votes(scenario, name))?;
     }
+    federation.is_served_by(scenario, names)?;
     federation.wait_for(scenario, "Ready", "True").map(drop)
+}
+
+/// Deletes the volume of a validator whose member key is in a Secret, and waits until it votes again.
+pub(super) fn votes_on_an_empty_volume(
+    scenario: &Scenario,
+    federation: &Federation,
+    validator: &str,
+) -> anyhow::Result<()> {
+    let old = federation.identity(scenario, validator)?;
+    lose(scenario, federation, validator)?;
+    scenario.until(&format!("{validator} votes with a new key"), || {
+        federation.votes(scenario, validator)?;
+        let new = federation.identity(scenario, validator)?;
+        ensure!(new.consensus_key != old.consensus_key, "it has its old key");
+        Ok(())
+    })
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::{
     client::Client,
     federation::Federation,
+    nodes::pod_runs,
     scenario::{Scenario, TIMEOUT},
     validator::text,
 };
@@ -19,7 +20,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let (of_north, of_south) = (members(scenario, &north)?, members(scenario, &south)?);
     accept(scenario, &north, &of_south)?;
     accept(scenario, &south, &of_north)?;
-    publish_genesis(scenario, &[of_north.clone(), of_south].concat())?;
+    publish_genesis(scenario, &[of_north.clone(), of_south.clone()].concat())?;
     north.wait_for(scenario, "Ready", "True")?;
     south.wait_for(scenario, "Ready", "True")?;
     let client = Client::start(&south.service(scenario)?, 2);
@@ -29,6 +30,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     run_validators(scenario, &mut north, &["alice", "bob", "erin"])?;
     north.wait_for_status(scenario, "membership", &json!("4→5, vote 2 of 3"))?;
     north.is_explained(scenario)?;
+    north.is_served_by(scenario, &["alice", "bob"])?;
     client.wait_for_commits(40, TIMEOUT)?;
     let power = south.status_when_ready(scenario, "carol")?["voting_power"].take();
     ensure!(power["erin"].is_null(), "erin joined without the votes of south: {power}");
@@ -40,8 +42,22 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     south.wait_for_status(scenario, "membership", &json!("5"))?;
     client.wait_for_commits(20, TIMEOUT)?;
 
-    scenario.print("--- both let erin go");
+    scenario.print("--- north wants to remove dave, south does not, and north takes it back");
+    let before = pod_runs(scenario, &north)?;
+    accept(scenario, &north, &of_south[..1])?;
+    north.wait_for_reason(scenario, "MembershipChangePending", "ElectionOpen")?;
+    let seen = south.wait_for_reason(scenario, "MembershipChangePending", "ElectionProposed")?;
+    ensure!(seen.contains("remove dave"), "south does not see the election");
+    client.wait_for_commits(20, TIMEOUT)?;
+    accept(scenario, &north, &of_south)?;
+    north.wait_for(scenario, "Ready", "True")?;
+    north.wait_for_status(scenario, "quorum", &json!("5/4"))?;
+    ensure!(pod_runs(scenario, &north)? == before, "a validator of north was restarted");
+
+    scenario.print("--- both let erin go: it leaves the Service before it loses its vote");
     run_validators(scenario, &mut north, &["alice", "bob"])?;
+    north.is_served_by(scenario, &["alice", "bob"])?;
+    scenario.until("erin still votes", || north.votes(scenario, "erin"))?;
     accept(scenario, &south, &of_north)?;
     north.has_no_pod(scenario, "erin")?;
     south.wait_for_status(scenario, "membership", &json!("4"))?;

@@ -41,7 +41,10 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
         }
         Ok(())
     })?;
-    federation.wait_for(scenario, "Available", "False")?;
+    federation.wait_for_reason(scenario, "Degraded", "NotVoting")?;
+    let message = federation.wait_for_reason(scenario, "Ready", "NoQuorum")?;
+    ensure!(message.contains("kubectl cairn recover ledger"), "the object names no remedy");
+    federation.is_served_by(scenario, &["alice", "bob", "carol", "dave"])?;
     let screen = federation.is_explained(scenario)?;
     screen.lines().for_each(|line| scenario.print(format!("  {line}")));
     ensure!(screen.contains("kubectl cairn recover ledger"), "the remedy is missing");
