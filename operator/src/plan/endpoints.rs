@@ -52,11 +52,12 @@ pub(super) fn labels(input: &PlanInput<'_>) -> Vec<PlanStep> {
 
 fn fitness(input: &PlanInput<'_>, power: &Power, validator: &str) -> Fitness {
     let is_included = component(input, validator) == Some(COMPONENT_VALIDATOR);
+    let votes = Votes::of(input.observed);
     let writes = match input.health(validator).report() {
         // Being a few blocks behind excludes no validator, but one that was cut off catches up first.
         Some(it) => it.quorum && it.reads_only_because.is_none() && (it.ready || is_included),
         // Only the operator may have lost its connection.
-        None => is_included && Votes::of(input.observed).vote(validator, true) == Vote::Cast,
+        None => is_included && votes.see_quorum() && votes.vote(validator, true) != Vote::Missing,
     };
     let leaves = input.checked.members_can_change()
         && input.checked.membership.removing.iter().any(|name| name == validator);

@@ -33,8 +33,10 @@ pub(super) fn available(input: &ReportInput<'_>) -> Finding {
     if !input.is_founded() {
         return says(False, "Founding", "there is no chain yet");
     }
+    // While all local validators wait for their election, the voting power that is known may be old.
+    let power = input.power.filter(|it| it.iter().any(|(name, _)| is_local(input, name)));
     let has_quorum = |report: &NodeReport| {
-        report.quorum && input.power.is_none_or(|it| it.is_quorum(received(input, it, report)))
+        report.quorum && power.is_none_or(|it| it.is_quorum(received(input, it, report)))
     };
     let serving = || reports(input).filter(|(_, report)| report.ready && has_quorum(report));
     if serving().any(|(health, _)| health.is_ready()) {

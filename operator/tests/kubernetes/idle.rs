@@ -20,7 +20,8 @@ async fn an_idle_operator_writes_nothing() {
     let environment = Environment::new("idle").await;
     let faults: Arc<Faults> = Arc::default();
     let operator = environment.operator_with_interval(LOOK, faults.clone());
-    environment.apply("demo", four()).await;
+    let created = environment.apply("demo", four()).await;
+    assert_eq!(created.status.unwrap().observed_generation, Some(-1), "Flux would not wait");
     environment.wait_until_settled("demo").await;
     let looked = || operator.metrics.passes.with_label_values(&["settled"]).get_sample_count();
     // The last status may still cause Events.
