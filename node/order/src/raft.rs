@@ -64,6 +64,7 @@ mod log;
 mod machine;
 mod network;
 mod others;
+mod plausible;
 mod receiver;
 pub mod recovery;
 mod restart;
@@ -172,6 +173,17 @@ impl Member {
             && in_blocks < NUMBER_MAX
     }
 
+    /// Waits until openraft ends. `None` if it was asked to.
+    async fn stopped_because(&self) -> Option<String> {
+        let mut metrics = self.raft.metrics();
+        let ended = metrics.wait_for(|it| it.running_state.is_err()).await;
+        match ended.map(|it| it.running_state.clone().err()) {
+            Ok(None | Some(Fatal::Stopped)) => None,
+            Ok(Some(fatal)) => Some(fatal.to_string()),
+            Err(_) => Some("a task of the log has panicked".to_owned()),
+        }
+    }
+
     /// Appends a batch on this node, if it leads.
     async fn append(&self, batch: Bytes, within: Duration) -> Forwarded {
         let (leader, leads, running) = {
@@ -257,7 +269,16 @@ impl Raft {
         let mut forwarder = Forwarder { chain, me, validators, transport };
         let (member, supervised, tasks) = if config.member {
             let (supervisor, trials) = Supervisor::new(forwarder.clone());
-            let (member, mut tasks) = join(&config, tuning, Arc::clone(&supervisor)).await?;
+            let attempt = || join(&config, tuning, Arc::clone(&supervisor));
+            let (member, mut tasks) = match attempt().await {
+                Err(OrderOpenError::Raft(why)) if config.blocks.is_none() => {
+                    report_discarded(&why);
+                    let directory = config.directory.clone();
+                    log::blocking(move || directory::discard(&directory)).await;
+                    attempt().await?
+                }
+                joined => joined?,
+            };
             // The cell is new, so it is empty.
             drop(receiver.member.set(Arc::clone(&member)));
             let (transport, raft) = (forwarder.transport, member.raft.clone());
@@ -324,27 +345,27 @@ impl Raft {
     /// Waits until the log fails, and returns the error. With [`io::ErrorKind::InvalidData`], the
     /// log is damaged and can be opened again. A failed write is never retried: the process must
     /// end. Never returns after [`Order::stop`], or on a node that is not a member.
+    ///
+    /// An independent log fails only by its disk. Any other cause may be a lie, and ends [`Raft::diverged`].
     pub async fn failed(&self) -> io::Error {
-        if let Some(member) = &self.member {
-            let mut metrics = member.raft.metrics();
-            loop {
-                match &metrics.borrow_and_update().running_state {
-                    Ok(()) => {}
-                    Err(Fatal::Stopped) => break,
-                    Err(fatal) => {
-                        return member
-                            .log
-                            .failure()
-                            .unwrap_or_else(|| io::Error::other(fatal.to_string()));
-                    }
-                }
-                if metrics.changed().await.is_err() {
-                    return io::Error::other("a task of the log has panicked");
+        if let Some(member) = &self.member
+            && let Some(why) = member.stopped_because().await
+        {
+            match (member.log.failure(), &member.divergence) {
+                (Some(error), _) => return error,
+                (None, None) => return io::Error::other(why),
+                (None, Some(divergence)) => {
+                    report_discarded(&why);
+                    divergence.set_found();
                 }
             }
         }
         std::future::pending().await
     }
+}
+
+fn report_discarded(why: &str) {
+    tracing::warn!(target: "cairn_node::order::raft", why, "raft cannot use its log: blocks go on, and an empty log replaces it");
 }
 
 fn raft_config(tuning: &Tuning) -> Result<Arc<Config>, OrderOpenError> {
@@ -392,7 +413,12 @@ async fn join(
         supervisor: Arc::clone(&supervisor),
     };
     let (storage, state) = (log.clone(), machine.clone());
-    let raft = openraft::Raft::new(node_of(me), raft_config, network, storage, state).await;
+    // In a task of its own, because openraft panics at some logs that a liar can cause.
+    let raft = tokio::spawn(openraft::Raft::new(node_of(me), raft_config, network, storage, state));
+    let raft = raft.await.unwrap_or(Err(Fatal::Panicked));
+    if raft.is_err() {
+        log.close().await;
+    }
     let member = Arc::new(Member {
         raft: raft.map_err(|error| OrderOpenError::Raft(error.to_string()))?,
         log,
@@ -502,6 +528,11 @@ impl Order for Raft {
             ));
         }
         let metrics = member.raft.metrics();
+        if metrics.has_changed().is_err() || metrics.borrow().running_state.is_err() {
+            return Lead::Unknown(
+                "raft has stopped, and starts again within ten minutes".to_owned(),
+            );
+        }
         let metrics = metrics.borrow();
         let is_deposed = |node| peer_of(node).is_some_and(|it| member.supervisor.is_deposed(it));
         match metrics.current_leader.filter(|leader| !is_deposed(*leader)) {

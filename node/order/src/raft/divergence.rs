@@ -3,7 +3,7 @@
 //! A majority that changes its `order` and returns begins a new, empty log. A member that was away
 //! meanwhile still has the old one, with other committed entries at the same positions. Raft excludes
 //! this, and openraft stops when it happens. So the member declines such a leader, discards its
-//! own log, and begins again with an empty one.
+//! own log, and begins again with an empty one. It does the same when a lie has stopped openraft.
 
 use std::time::Duration;
 
@@ -27,6 +27,10 @@ impl Divergence {
     pub(super) fn new(is_empty: bool) -> Self {
         let kept = if is_empty { KEPT_AT_LEAST } else { Duration::ZERO };
         Self { found: watch::Sender::new(false), not_before: Instant::now() + kept }
+    }
+
+    pub(super) fn set_found(&self) {
+        self.found.send_replace(true);
     }
 
     pub(super) fn was_found(&self) -> bool {
@@ -54,7 +58,7 @@ pub(super) fn check(
     // An earlier leader may have entries that were never committed. openraft rejects them.
     let is_current = leader.leader_id >= member.raft.server_metrics().borrow().vote.leader_id;
     if is_current && ids.any(|id| contradicts(id, applied, member.log.id_at(id.index))) {
-        divergence.found.send_replace(true);
+        divergence.set_found();
         return Err("this member has another log".to_owned());
     }
     Ok(())

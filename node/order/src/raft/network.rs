@@ -24,6 +24,7 @@ use super::{
         forward::{FORWARD, Transport},
         supervision::Supervisor,
     },
+    receiver::TERM_JUMP_MAX,
     types::{
         Entry, Kind, LogId, Pointer, RECORD_BYTES_MAX, Snapshot, Types, Vote, payload_bytes,
         payload_of, read_log_id, read_optional, read_vote, write_log_id, write_optional,
@@ -265,11 +266,13 @@ impl Client {
         decode(&answer).map_err(|error| Unreachable::new(&error))
     }
 
-    /// Ignores a later vote in the answer of a deposed member, which would depose its successor.
+    /// Ignores a later vote in the answer of a deposed member, which would depose its successor, and a
+    /// term that the others would reject.
     fn check_vote(&self, ours: &Vote, theirs: &Vote) -> Result<(), Unreachable> {
         match self.target {
             Some(target)
-                if theirs.leader_id > ours.leader_id && self.supervisor.is_deposed(target) =>
+                if theirs.leader_id > ours.leader_id && self.supervisor.is_deposed(target)
+                    || theirs.leader_id.term > ours.leader_id.term + TERM_JUMP_MAX =>
             {
                 Err(Unreachable::new(&AskError::Silent(target)))
             }

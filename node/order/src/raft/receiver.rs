@@ -9,7 +9,7 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election, unless it is deposed. A leader can drop batches until it is deposed, or give members different entries. By contradicting an independent log it has that log discarded and opened again, once in ten minutes. |
+//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election, unless it is deposed. A leader can drop batches until it is deposed, or give members different entries. By contradicting an independent log, or by stopping openraft, it has that log discarded and opened again, once in ten minutes. |
 //! | `Vote` | A higher term ends the leader's term, unless the sender is deposed. One request raises the term by at most [`TERM_JUMP_MAX`]. |
 //! | `WouldVote`, `Recover` | None: they change nothing. |
 //! | `Forward` | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
@@ -31,7 +31,7 @@ use openraft::raft::{VoteRequest, VoteResponse};
 use super::{
     Member, after_blocks, divergence,
     network::{Request, encode_append_answer, encode_vote_answer},
-    node_of,
+    node_of, plausible,
     recovery::Answer,
     restart,
     succession::{self, LeaderContact},
@@ -147,8 +147,9 @@ impl Service for Receiver {
             {
                 Err("a deposed validator may not lead".to_owned())
             }
-            Request::Append(request) => {
+            Request::Append(mut request) => {
                 vouch(from, &request.vote, current)?;
+                plausible::append(&mut request, self.validators)?;
                 may_follow(member, from)?;
                 let ids = request.entries.iter().map(|entry| entry.log_id);
                 divergence::check(member, &request.vote, ids.chain(request.prev_log_id))?;
@@ -163,6 +164,7 @@ impl Service for Receiver {
             }
             Request::Snapshot(vote, snapshot) => {
                 vouch(from, &vote, current)?;
+                plausible::snapshot(&snapshot.meta, &vote, self.validators)?;
                 may_follow(member, from)?;
                 divergence::check(member, &vote, snapshot.meta.last_log_id.into_iter())?;
                 let vote = after_blocks::install(member, vote, *snapshot).await?;

@@ -24,6 +24,7 @@ use cairn_mesh::AskError;
 
 mod deposing;
 mod independent;
+mod lies;
 mod losses;
 
 const CHAIN: ChainId = ChainId([7; 32]);

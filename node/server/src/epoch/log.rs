@@ -207,7 +207,7 @@ impl LogOpener<'_> {
         tokio::spawn(async move {
             let end = tokio::select! {
                 damage = watched.damaged(period) => LogEnd::Damaged(damage),
-                () = watched.diverged() => LogEnd::Damaged("the leader has another log".to_owned()),
+                () = watched.diverged() => LogEnd::Damaged("the leader has another log, or raft has stopped".to_owned()),
                 error = watched.failed() => match error.kind() {
                     ErrorKind::InvalidData => LogEnd::Damaged(error.to_string()),
                     _ => LogEnd::Failed(Failure::new(ExitCode::StorageFailed.or_full(&error), error)),

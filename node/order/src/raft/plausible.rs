@@ -1,0 +1,52 @@
+//! Checks the requests of a leader for what openraft takes for granted. Raft assumes that no member lies,
+//! so openraft stops at an impossible request, or stores it.
+
+use std::collections::BTreeSet;
+
+use openraft::{EmptyNode, EntryPayload, Membership, raft::AppendEntriesRequest};
+
+use super::{
+    node_of,
+    types::{NUMBER_MAX, SnapshotMeta, Types, Vote},
+};
+
+/// Rejects entries that no log can have, and limits the commit to the entries that the request vouches for.
+pub(super) fn append(
+    request: &mut AppendEntriesRequest<Types>,
+    validators: u16,
+) -> Result<(), String> {
+    for entry in &request.entries {
+        if let EntryPayload::Membership(membership) = &entry.payload {
+            members(membership, validators)?;
+        }
+    }
+    let mut ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
+    let (is_sorted, last) = (ids.clone().is_sorted(), ids.next_back());
+    let commit = request.leader_commit.min(last);
+    if !is_sorted || commit.map(|id| id.index) > last.map(|id| id.index) {
+        return Err("a later entry has an earlier term".to_owned());
+    }
+    request.leader_commit = commit;
+    Ok(())
+}
+
+/// Rejects a snapshot that changes the members, or that no log can continue.
+pub(super) fn snapshot(meta: &SnapshotMeta, leader: &Vote, validators: u16) -> Result<(), String> {
+    let is_impossible = meta.last_log_id.is_some_and(|id| {
+        id.leader_id > leader.leader_id || id.index.max(id.leader_id.node_id) > NUMBER_MAX
+    });
+    if is_impossible {
+        return Err("the snapshot ends at an impossible entry".to_owned());
+    }
+    members(meta.last_membership.membership(), validators)
+}
+
+/// Other validators get another log, so the members of one never change.
+fn members(membership: &Membership<u64, EmptyNode>, validators: u16) -> Result<(), String> {
+    let all: BTreeSet<u64> = (0..validators).map(node_of).collect();
+    if membership.nodes().map(|(id, _)| id).eq(&all) && *membership.get_joint_config() == [all] {
+        Ok(())
+    } else {
+        Err("the members of the log are not the validators".to_owned())
+    }
+}
