@@ -26,12 +26,12 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | its own batches | Its share of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. If it sends one to some validators only, the others get it from them. |
+//! | its own batches | Its share of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. |
 //! | batches of others | None: it cannot change them, and one that is in a block is dropped. |
 //! | an entry of the log | A batch comes earlier or later within a block, and by at most [`PATIENCE`] later into one. |
 //! | `Contents` | One needless execution or wait, and then the body is fetched. The proposer's own note has precedence. |
 //! | `Holds` | One request to itself. |
-//! | `Wants`, `Relay` | Copies, as far as its line takes them. |
+//! | `Wants`, `Relay` | One copy of each batch for a tick or block, as far as its line takes them. |
 //! | proposals and votes through a relay | One of each kind in a round. |
 //! | silence as a relay | A delay, until the next relay has its turn or peers say what they hold. |
 

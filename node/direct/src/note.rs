@@ -37,6 +37,16 @@ impl Note {
         bytes.first().is_some_and(|kind| *kind >= FIRST)
     }
 
+    /// The number of plain messages that cost their receiver as much as this note.
+    pub fn weight(&self) -> usize {
+        let lookups = match self {
+            Self::Holds(batches) => batches.len(),
+            Self::Wants(batches) => batches.len(),
+            Self::Contents(..) | Self::RelayedContents(..) | Self::Relay { .. } => 0,
+        };
+        1 + lookups / 4
+    }
+
     /// The bytes that are sent to a peer.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();

@@ -1,6 +1,6 @@
 //! The direct path of one validator, while one set of validators votes.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use cairn_consensus::{message::Message, record::SignedKind, reports::RoundTrips};
 use cairn_ledger::{
@@ -83,6 +83,8 @@ pub struct DirectPath {
     round_trip: Duration,
     next_tick: Option<Duration>,
     empty_ticks: u32,
+    /// The batches that each peer has asked for since the last tick or block.
+    wanted: HashSet<(Peer, BatchId)>,
     actions: Vec<Action>,
 }
 
@@ -99,6 +101,7 @@ impl DirectPath {
             round_trip: Duration::ZERO,
             next_tick: None,
             empty_ticks: 0,
+            wanted: HashSet::new(),
             actions: Vec::new(),
         }
     }
@@ -256,13 +259,14 @@ impl DirectPath {
                 self.contents.add((from, true), block, batches)
             }
             Note::Holds(mut batches) => {
-                batches.retain(|(of, id)| !self.pool.knows(id) && self.pool.has_room(*of, false));
+                batches.retain(|(of, id)| !self.pool.knows(id) && self.pool.takes_current(*of));
                 if !batches.is_empty() {
                     let wants = Note::Wants(batches.into_iter().map(|(_, id)| id).collect());
                     self.actions.push(Action::Note(from, wants));
                 }
             }
-            Note::Wants(batches) => {
+            Note::Wants(mut batches) => {
+                batches.retain(|id| self.pool.knows(id) && self.wanted.insert((from, *id)));
                 // The last of them is queued first, so that the first is sent first.
                 let held = batches.iter().rev().filter_map(|id| self.pool.get(id));
                 let passes_on = self.passes_on();
@@ -318,6 +322,7 @@ impl DirectPath {
     pub fn decided(&mut self, height: Height, body: &Body, now: Duration) -> Vec<Ending> {
         self.contents.stop_waiting();
         self.relays.decided(height);
+        self.wanted.clear();
         self.empty_ticks = 0;
         let ended = self.pool.decided(height, body, now);
         let own = ended.iter().filter(|it| it.batch.origin().validator == self.me);
@@ -364,6 +369,7 @@ impl DirectPath {
 
     fn tick(&mut self, situation: Situation, now: Duration) {
         self.relays.tick();
+        self.wanted.clear();
         self.ask_relays();
         // A batch that is still in no block may have been lost on its way to some peers.
         let old = self.pool.held_since(now.saturating_sub(TICK + self.round_trip));

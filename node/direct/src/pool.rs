@@ -170,12 +170,25 @@ impl Pool {
 
     /// Whether another batch of an origin fits. This validator may be behind the origin by a window. A
     /// batch that a proposal names may take the room of one more block.
-    pub(crate) fn has_room(&self, origin: Peer, is_proposed: bool) -> bool {
+    fn has_room(&self, origin: Peer, is_proposed: bool) -> bool {
         let more = usize::from(is_proposed);
         self.queues.get(usize::from(origin)).is_some_and(|queue| {
             queue.load < 2 * self.limits.window + more * BLOCK_BYTES_MAX
                 && queue.held.len() < 4 * Limits::WINDOW_BATCHES + more * BLOCK_BATCHES_MAX
         })
+    }
+
+    /// Whether a batch of an origin fits that could be in the next block.
+    pub(crate) fn takes_current(&self, origin: Peer) -> bool {
+        self.has_room(origin, false) || self.last_early(origin).is_some()
+    }
+
+    /// The last batch of another origin that is for a later block than the next. It gives way to a current
+    /// one: a liar could otherwise leave a proposer without work, while the others wait for its block.
+    fn last_early(&self, origin: Peer) -> Option<BatchId> {
+        let queue = self.queues.get(usize::from(origin)).filter(|_| origin != self.me)?;
+        let early = queue.held.values().rfind(|held| held.batch.origin().height > self.tip);
+        early.map(|held| held.batch.id())
     }
 
     fn is_expired(&self, origin: &Origin) -> bool {
@@ -227,6 +240,12 @@ impl Pool {
         // A validator that catches up makes its own batches for the height of its peers.
         let is_too_early =
             *validator != self.me && origin.height.0 > self.tip.0.saturating_add(LIFETIME.into());
+        while origin.height <= self.tip
+            && !self.has_room(*validator, is_proposed)
+            && let Some(early) = self.last_early(*validator)
+        {
+            self.remove(&early);
+        }
         if is_too_early || !self.has_room(*validator, is_proposed) {
             return Offered::Dropped;
         }
@@ -277,8 +296,8 @@ impl Pool {
     /// The first batches of an origin that could go into the next block.
     fn ready<'q>(&self, queue: &'q Queue) -> impl Iterator<Item = &'q Held> + use<'q> {
         let tip = self.tip;
-        let is_ready = move |it: &&Held| it.candidates.is_some() && it.batch.origin().height <= tip;
-        queue.held.values().filter(|held| !held.is_for_vote_only).take_while(is_ready)
+        let is_current = move |it: &&Held| !it.is_for_vote_only && it.batch.origin().height <= tip;
+        queue.held.values().filter(is_current).take_while(|held| held.candidates.is_some())
     }
 
     /// When a batch has waited long enough, for the log and for the batch before it.

@@ -271,3 +271,31 @@ fn a_validator_that_is_far_behind_sends_its_batches() {
     let other = validator.sign(Origin { validator: 1, ..origin }, body(&["other"]));
     assert!(!validator.receive(&other, 0), "it will come in a block");
 }
+
+#[test]
+fn batches_for_later_blocks_do_not_leave_a_proposer_without_work() {
+    let mut validator = Validator::new(false);
+    for sequence in 0..200 {
+        let origin = Origin { validator: 1, height: Height(130), sequence, previous: None };
+        validator.receive(&validator.sign(origin, body(&["early"])), 0);
+    }
+    let current = validator.batch(1, 200, &["current"]);
+    validator.path.note(2, Note::Holds(vec![(1, current.id())]));
+    assert!(matches!(validator.path.take_actions()[..], [Action::Note(2, Note::Wants(_))]));
+    validator.receive(&current, 0);
+    assert_eq!(validator.selected(0), [current.id()]);
+}
+
+#[test]
+fn a_peer_gets_a_batch_once_in_a_tick_however_often_it_asks() {
+    let mut validator = Validator::new(false);
+    let batch = validator.batch(1, 0, &["x"]);
+    validator.receive(&batch, 0);
+    let copies = [(2, 0), (2, 100), (3, 100), (2, 250)].map(|(peer, at)| {
+        validator.path.advance(IDLE, ms(at));
+        validator.path.take_actions();
+        validator.path.note(peer, Note::Wants(vec![batch.id(); 1024]));
+        validator.path.take_actions().len()
+    });
+    assert_eq!(copies, [1, 0, 1, 1]);
+}

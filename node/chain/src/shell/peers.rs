@@ -7,7 +7,7 @@
 //! |---|---|
 //! | proposal | its own rounds fail. Two different ones are evidence |
 //! | vote, certificate of votes | one vote: every signature is verified. Two different ones are evidence |
-//! | status | it is asked for blocks, until it fails to serve them; statuses are sent more often; one line in the log for each height. Its height counts only with those of more than a third of the power |
+//! | status | it is asked for blocks for its share of the time, until it fails to serve them; statuses are sent more often; one line in the log for each height. Its height counts only with those of more than a third of the power |
 //! | note, batch | see [`cairn_direct`] |
 //! | many messages | it fills its own share of the queue |
 //! | `BlocksFrom`, `Body` | as a request: it reads the ledger. As an answer: one timeout, because certificate and header prove the content |
@@ -73,17 +73,17 @@ const ANSWER_BYTES: usize = BLOCK_BYTES_MAX;
 pub(super) struct QueuedMessages(Mutex<BTreeMap<Peer, usize>>);
 
 impl QueuedMessages {
-    /// Counts one more, unless the peer has its share.
-    fn add(&self, peer: Peer) -> bool {
+    /// Counts so many more, unless the peer has its share.
+    fn add(&self, peer: Peer, weight: usize) -> bool {
         let mut all = self.0.lock();
         let count = all.entry(peer).or_default();
         let has_room = *count < WAITING_MESSAGES_MAX;
-        *count += usize::from(has_room);
+        *count += weight * usize::from(has_room);
         has_room
     }
 
-    pub(super) fn remove(&self, peer: Peer) {
-        self.0.lock().entry(peer).and_modify(|count| *count -= 1);
+    pub(super) fn remove(&self, peer: Peer, weight: usize) {
+        self.0.lock().entry(peer).and_modify(|count| *count -= weight);
     }
 }
 
@@ -105,7 +105,7 @@ impl Service for Messages {
         };
         if Note::is_note(&bytes) {
             let Ok(note) = Note::decode(&bytes) else { return drop("malformed") };
-            if !self.waiting.add(from) {
+            if !self.waiting.add(from, note.weight()) {
                 return drop("full");
             }
             return self.inbox.put(Event::Direct(DirectEvent::Note(from, note), None));
@@ -118,7 +118,7 @@ impl Service for Messages {
             return drop(why);
         }
         self.newest_signatures.remember(&message);
-        if !self.waiting.add(from) {
+        if !self.waiting.add(from, 1) {
             return drop("full");
         }
         self.inbox.put(Event::Message { from, message });
@@ -387,10 +387,10 @@ mod tests {
     #[test]
     fn a_peer_that_floods_takes_no_place_from_the_others() {
         let queued = QueuedMessages::default();
-        assert_eq!((0..10_000).filter(|_| queued.add(3)).count(), WAITING_MESSAGES_MAX);
-        assert!(queued.add(1));
-        queued.remove(3);
-        assert!(queued.add(3) && !queued.add(3));
+        assert_eq!((0..10_000).filter(|_| queued.add(3, 1)).count(), WAITING_MESSAGES_MAX);
+        assert!(queued.add(1, 1));
+        queued.remove(3, 1);
+        assert!(queued.add(3, 1) && !queued.add(3, 1));
     }
 
     #[test]

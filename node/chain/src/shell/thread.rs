@@ -45,11 +45,10 @@ impl ChainThread {
                 Ok(event) => Some(event),
                 Err(RecvTimeoutError::Timeout) => None,
             };
-            if let Some(
-                Event::Message { from, .. } | Event::Direct(DirectEvent::Note(from, _), _),
-            ) = &event
-            {
-                self.waiting.remove(*from);
+            if let Some(Event::Message { from, .. }) = &event {
+                self.waiting.remove(*from, 1);
+            } else if let Some(Event::Direct(DirectEvent::Note(from, note), _)) = &event {
+                self.waiting.remove(*from, note.weight());
             }
             self.chain.turn(event)?;
             self.report();
