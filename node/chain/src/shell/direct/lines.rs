@@ -39,6 +39,8 @@ struct Line {
     sent: BTreeMap<BatchId, (usize, Duration)>,
     window: usize,
     fastest: Option<Duration>,
+    /// The last batch that left on an empty line. It has waited for no other, so its time replaces `fastest`.
+    first: Option<BatchId>,
 }
 
 impl Default for Line {
@@ -48,6 +50,7 @@ impl Default for Line {
             sent: BTreeMap::new(),
             window: WINDOW_FIRST,
             fastest: None,
+            first: None,
         }
     }
 }
@@ -81,6 +84,9 @@ impl Line {
         }
         let batch =
             std::iter::from_fn(|| self.waiting.pop_front()).find_map(|it| it.1.upgrade())?;
+        if self.sent.is_empty() {
+            self.first = Some(batch.id());
+        }
         self.sent.insert(batch.id(), (batch.bytes().len(), now));
         Some(batch)
     }
@@ -88,11 +94,12 @@ impl Line {
     fn answered(&mut self, id: &BatchId, is_acknowledged: bool, now: Duration) {
         let Some((bytes, left)) = self.sent.remove(id).filter(|_| is_acknowledged) else { return };
         let took = now.saturating_sub(left);
-        self.fastest = Some(self.fastest.map_or(took, |fastest| fastest.min(took)));
         self.window = match self.is_late(took) {
             true => self.window / 2,
             false => (self.window + bytes).min(WINDOW_MAX),
         };
+        let before = self.fastest.filter(|_| self.first != Some(*id));
+        self.fastest = Some(before.map_or(took, |fastest| fastest.min(took)));
     }
 }
 
@@ -148,20 +155,36 @@ mod tests {
         (0..count).map(batch).map(Arc::new).collect()
     }
 
-    /// Sends as much as the line takes, and acknowledges it a round trip later. Returns how much.
-    fn exchange(line: &mut Line, now: &mut Duration, round_trip_ms: u64) -> usize {
+    /// Sends as much as the line takes, and acknowledges it after a round trip and a time for each batch.
+    /// Returns how much.
+    fn exchange(
+        line: &mut Line,
+        now: &mut Duration,
+        (round_trip_ms, each_ms): (u64, u64),
+    ) -> usize {
         let sent: Vec<_> = std::iter::from_fn(|| line.next(*now)).collect();
         *now += Duration::from_millis(round_trip_ms);
-        sent.iter().for_each(|batch| line.answered(&batch.id(), true, *now));
+        for batch in &sent {
+            *now += Duration::from_millis(each_ms);
+            line.answered(&batch.id(), true, *now);
+        }
         sent.len()
     }
 
     #[test]
-    fn a_long_line_is_filled_and_a_thin_one_gets_one_batch_at_a_time() {
-        let (batches, mut line, mut now) = (batches(64), Line::default(), Duration::ZERO);
-        batches.iter().for_each(|batch| line.push(batch, false));
-        let sent = [300, 300, 300, 900, 900, 900].map(|ms| exchange(&mut line, &mut now, ms));
-        assert_eq!(sent, [4, 8, 16, 32, 1, 1]);
+    fn a_long_line_is_filled_and_a_thin_one_gets_little() {
+        let batches = batches(64);
+        #[rustfmt::skip]
+        let table = [
+            ([(300, 0), (300, 0), (300, 0), (300, 0)], [4, 8, 16, 32], "long"),
+            ([(1, 0),   (300, 0), (300, 0), (300, 0)], [4, 8, 11, 22], "it has become long"),
+            ([(1, 0),   (1, 900), (1, 900), (1, 900)], [4, 8, 1, 2],   "it has become thin"),
+        ];
+        for (times, expected, why) in table {
+            let (mut line, mut now) = (Line::default(), Duration::ZERO);
+            batches.iter().for_each(|batch| line.push(batch, false));
+            assert_eq!(times.map(|it| exchange(&mut line, &mut now, it)), expected, "{why}");
+        }
     }
 
     #[test]
