@@ -95,7 +95,7 @@ enum Command {
     Timer { which: String, of: Option<String> },
     /// The block that was built, or `nothing`.
     Cut { round: u32, block: String },
-    /// The result of an examination: `valid`, `invalid`, `untimely` or `missing`.
+    /// The result of an examination: `valid`, `invalid`, `untimely`, `mismatch` or `missing`.
     Examined { block: String, verdict: String },
     /// The block is stored.
     Committed(String),
@@ -179,6 +179,7 @@ impl Runner for World {
                 let block = self.id(block).ok_or("nil has no body")?;
                 let verdict = match verdict.as_str() {
                     "valid" => Verdict::Valid,
+                    "mismatch" => Verdict::Mismatch("the outcomes differ".to_owned()),
                     "invalid" => Verdict::Invalid("the state would differ".to_owned()),
                     "untimely" => Verdict::Untimely,
                     "missing" => Verdict::Missing,

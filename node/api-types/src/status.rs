@@ -143,6 +143,8 @@ pub struct NodeStatus {
     pub recoveries: Vec<u64>,
     /// Whether this validator leads the log: as Raft's leader, or as the writer in TiKV.
     pub leads: bool,
+    /// The name of the leader of the log, if this validator reaches one.
+    pub leader: Option<String>,
     /// Why the log has no leader that this validator can reach; `None` if it has one, or with
     /// `order = "direct"`. From protocol 3 on, blocks are decided without it.
     pub no_leader_because: Option<String>,

@@ -357,7 +357,7 @@ impl Executor {
             Err(fault) => {
                 // The body may be wrong, so it is dropped after this use.
                 self.fetched.retain(|(block, _)| *block != id);
-                Ok(Verdict::Invalid(fault.to_string()))
+                Ok(Verdict::Mismatch(format!("{fault}, with the body that a peer has sent")))
             }
         }
     }
@@ -449,7 +449,7 @@ impl Executor {
             Verdict::Valid => {}
             // A wrong body does not mean that the block is wrong. If the state of this validator is
             // wrong, the certified block from a peer will show it.
-            Verdict::Missing | Verdict::Invalid(_) | Verdict::Untimely => {
+            Verdict::Missing | Verdict::Mismatch(_) | Verdict::Invalid(_) | Verdict::Untimely => {
                 return Err(CommitError::BodyMissing(id));
             }
         }

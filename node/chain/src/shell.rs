@@ -68,6 +68,7 @@ mod process_host;
 mod proposed;
 mod quorum_height;
 mod reader;
+mod relayed_votes;
 mod signing;
 mod snapshots;
 mod thread;
@@ -615,6 +616,11 @@ impl<H: Host> Chain<H> {
     /// The executor, with the part of the log that is in no block yet.
     pub fn executor(&self) -> &Executor {
         &self.executor
+    }
+
+    /// The state of the votes.
+    pub fn machine(&self) -> &Machine {
+        &self.machine
     }
 
     /// Whether there are transactions for a block.

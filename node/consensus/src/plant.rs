@@ -19,6 +19,8 @@ pub enum Plant {
     VoteBeforeBody,
     /// Accepts any scores of the proposers in a header.
     TrustScores,
+    /// Rejects a block because the body from one peer does not match it.
+    TrustBody,
     /// The shell votes for batches without writing them to the journal.
     BatchesNotInJournal,
     /// The shell proposes only what the log has ordered.

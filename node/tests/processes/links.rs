@@ -58,6 +58,12 @@ fn both_ends_commit_and_vote(order: &'static str, cut: Cut) {
     federation.nodes[third].kill();
     acknowledged.extend([one, other].map(|end| federation.nodes[end].commits()));
     commits_in_round_0(&federation.nodes[other]);
+    until("the status counts the votes that are relayed", || {
+        federation.nodes[other].commits();
+        let status = federation.nodes[other].status()?;
+        (status["peers"].as_array()?.len() == 1 && status["quorum"] == true || cut == Cut::Silent)
+            .then_some(())
+    });
     federation.start_all();
     federation.agrees_on(&acknowledged);
     federation.nothing_alarming();
@@ -118,7 +124,8 @@ fn a_leader_that_drops_all_batches_stops_nothing_and_is_replaced() {
     let mut acknowledged = Vec::new();
     until("an honest validator leads", || {
         acknowledged.extend(honest.iter().map(Node::commits));
-        honest.iter().find(|node| node.status().unwrap()["leads"] == true)
+        let leader = honest.iter().find(|node| node.status().unwrap()["leads"] == true)?;
+        honest.iter().all(|node| node.status().unwrap()["leader"] == leader.name).then_some(())
     });
     assert!(liar.affected() > 0);
     acknowledged.extend(honest.iter().map(|node| commits_by(BY_LOG, node)));

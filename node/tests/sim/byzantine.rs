@@ -1,13 +1,13 @@
 //! A malicious validator: it runs the real chain and changes its messages. It votes and proposes
 //! twice, differently to each peer, claims blocks and votes that it lacks, and serves blocks with invalid
-//! certificates. It withholds and repeats batches, names false ones, and blames other proposers.
+//! certificates and false bodies. It withholds and repeats batches, names false ones, and blames other proposers.
 //! Its member lies too: see `proposals` and `recovery`.
 
 use std::sync::Arc;
 
 use cairn_direct::{BatchId, Note, SignedBatch};
 use cairn_ledger::{
-    block::Block,
+    block::{Block, Body},
     ids::{Hash, Height},
     signature::SigningKey,
     vote::{proposal_sign_bytes, vote_sign_bytes},
@@ -119,6 +119,11 @@ pub(crate) fn serve(block: &mut Block, network: &mut Network) {
         }
         _ => {}
     }
+}
+
+/// The body that a peer receives instead of a correct one.
+pub(crate) fn body(body: Option<Body>, network: &mut Network) -> Option<Body> {
+    if network.random.permille(500) { Some(vec![b"false"[..].into()]) } else { body }
 }
 
 /// The note that a peer receives instead of a correct one.

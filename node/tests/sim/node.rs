@@ -314,6 +314,10 @@ impl Node {
         self.process.as_ref().is_some_and(|process| process.chain.status().round.is_some())
     }
 
+    pub(crate) fn has_rejected(&self, block: &BlockId) -> bool {
+        self.process.as_ref().is_some_and(|process| process.chain.machine().has_rejected(block))
+    }
+
     /// Opens the journal, and makes a chain on the hardware of a new process.
     fn open_chain(
         &self,

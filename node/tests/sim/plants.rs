@@ -97,7 +97,8 @@ impl Planted {
     ];
 
     /// Those that need the direct path, and faults that last.
-    pub(crate) const IN_DIRECT: [Self; 5] = [
+    pub(crate) const IN_DIRECT: [Self; 6] = [
+        Self::Chain(Plant::TrustBody),
         Self::Chain(Plant::TrustScores),
         Self::Chain(Plant::BatchesNotInJournal),
         Self::Chain(Plant::WaitForLog),

@@ -283,8 +283,19 @@ impl World {
             Event::Join => self.network.sides.fill(0),
             Event::PutBack(whose) => self.put_back(whose),
             Event::BodyWanted { of, by, life, header } => {
-                let body = self.nodes[usize::from(of)].body_of(&header.id());
+                let mut body = self.nodes[usize::from(of)].body_of(&header.id());
+                if self.invariants.byzantine == Some(of) {
+                    body = byzantine::body(body, &mut self.network);
+                }
                 self.network.send(of, by, Event::Body { node: by, life, header, body });
+            }
+            Event::Body { node, life, header, body } => {
+                let block = header.id();
+                let was_rejected = self.nodes[usize::from(node)].has_rejected(&block);
+                self.deliver(Event::Body { node, life, header, body });
+                let is_valid = self.nodes.iter().any(|it| it.body_of(&block).is_some());
+                let is_rejected = self.nodes[usize::from(node)].has_rejected(&block);
+                assert!(was_rejected || !(is_valid && is_rejected), "{node} rejects a valid block");
             }
             Event::BlocksWanted { of, by, life, height } => {
                 if !self.nodes[usize::from(of)].is_up() {

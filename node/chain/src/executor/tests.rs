@@ -85,7 +85,7 @@ fn a_lying_log_is_found_out_and_the_body_of_a_peer_is_taken() {
     examiner.take(prepare(&[entry(1, &[&two])], |_| None));
     assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "another log");
     examiner.offer_body(header.id(), vec![Arc::clone(&two.bytes)]);
-    assert!(matches!(examiner.examine(&header, 1000).unwrap(), Verdict::Invalid(_)));
+    assert!(matches!(examiner.examine(&header, 1000).unwrap(), Verdict::Mismatch(_)));
     examiner.offer_body(header.id(), builder.body_of(&header.id()).unwrap().unwrap());
     assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Valid);
 }

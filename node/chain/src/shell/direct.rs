@@ -64,6 +64,11 @@ impl<H: Host> Chain<H> {
     /// Passes a peer's own proposal or vote on to those that do not hear that peer.
     pub(super) fn relay(&mut self, from: Peer, message: &Message) {
         let Some(direct) = &mut self.direct else { return };
+        if let Message::Vote(vote) = message
+            && vote.height >= self.machine.tip().height
+        {
+            self.reports.brought(vote.validator, from, vote.height);
+        }
         let peers = direct.relay(from, message, self.machine.round().unwrap_or(0));
         self.run_direct_actions();
         peers.into_iter().for_each(|peer| self.host.send(peer, message));

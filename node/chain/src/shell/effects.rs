@@ -287,7 +287,7 @@ impl<H: Host> Chain<H> {
                 self.metrics.proposals.with_label_values(&["valid"]).inc();
                 self.examined(&header)?;
             }
-            Verdict::Invalid(why) => {
+            Verdict::Invalid(why) | Verdict::Mismatch(why) => {
                 self.metrics.proposals.with_label_values(&["invalid"]).inc();
                 let (height, proposer) = (header.height.0, self.name(header.proposer));
                 tracing::warn!(

@@ -23,7 +23,7 @@ use tokio::{
     time::MissedTickBehavior,
 };
 
-use super::{ChainStatus, Clock, peers::Request};
+use super::{ChainStatus, Clock, peers::Request, relayed_votes::RelayedVotes};
 use cairn_consensus::{
     ValidatorIndex,
     message::Message,
@@ -47,6 +47,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 pub struct PeerReports {
     clock: Arc<dyn Clock>,
     peers: Mutex<ReportedPeers>,
+    relayed: Mutex<RelayedVotes>,
     /// Whether this validator votes.
     votes: AtomicBool,
     /// The last height at which it signed a vote.
@@ -65,6 +66,7 @@ impl PeerReports {
         Self {
             clock,
             peers: Mutex::new(ReportedPeers::new(set, me)),
+            relayed: Mutex::default(),
             votes: AtomicBool::new(votes),
             voted: AtomicU64::new(0),
             key: OnceLock::new(),
@@ -94,6 +96,16 @@ impl PeerReports {
     /// See [`ReportedPeers::votes`].
     pub fn peer_votes(&self, peer: Peer) -> bool {
         self.peers.lock().votes(peer)
+    }
+
+    /// The validators whose votes others have relayed within this time.
+    pub fn relayed_voters(&self, within: Duration) -> Vec<Peer> {
+        self.relayed.lock().since(self.clock.now().saturating_sub(within))
+    }
+
+    /// Records who has brought a current vote of a validator.
+    pub(super) fn brought(&self, signer: Peer, from: Peer, height: Height) {
+        self.relayed.lock().add([signer, from], height, self.clock.now());
     }
 
     /// See [`ReportedPeers::height_of`].

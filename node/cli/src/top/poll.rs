@@ -86,6 +86,7 @@ fn read_status(text: &[u8]) -> Result<NodeStatus, String> {
         &mut status.not_ready_because,
         &mut status.no_quorum_because,
         &mut status.no_leader_because,
+        &mut status.leader,
     ];
     let mut names =
         [&mut status.peers, &mut status.passed_over_proposers, &mut status.deposed_leaders];

@@ -437,7 +437,8 @@ fn federation(history: &History, rows: &[ValidatorRow], chain: Option<&str>) -> 
         leader: ours
             .iter()
             .find(|sample| sample.status.leads)
-            .map(|sample| sample.status.validator.clone()),
+            .map(|sample| sample.status.validator.clone())
+            .or_else(|| ours.iter().find_map(|sample| sample.status.leader.clone())),
         not_heard: not_heard.unwrap_or_default(),
         ..order(history, chain)
     }

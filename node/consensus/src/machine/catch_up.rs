@@ -17,6 +17,9 @@ const DISTRUST_FALSE: u32 = 120;
 /// The same after it had no block or did not respond.
 const DISTRUST_SILENT: u32 = 4;
 
+/// A peer that is not asked gains at most so many statuses of waiting over one that is.
+const CREDIT_MAX: u64 = 8;
+
 /// A requested block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Fetch {
@@ -31,8 +34,9 @@ impl Machine {
         }
         let tip = self.tip.height;
         let ahead = self.peers.iter().filter(|(_, view)| view.height > Some(tip));
-        // The most trusted peer first, then the one with the greatest height.
-        let best = ahead.min_by_key(|(_, view)| (view.distrust, std::cmp::Reverse(view.height)));
+        // The most trusted peer first, then the one that has cost the least time, then the highest.
+        let best = ahead
+            .min_by_key(|(_, view)| (view.distrust, view.waited, std::cmp::Reverse(view.height)));
         let Some((&from, view)) = best else { return };
         if view.distrust > 0 {
             return;
@@ -42,6 +46,15 @@ impl Machine {
         effects.push(Effect::FetchBlocks { from, height });
         let (timer, after) = (Timer::Blocks(height), self.timeouts.fetch);
         effects.push(Effect::Schedule { timer, after });
+    }
+
+    /// Charges the time between two statuses to the peer that owes blocks. So peers get equal shares of
+    /// the time, and one that claims most and answers slowly cannot keep this validator behind.
+    pub(super) fn count_wait(&mut self) {
+        let Some(view) = self.fetch.and_then(|it| self.peers.get_mut(&it.from)) else { return };
+        view.waited += 1;
+        let least = view.waited.saturating_sub(CREDIT_MAX);
+        self.peers.values_mut().for_each(|view| view.waited = view.waited.max(least));
     }
 
     /// The request timed out.

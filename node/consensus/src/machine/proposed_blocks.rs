@@ -90,6 +90,11 @@ impl ProposedBlocks {
 }
 
 impl Machine {
+    /// Whether a block of the height in progress is invalid, and will not be examined again.
+    pub fn has_rejected(&self, block: &BlockId) -> bool {
+        self.proposed_blocks.0.get(block).is_some_and(|it| it.stage == Examination::Invalid)
+    }
+
     /// Requests the examination of a proposed block, unless it was done or is in progress. A header
     /// that does not follow the tip is rejected without a look at its body.
     pub(super) fn examine(&mut self, proposal: &SignedProposal, effects: &mut Vec<Effect>) {
@@ -130,7 +135,13 @@ impl Machine {
         if proposed.stage == Examination::Valid {
             return;
         }
-        if matches!(proposed.stage, Examination::Fetching(_)) && verdict != Verdict::Missing {
+        #[cfg(feature = "planted-bugs")]
+        let verdict = match (verdict, self.plant) {
+            (Verdict::Mismatch(why), Some(super::Plant::TrustBody)) => Verdict::Invalid(why),
+            (verdict, _) => verdict,
+        };
+        let lacks_body = matches!(verdict, Verdict::Missing | Verdict::Mismatch(_));
+        if matches!(proposed.stage, Examination::Fetching(_)) && !lacks_body {
             effects.push(Effect::Cancel(Timer::Body(block)));
         }
         let stage = match verdict {
@@ -144,7 +155,7 @@ impl Machine {
                 )));
                 Examination::Invalid
             }
-            Verdict::Missing => {
+            Verdict::Missing | Verdict::Mismatch(_) => {
                 if let Examination::Fetching(asked) = proposed.stage
                     && asked % self.peers.len().max(1) == 0
                 {

@@ -22,11 +22,14 @@ pub(super) struct PeerView {
     answered: bool,
     /// The number of statuses for which it is not asked for blocks.
     pub(super) distrust: u32,
+    /// The number of statuses that were sent while it owed blocks. Only differences between peers count.
+    pub(super) waited: u64,
 }
 
 impl Machine {
     pub(super) fn connected(&mut self, peer: Peer, effects: &mut Vec<Effect>) {
-        self.peers.insert(peer, PeerView::default());
+        let waited = self.peers.values().map(|view| view.waited).max().unwrap_or(0);
+        self.peers.insert(peer, PeerView { waited, ..PeerView::default() });
         effects.push(Effect::Send { to: peer, message: Message::Status(self.own_status()) });
     }
 
@@ -43,6 +46,7 @@ impl Machine {
     pub(super) fn tick(&mut self, effects: &mut Vec<Effect>) {
         self.ticks += 1;
         self.quick = None;
+        self.count_wait();
         for view in self.peers.values_mut() {
             view.answered = false;
             view.distrust = view.distrust.saturating_sub(1);

@@ -91,6 +91,9 @@ pub enum Verdict {
     Untimely,
     /// The body is neither here nor in the log.
     Missing,
+    /// The body from a peer does not give the header, for this reason. Either may be false, so the body
+    /// counts as missing.
+    Mismatch(String),
 }
 
 /// An action for the shell. The shell executes effects in order, and syncs all earlier journal

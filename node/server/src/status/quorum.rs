@@ -22,7 +22,7 @@ pub(super) struct QuorumView<'s> {
     pub(super) set: &'s ValidatorSet,
     /// Whom it can reach, itself included.
     pub(super) reachable: &'s [Peer],
-    /// Those of them that vote.
+    /// Those of them that vote, and those whose votes are relayed.
     pub(super) voting: &'s [Peer],
     /// Why the log has no leader, if the chain's protocol needs the log for progress.
     pub(super) no_leader_because: Option<&'s str>,
@@ -80,7 +80,9 @@ impl QuorumView<'_> {
                     format!("; {what}: {}", names.join(", "))
                 }
             };
-            let missing = names("missing", &|peer| !self.reachable.contains(peer));
+            let missing = names("missing", &|peer| {
+                !self.reachable.contains(peer) && !self.voting.contains(peer)
+            });
             let silent = names("not voting", &|peer| {
                 self.reachable.contains(peer) && !self.voting.contains(peer)
             });

@@ -218,13 +218,17 @@ impl StatusReporter {
         }
     }
 
+    fn leader_of(&self, lead: &Lead) -> Option<Peer> {
+        match lead {
+            Lead::Here => Some(self.me),
+            Lead::There(peer) => Some(*peer),
+            Lead::Unknown(_) => None,
+        }
+    }
+
     /// Who leads the log, as far as it was known before, and as it is now.
     fn count_leaders(&self, before: Option<Peer>) -> Option<Peer> {
-        let now = match self.order.lead(&self.mesh.heard(LATELY)) {
-            Lead::Here => Some(self.me),
-            Lead::There(peer) => Some(peer),
-            Lead::Unknown(_) => None,
-        };
+        let now = self.leader_of(&self.order.lead(&self.mesh.heard(LATELY)));
         self.metrics.order_has_leader.set(i64::from(now.is_some()));
         // The first is no change, and nobody for a while neither.
         if before.is_some() && now.is_some() && before != now {
@@ -247,7 +251,9 @@ impl StatusReporter {
             true => not_voting_because.is_none(),
             false => self.reports.peer_votes(*peer),
         };
-        let voting: Vec<Peer> = reachable.iter().copied().filter(votes).collect();
+        let mut relayed = self.reports.relayed_voters(LATELY);
+        relayed.retain(|peer| !reachable.contains(peer));
+        let voting: Vec<Peer> = reachable.iter().copied().filter(votes).chain(relayed).collect();
         let set = Arc::clone(&self.set);
         let no_leader_because =
             log::no_leader_because(&set, &reachable, &lead).filter(|_| !self.order.is_absent());
@@ -274,6 +280,10 @@ impl StatusReporter {
             voting_validators: view.voting_names(),
             no_quorum_because,
             leads: lead == Lead::Here,
+            leader: self
+                .names(self.leader_of(&lead).as_slice())
+                .pop()
+                .filter(|_| no_leader_because.is_none()),
             no_leader_because,
             ..self.facts(chain)
         }

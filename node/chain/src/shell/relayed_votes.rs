@@ -1,0 +1,57 @@
+//! The validators whose votes arrive through others. They count for the quorum without a connection.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use cairn_ledger::ids::{Height, Peer};
+
+/// The first vote of a validator that has arrived for its highest height.
+#[derive(Clone, Copy, Debug, Default)]
+struct Newest {
+    height: Height,
+    arrived: Duration,
+    /// The number of heights in a row for which another validator has brought it.
+    relayed: u32,
+}
+
+/// The newest vote of each validator.
+#[derive(Debug, Default)]
+pub(super) struct RelayedVotes(BTreeMap<Peer, Newest>);
+
+impl RelayedVotes {
+    /// Records a verified vote.
+    pub(super) fn add(&mut self, [signer, from]: [Peer; 2], height: Height, arrived: Duration) {
+        let newest = self.0.entry(signer).or_default();
+        if height > newest.height {
+            let relayed = if signer == from { 0 } else { newest.relayed.saturating_add(1) };
+            *newest = Newest { height, arrived, relayed };
+        }
+    }
+
+    /// Those that have voted through others since then. One height proves nothing, because peers also repeat
+    /// the last votes of a validator that has died.
+    pub(super) fn since(&self, then: Duration) -> Vec<Peer> {
+        let voting = self.0.iter().filter(|(_, it)| it.relayed >= 2 && it.arrived >= then);
+        voting.map(|(signer, _)| *signer).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_new_votes_through_others_count() {
+        let (mut votes, at) = (RelayedVotes::default(), Duration::from_secs);
+        #[rustfmt::skip]
+        let table = [
+            (2, 5, 10, false, "it may have died after this vote"),
+            (2, 6, 20, true,  "it goes on"),
+            (3, 6, 30, false, "a copy"),
+            (1, 7, 40, false, "the connection says whether it runs"),
+        ];
+        for (from, height, second, counts, why) in table {
+            votes.add([1, from], Height(height), at(second));
+            assert_eq!(votes.since(at(second - 5)) == [1], counts, "{why}");
+        }
+    }
+}
