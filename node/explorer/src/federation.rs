@@ -59,7 +59,9 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
 
 fn state(status: &NodeStatus, name: &String) -> Markup {
     html! {
-        @if status.voting_validators.contains(name) { span.good { "votes" } } @else { span.bad { "does not vote" } }
+        @if status.voting_validators.contains(name) { span.good { "votes" } }
+        @else if status.peers.contains(name) || status.validator == *name { span.bad { "does not vote" } }
+        @else { span.bad { "not connected" } }
         @if status.passed_over_proposers.contains(name) { span.muted { ", passed over as proposer" } }
         @if status.deposed_leaders.contains(name) { span.muted { ", deposed as leader" } }
     }

@@ -48,7 +48,7 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked }: &Page) ->
                 main id="content" { (content) }
                 footer {
                     "Answered by " b { (status.validator) } " at block " (height) ". "
-                    "Other validators of the federation give the same answers."
+                    "Other validators of the federation have the same ledger."
                 }
             }
         }

@@ -544,7 +544,8 @@ fn checked_peers(
 ) -> Result<BTreeMap<String, String>, String> {
     let mut peers = BTreeMap::new();
     for (peer, address) in written {
-        let toml::Value::String(address) = address else {
+        let is_setting = |text: &&str| ["order", "store"].contains(&&*peer) && !text.contains(':');
+        let Some(address) = address.as_str().filter(|it| !is_setting(it)).map(str::to_owned) else {
             return Err(format!(
                 "peers.{peer}: must be an address. Lines below [peers] belong to that table: move other settings to the top of the file"
             ));

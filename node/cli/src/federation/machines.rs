@@ -350,7 +350,9 @@ fn configure(
          name = \"{name}\"\n\
          data = \"data\"\n\
          genesis = \"genesis.json\"\n\
-         member_key = \"member.key\"\n\n\
+         member_key = \"member.key\"\n\
+         # Members that are not in one data centre need no log:\n\
+         # order = \"direct\"\n\n\
          [listen]\n\
          api = \"0.0.0.0:9984\"\n\
          api_events = \"0.0.0.0:9985\"\n\
