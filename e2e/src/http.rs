@@ -12,6 +12,8 @@ pub(crate) struct Connection {
     stream: TcpStream,
     address: String,
     buffer: Vec<u8>,
+    /// Whether the last response ended the connection, as one without a quorum does.
+    is_closed: bool,
 }
 
 /// An HTTP response.
@@ -42,7 +44,12 @@ impl Connection {
             .await
             .with_context(|| format!("connecting to {address}"))?;
         stream.set_nodelay(true)?;
-        Ok(Self { stream, address: address.to_owned(), buffer: Vec::with_capacity(16 * 1024) })
+        Ok(Self {
+            stream,
+            address: address.to_owned(),
+            buffer: Vec::with_capacity(16 * 1024),
+            is_closed: false,
+        })
     }
 
     /// Sends a GET request.
@@ -53,6 +60,9 @@ impl Connection {
 
     /// Sends the bytes of a whole request.
     pub(crate) async fn send(&mut self, request: &[u8]) -> anyhow::Result<Answer> {
+        if self.is_closed {
+            *self = Self::open(&self.address).await?;
+        }
         self.stream.write_all(request).await?;
         self.answer().await
     }
@@ -69,6 +79,7 @@ impl Connection {
         let status = head.get(9..12).context("a status line")?.parse()?;
         let length: usize = field(head, "content-length").map_or(Ok(0), str::parse)?;
         let height = field(head, "cairn-height").and_then(|height| height.parse().ok());
+        self.is_closed = field(head, "connection") == Some("close");
         while self.buffer.len() < head_end + length {
             self.fill().await?;
         }

@@ -377,6 +377,10 @@ impl ApiError {
     fn json(&self, status: StatusCode, body: &Value) -> Response {
         let mut response = (status, axum::Json(body)).into_response();
         let headers = response.headers_mut();
+        // Behind a load balancer, only a new connection leads to another validator.
+        if matches!(self, Self::StorageFull | Self::NotAValidator | Self::Undecided { .. }) {
+            headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
         match self {
             Self::Busy(busy) => {
                 headers.insert(header::RETRY_AFTER, HeaderValue::from(busy.retry_after_s));

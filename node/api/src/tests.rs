@@ -796,6 +796,7 @@ async fn without_space_only_new_transactions_are_refused() {
     for path in ["/api/v1/transactions?mode=commit", "/api/v2/transactions"] {
         let reply = world.post(path, text(&new)).await;
         assert_eq!(reply.status, StatusCode::INSUFFICIENT_STORAGE, "{path}: {}", reply.text);
+        assert_eq!(reply.headers["connection"], "close", "{path}");
     }
     let reply = world.post("/api/v2/transactions", text(&new)).await;
     assert_eq!(reply.json()["code"], "STORAGE_FULL");
