@@ -1326,6 +1326,25 @@ tests:
   alert_rule_test:
   - eval_time: 10m
     alertname: CairnCertificateAlmostExpired
+- name: "CairnSignerFailing: it stays away"
+  interval: 1m
+  input_series:
+  - series: 'cairn_signer_failing{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x30'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: CairnSignerFailing
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"The validator still votes on blocks, but signs nothing with its member key. After 30 days its peers refuse new connections.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSignerFailing.md","summary":"The signer of alice of ledgers/demo fails"}
+- name: "CairnSignerFailing: it has just failed"
+  interval: 1m
+  input_series:
+  - series: 'cairn_signer_failing{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '0+0x15 1+0x15'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: CairnSignerFailing
 - name: "CairnStoreUnreachable: PD is unreachable"
   interval: 1m
   input_series:

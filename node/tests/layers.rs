@@ -13,7 +13,7 @@ use std::{
 const LAYERS: &[&[&str]] = &[
     &["base", "ledger", "metrics", "testing", "verifier"],
     &["api-types", "consensus", "keys", "mesh", "tables", "telemetry", "tikv"],
-    &["client", "direct", "order", "store"],
+    &["client", "direct", "order", "signer", "store"],
     &["history", "mempool"],
     &["archive", "chain", "query"],
     &["search"],

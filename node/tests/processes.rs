@@ -81,6 +81,8 @@ mod recovery;
 mod released;
 #[path = "processes/repair.rs"]
 mod repair;
+#[path = "processes/signers.rs"]
+mod signers;
 #[path = "processes/start_errors.rs"]
 mod start_errors;
 #[path = "processes/streams.rs"]

@@ -369,6 +369,16 @@ groups:
       summary: "The API certificate of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} expires within hours, or has expired"
       description: "Clients that check certificates cannot connect to this validator after it expires, in {{ $value | humanizeDuration }}."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnCertificateAlmostExpired.md"
+  - alert: CairnSignerFailing
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_signer_failing{namespace="ledgers",cairndb_io_cluster="demo"}) == 1
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The signer of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fails"
+      description: "The validator still votes on blocks, but signs nothing with its member key. After 30 days its peers refuse new connections."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSignerFailing.md"
 - name: cairn.store
   rules:
   - alert: CairnStoreUnreachable

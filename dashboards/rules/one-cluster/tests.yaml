@@ -852,6 +852,19 @@ tests:
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"critical"}
       exp_annotations: {"description":"Clients that check certificates cannot connect to this validator after it expires, in -10m 0s.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnCertificateAlmostExpired.md","summary":"The API certificate of alice of ledgers/demo expires within hours, or has expired"}
+- name: "CairnSignerFailing: it stays away"
+  interval: 1m
+  input_series:
+  - series: 'cairn_signer_failing{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x30'
+  - series: 'cairn_signer_failing{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1+0x30'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: CairnSignerFailing
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"The validator still votes on blocks, but signs nothing with its member key. After 30 days its peers refuse new connections.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSignerFailing.md","summary":"The signer of alice of ledgers/demo fails"}
 - name: "CairnStoreUnreachable: PD is unreachable"
   interval: 1m
   input_series:

@@ -1,4 +1,4 @@
-//! Alerts for the resources of a validator: disk, file descriptors, certificate.
+//! Alerts for the resources of a validator: disk, file descriptors, certificate, signer.
 
 use super::{Alert, AlertTest, ExpectedAlert, Severity};
 
@@ -15,6 +15,7 @@ pub(super) const ALERTS: &[Alert] = &[
     FDS_RUNNING_OUT,
     CERTIFICATE_EXPIRING,
     CERTIFICATE_ALMOST_EXPIRED,
+    SIGNER_FAILING,
 ];
 
 const DISK_SLOW: Alert = Alert {
@@ -317,6 +318,32 @@ const CERTIFICATE_ALMOST_EXPIRED: Alert = Alert {
             step: "1m",
             series: &[("cairn_tls_certificate_expiry_seconds{alice}", "0+0x60")],
             at: "10m",
+            fires: &[],
+        },
+    ],
+};
+
+const SIGNER_FAILING: Alert = Alert {
+    name: "CairnSignerFailing",
+    severity: Severity::Warning,
+    hold: "15m",
+    expression: "max by (VALIDATOR) (cairn_signer_failing{SCOPE}) == 1",
+    cluster_expression: None,
+    summary: "The signer of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fails",
+    description: "The validator still votes on blocks, but signs nothing with its member key. After 30 days its peers refuse new connections.",
+    tests: &[
+        AlertTest {
+            why: "it stays away",
+            step: "1m",
+            series: &[("cairn_signer_failing{alice}", "1+0x30")],
+            at: "20m",
+            fires: &[alice("")],
+        },
+        AlertTest {
+            why: "it has just failed",
+            step: "1m",
+            series: &[("cairn_signer_failing{alice}", "0+0x15 1+0x15")],
+            at: "20m",
             fires: &[],
         },
     ],

@@ -24,6 +24,9 @@ const NOT_SHOWN: &[(&str, &str)] = &[
         "the index repairs itself, and the status counts it with other damage",
     ),
     ("cairn_store_scrubbed_timestamp_seconds", "the blocks that the scrub reads are shown"),
+    ("cairn_signer_failing", "few validators have a signer, and its alert matters"),
+    ("cairn_signer_requests_total", "it is compared with the bill of a KMS"),
+    ("cairn_delegation_expiry_seconds", "it matters only after the alert for the signer"),
     ("cairn_recoveries", "it changes only when the members sign a recovery"),
     (
         "cairn_operator_backup_schedules",

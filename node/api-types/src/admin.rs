@@ -4,7 +4,7 @@ use cairn_ledger::{
     encoding::Writer,
     ids::{ChainId, Height, PublicKey},
     recovery::{Document, RecoveryError},
-    signature::{self, Claim, SigningKey},
+    signature::{self, Claim, Sign},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -77,7 +77,7 @@ impl ApprovalRequest {
     pub fn new(
         document: Document,
         replace: bool,
-        member: &SigningKey,
+        member: &dyn Sign,
     ) -> Result<Self, RecoveryError> {
         let signature = hex::encode(member.sign(&sign_bytes(&document, replace)?));
         Ok(Self { document, replace, signature })

@@ -170,6 +170,9 @@ pub struct NodeStatus {
     /// Why replaced files, of API keys or of TLS, are not in force as they are.
     #[serde(default)]
     pub rejected_files: Vec<String>,
+    /// Why the last request to the signer of the member key failed; `None` if it did not, or with a key
+    /// file.
+    pub signer_problem: Option<String>,
     /// Unix time in seconds at which everything in the store had last been read to find damage; `None`
     /// before that.
     pub scrubbed_at: Option<u64>,
@@ -202,6 +205,9 @@ pub struct Status {
     /// Why a change of the validators or of the protocol that this validator's member wants cannot go
     /// on.
     pub no_election_because: Option<String>,
+    /// Why the signer of the member key fails; absent while it works, and with a key file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signer_problem: Option<String>,
     /// The consensus keys of the connected peers that are no validators, by name.
     #[schema(value_type = BTreeMap<String, schema::PublicKey>)]
     #[serde(default)]

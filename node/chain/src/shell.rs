@@ -19,7 +19,6 @@ use std::{
 use cairn_ledger::{
     block::{Block, Body, Header, Tip},
     ids::{BlockId, Height},
-    signature::SigningKey,
     upgrade::Consent,
     validator_set::ValidatorSet,
 };
@@ -49,7 +48,7 @@ use cairn_consensus::{
 use cairn_direct::DirectPath;
 use cairn_history::History;
 use cairn_mempool::Mempool;
-use cairn_mesh::{Channel, Mesh, Peer, PeerEvent};
+use cairn_mesh::{Channel, Mesh, Peer, PeerEvent, SharedCredential};
 use cairn_order::Order;
 use cairn_store::{Store, StoreError, retrying::RetryingStore};
 use cairn_telemetry::{metrics::Metrics, traces::DecisionTimes};
@@ -185,7 +184,7 @@ pub struct Parts {
     /// The address of this process in the mesh.
     pub me: Peer,
     /// Signs this validator's batches.
-    pub member_key: SigningKey,
+    pub credential: SharedCredential,
     /// The store of decided blocks.
     pub store: Arc<dyn Store>,
     /// The ordered log.

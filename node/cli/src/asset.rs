@@ -34,7 +34,6 @@ use super::{
     profile::{Connection, Signer},
 };
 use cairn_base::exit::Failure;
-use cairn_keys as keys;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
@@ -149,7 +148,7 @@ pub(super) fn receipt(
 
 /// The keys that sign. The first is the issuer, or receives the remainder of a transfer.
 pub(super) fn signers(signer: &Signer, context: &Context) -> Result<Vec<SigningKey>, Failure> {
-    context.profile.keys(signer)?.iter().map(|file| keys::read(file)).collect()
+    context.profile.keys(signer)?.iter().map(|file| crate::key::private(file)).collect()
 }
 
 /// Reads a JSON object from a flag: the text itself, or the content of the file after an `@`; `@-` is stdin.

@@ -19,7 +19,7 @@ use clap::{Args, Subcommand};
 use self::elect::Fields;
 use super::{
     Context,
-    asset::{Sending, send, signers},
+    asset::{Sending, send},
     client::{Client, failure},
     genesis::protocol_number,
     json::Json,
@@ -28,6 +28,7 @@ use super::{
     profile::{Connection, Signer},
 };
 use cairn_base::exit::Failure;
+use cairn_signer::MemberKey;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
@@ -151,6 +152,12 @@ pub(super) struct Signing {
     connection: Connection,
 }
 
+impl Signing {
+    fn keys(&self, context: &Context) -> Result<Vec<MemberKey>, Failure> {
+        context.profile.keys(&self.signer)?.iter().map(|file| MemberKey::read(file)).collect()
+    }
+}
+
 /// The validators of a block, as the ledger's rules take them.
 struct Validators {
     height: Height,
@@ -244,7 +251,7 @@ fn upgrade(to: Protocol, member: &Signing, context: &Context) -> Result<Printed,
             json: Some(serde_json::json!({ "protocol": protocol.number() }).into()),
         });
     };
-    let [key] = &signers(&member.signer, context)?[..] else {
+    let [key] = &member.keys(context)?[..] else {
         return Err(Failure::general("one member approves at a time: give one --key"));
     };
     if validators(&client, None)?.0.validators.iter().all(|it| it.member_key != key.public()) {
@@ -252,7 +259,8 @@ fn upgrade(to: Protocol, member: &Signing, context: &Context) -> Result<Printed,
         return Err(Failure::general(format!("{key} is not the member key of a validator")));
     }
     let approve = |next: &Protocol| {
-        send(&client, &approval(chain.chain_id, next.number(), key), &member.sending)
+        let approval = key.sign_with(|key| approval(chain.chain_id, next.number(), key))?;
+        send(&client, &approval, &member.sending)
     };
     let earlier = earlier.iter().map(|next| Ok(approve(next)?.table));
     let earlier = earlier.collect::<Result<String, Failure>>()?;

@@ -1,15 +1,16 @@
 //! `cairn key`: generates and shows keys.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use cairn_ledger::signature::SigningKey;
+use cairn_ledger::{ids::PublicKey, signature::SigningKey};
 use clap::Subcommand;
 use serde_json::json;
 
 use super::print::Printed;
 use cairn_api::access;
-use cairn_base::exit::Failure;
+use cairn_base::exit::{ExitCode, Failure};
 use cairn_keys as keys;
+use cairn_signer::MemberKey;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
@@ -23,11 +24,17 @@ pub(super) enum Command {
     /// Show the public key
     #[command(after_help = "Example:\n  cairn key show alice.key")]
     Show {
-        /// Key file
+        /// Key file or signer file
         file: PathBuf,
         /// Show the private key too
         #[arg(long)]
         private: bool,
+    },
+    /// Check that the KMS or HSM of a signer file signs with its key; this runs the command in the file
+    #[command(after_help = "Example:\n  cairn key check member.key")]
+    Check {
+        /// Signer file or key file
+        file: PathBuf,
     },
     /// Generate an API key: the key for the client, and the line for the server's file of keys
     #[command(after_help = "Example:\n  cairn key api --name alice --output json")]
@@ -40,7 +47,7 @@ pub(super) enum Command {
 
 pub(super) fn run(command: Command) -> Result<Printed, Failure> {
     match command {
-        Command::New { out: None } => Ok(printed(&keys::generate(), true)),
+        Command::New { out: None } => Ok(printed(&keys::generate())),
         Command::New { out: Some(file) } => {
             let key = keys::generate();
             keys::write_new(&file, &key)?;
@@ -52,8 +59,36 @@ pub(super) fn run(command: Command) -> Result<Printed, Failure> {
             ))
         }
         Command::Api { name } => api(&name),
-        Command::Show { file, private } => Ok(printed(&keys::read(&file)?, private)),
+        Command::Show { file, private: true } => Ok(printed(&private(&file)?)),
+        Command::Show { file, private: false } => {
+            Ok(printed_public(MemberKey::read(&file)?.public()))
+        }
+        Command::Check { file } => Ok(printed_public(proven(&MemberKey::read(&file)?)?)),
     }
+}
+
+/// Reads a key file where a signer file cannot serve.
+pub(super) fn private(file: &Path) -> Result<SigningKey, Failure> {
+    match MemberKey::read(file)? {
+        MemberKey::Local(key) => Ok(SigningKey::from_seed(key.seed())),
+        MemberKey::External(_) => Err(Failure::new(
+            ExitCode::Key,
+            format!(
+                "{} is a signer file and has no private key: it serves validators and `cairn federation`",
+                file.display()
+            ),
+        )),
+    }
+}
+
+/// The public key, once a signer has proved that it has the private one.
+pub(super) fn proven(key: &MemberKey) -> Result<PublicKey, Failure> {
+    key.signer().map_or(Ok(()), |signer| signer.check())?;
+    Ok(key.public())
+}
+
+fn printed_public(key: PublicKey) -> Printed {
+    Printed::fields(&[("public key", key.to_string())], json!({ "public_key": key.to_string() }))
 }
 
 fn api(name: &str) -> Result<Printed, Failure> {
@@ -67,12 +102,8 @@ fn api(name: &str) -> Result<Printed, Failure> {
     Ok(Printed::fields(&[("key", key), ("line for the file of api.keys", line)], json))
 }
 
-fn printed(key: &SigningKey, private: bool) -> Printed {
+fn printed(key: &SigningKey) -> Printed {
     let public = key.public().to_string();
-    if !private {
-        let json = json!({ "public_key": public });
-        return Printed::fields(&[("public key", public)], json);
-    }
     let secret = keys::private_text(key);
     let json = json!({ "public_key": public, "private_key": secret });
     Printed::fields(&[("public key", public), ("private key", secret)], json)
@@ -97,8 +128,7 @@ mod tests {
     fn the_private_key_is_shown_only_on_request() {
         let key = SigningKey::from_seed([7; 32]);
         let secret = keys::private_text(&key);
-        for (private, shown) in [(false, false), (true, true)] {
-            let printed = printed(&key, private);
+        for (printed, shown) in [(printed_public(key.public()), false), (printed(&key), true)] {
             assert_eq!(printed.table.contains(&secret), shown);
             assert_eq!(printed.json.unwrap().to_string().contains(&secret), shown);
         }

@@ -21,7 +21,7 @@ use serde_json::json;
 use super::{Context, Output, print::Printed};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_base::toml_text::parse_toml;
-use cairn_keys as keys;
+use cairn_signer::MemberKey;
 
 /// The first validator of `cairn dev`.
 pub(super) const DEFAULT_URL: &str = "http://127.0.0.1:9984";
@@ -360,7 +360,7 @@ fn init(context: &Context, connection: &Connection, signer: &Signer) -> Result<P
     })?;
     let key = context.profile.keys(signer).ok().and_then(|keys| keys.into_iter().next());
     if let Some(key) = &key {
-        keys::read(key)?;
+        MemberKey::read(key)?;
     }
     let text = written_text(&settings, key.as_deref(), context.output)?;
     let fail = |error: std::io::Error| match error.kind() {

@@ -119,6 +119,9 @@ fn cells(status: &Json) -> Vec<String> {
             cells.push(format!("({note}: {})", names.join(", ")));
         }
     }
+    if let Some(why) = status["signer_problem"].as_str() {
+        cells.push(format!("({why})"));
+    }
     if let Some(why) = status["no_election_because"].as_str() {
         cells.push(format!("(a change waits: {why})"));
     }

@@ -5,6 +5,7 @@ use std::{fmt, hash::BuildHasher, sync::LazyLock};
 use bytes::Bytes;
 use cairn_ledger::{
     block::Body,
+    delegation::{Credential, Delegation},
     encoding::{DecodeError, Reader, Writer},
     ids::{ChainId, Hash, Height, Peer},
     limits::{
@@ -88,7 +89,8 @@ pub struct Origin {
     pub previous: Option<BatchId>,
 }
 
-/// A batch with a valid signature of its origin's member key. Its transactions may be anything.
+/// A batch with a valid signature of its origin's member key, or of a delegate of it. Its transactions may
+/// be anything.
 pub struct SignedBatch {
     id: BatchId,
     origin: Origin,
@@ -107,8 +109,22 @@ impl fmt::Debug for SignedBatch {
 impl SignedBatch {
     /// Signs transactions. Peers take them only within the [`Limits`].
     pub fn sign(chain: ChainId, member: &SigningKey, origin: Origin, transactions: Body) -> Self {
+        Self::signed(chain, (member, None), origin, transactions)
+    }
+
+    /// The same with a credential. A delegation follows the transactions, because peers pass batches on.
+    pub fn sign_with(chain: ChainId, by: &Credential, origin: Origin, transactions: Body) -> Self {
+        Self::signed(chain, (&by.key, by.delegation), origin, transactions)
+    }
+
+    fn signed(
+        chain: ChainId,
+        (key, delegation): (&SigningKey, Option<Delegation>),
+        origin: Origin,
+        transactions: Body,
+    ) -> Self {
         let size: usize = transactions.iter().map(|bytes| 4 + bytes.len()).sum();
-        let mut writer = Writer::with_capacity(size + 128);
+        let mut writer = Writer::with_capacity(size + 128 + size_of::<Delegation>());
         let Origin { validator, height, sequence, previous } = origin;
         writer.u16(validator).u64(height.0).u64(sequence).u32(previous.is_some().into());
         if let Some(BatchId(hash)) = previous {
@@ -118,9 +134,12 @@ impl SignedBatch {
         for transaction in &transactions {
             writer.bytes(transaction);
         }
+        if let Some(delegation) = delegation {
+            delegation.write(&mut writer);
+        }
         let mut bytes = writer.finish();
         let id = id_of(chain, &bytes);
-        bytes.extend(member.sign(&id.reference()));
+        bytes.extend(key.sign(&id.reference()));
         Self::new(id, origin, transactions, bytes.into())
     }
 
@@ -136,9 +155,14 @@ impl SignedBatch {
     /// With the reason, for the log.
     pub fn verify(bytes: Bytes, set: &ValidatorSet) -> Result<Self, &'static str> {
         let (content, signature) = bytes.split_last_chunk::<64>().ok_or("malformed")?;
-        let (origin, transactions) = read(content).map_err(|_| "malformed")?;
+        let (origin, transactions, delegation) = read(content).map_err(|_| "malformed")?;
         let signer = set.validators().get(usize::from(origin.validator));
-        let key = signer.ok_or("the signer is not a validator")?.member_key;
+        let member_key = signer.ok_or("the signer is not a validator")?.member_key;
+        // The expiry is for connections: all validators must judge a batch alike, whatever their clocks say.
+        if delegation.is_some_and(|it| it.member_key != member_key || !it.holds(set.chain())) {
+            return Err("the batch's delegation does not hold");
+        }
+        let key = delegation.map_or(member_key, |it| it.delegate);
         let id = id_of(set.chain(), content);
         if !signature::holds(&Claim { key, message: &id.reference(), signature: *signature }) {
             return Err("the batch's signature does not hold");
@@ -181,15 +205,16 @@ fn id_of(chain: ChainId, content: &[u8]) -> BatchId {
     BatchId(Hash(blake3::Hasher::new().update(&chain.0).update(content).finalize().into()))
 }
 
-fn read(content: &[u8]) -> Result<(Origin, Body), DecodeError> {
+fn read(content: &[u8]) -> Result<(Origin, Body, Option<Delegation>), DecodeError> {
     let mut reader = Reader::new("batch", content);
     let (validator, height, sequence) = (reader.u16()?, Height(reader.u64()?), reader.u64()?);
     let previous = (reader.count(1)? == 1).then(|| BatchId::read(&mut reader)).transpose()?;
     let count = reader.count(BATCH_TRANSACTIONS_MAX)?;
     let transactions = (0..count).map(|_| reader.bytes(TRANSACTION_BYTES_MAX).map(Into::into));
     let transactions = transactions.collect::<Result<_, _>>()?;
+    let delegation = (!reader.is_done()).then(|| Delegation::read(&mut reader)).transpose()?;
     reader.finish()?;
-    Ok((Origin { validator, height, sequence, previous }, transactions))
+    Ok((Origin { validator, height, sequence, previous }, transactions, delegation))
 }
 
 /// A fast hash with a secret seed of this process. After a collision a validator would drop a batch that
@@ -201,4 +226,30 @@ pub(crate) fn fingerprint(transaction: &[u8]) -> u64 {
 
 pub(crate) fn fingerprints(transactions: &Body) -> Vec<u64> {
     transactions.iter().map(|bytes| fingerprint(bytes)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::genesis::{Genesis, Validator};
+
+    use super::*;
+
+    #[test]
+    fn a_delegate_signs_only_for_the_member_and_the_chain_that_its_delegation_names() {
+        let key = |seed| SigningKey::from_seed([seed; 32]);
+        let (member_key, consensus_key) = (key(1).public(), key(2).public());
+        let alice = Validator { name: "alice".to_owned(), consensus_key, member_key, power: 1 };
+        let genesis = Genesis::of_protocol(3, "test".to_owned(), [7; 16], vec![alice]).unwrap();
+        let (own, other) = (genesis.chain(), ChainId([1; 32]));
+        for (chain, member, signer, holds) in
+            [(own, 1, 9, true), (other, 1, 9, false), (own, 3, 9, false), (own, 1, 8, false)]
+        {
+            let delegation = Some(Delegation::new(chain, key(9).public(), 0, &key(member)));
+            let by = Credential { key: key(signer), delegation };
+            let origin = Origin { validator: 0, height: Height(0), sequence: 1, previous: None };
+            let batch = SignedBatch::sign_with(own, &by, origin, vec![[0].into()]);
+            let verified = SignedBatch::verify(batch.bytes().clone(), genesis.set());
+            assert_eq!(verified.is_ok(), holds, "{chain}, {member}, {signer}");
+        }
+    }
 }

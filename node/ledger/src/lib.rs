@@ -11,6 +11,7 @@
 //! 4. [`condition`]: crypto-conditions: who may spend an output, and the signatures that fulfil
 //!    them.
 //! 5. [`signature`]: Ed25519 verification by the rules of ZIP-215, single and in batches.
+//!    [`delegation`]: a key that signs handshakes and batches for a member key.
 //! 6. [`transaction`]: stateless validation: bytes → [`transaction::Parsed`] →
 //!    [`transaction::Admitted`].
 //! 7. [`refusal`]: every reason for which a transaction is refused, with its stable number and
@@ -38,6 +39,7 @@
 pub mod audit;
 pub mod block;
 pub mod condition;
+pub mod delegation;
 pub mod election;
 pub mod encoding;
 pub mod execution;

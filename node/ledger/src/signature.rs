@@ -10,7 +10,7 @@ mod key_cache;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
+use std::{borrow::Borrow, collections::HashMap};
 
 use curve25519_dalek::{
     edwards::{CompressedEdwardsY, EdwardsPoint},
@@ -162,6 +162,35 @@ pub fn is_point(key: &PublicKey) -> bool {
 fn has_canonical_y(key: &PublicKey) -> bool {
     let [first, middle @ .., last] = key.0;
     first < 0xED || last & 0x7F != 0x7F || middle.iter().any(|byte| *byte != 0xFF)
+}
+
+/// A private key as the builders of a member's statements use it. It may be outside this process.
+pub trait Sign {
+    /// The public key.
+    fn public(&self) -> PublicKey;
+
+    /// Signs a message.
+    fn sign(&self, message: &[u8]) -> [u8; 64];
+
+    /// Signs exactly as RFC 8032 says, also if the key has [entropy](SigningKey::with_entropy).
+    fn sign_deterministically(&self, message: &[u8]) -> [u8; 64] {
+        self.sign(message)
+    }
+}
+
+impl<Key: Borrow<SigningKey>> Sign for Key {
+    fn public(&self) -> PublicKey {
+        SigningKey::public(self.borrow())
+    }
+
+    fn sign(&self, message: &[u8]) -> [u8; 64] {
+        SigningKey::sign(self.borrow(), message)
+    }
+
+    fn sign_deterministically(&self, message: &[u8]) -> [u8; 64] {
+        let SigningKey { key, .. } = self.borrow();
+        ed25519_dalek::Signer::sign(key, message).to_bytes()
+    }
 }
 
 /// A private key. `Debug` prints only its public key; the memory is wiped on drop.

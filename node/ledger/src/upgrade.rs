@@ -12,11 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     encoding::Writer,
     ids::{ChainId, Height, PublicKey},
-    signature::{self, Claim, SigningKey},
-    transaction::{
-        Parsed,
-        build::{self, Share},
-    },
+    signature::{self, Claim, Sign},
+    transaction::{Parsed, build},
     validator_set::ValidatorSet,
     vote::is_quorum,
 };
@@ -36,7 +33,7 @@ pub struct Consent {
 
 impl Consent {
     /// Signs a consent.
-    pub fn new(chain: ChainId, protocol: u16, approves: bool, member: &SigningKey) -> Self {
+    pub fn new(chain: ChainId, protocol: u16, approves: bool, member: &dyn Sign) -> Self {
         let signature = hex::encode(member.sign(&sign_bytes(chain, protocol, approves)));
         Self { approves, signature }
     }
@@ -109,7 +106,7 @@ impl Upgrade {
     }
 
     /// The signed transaction. `height` gives a later attempt another id.
-    pub fn transaction(&self, height: Height, member: &SigningKey) -> Vec<u8> {
+    pub fn transaction(&self, height: Height, member: &dyn Sign) -> Vec<u8> {
         let data = serde_json::to_string(self).expect("these fields always serialise");
         create(&data, &format!(r#"{{"height":{height}}}"#), member)
     }
@@ -117,14 +114,26 @@ impl Upgrade {
 
 /// The transaction by which a member approves a protocol. It is always the same, so the member's
 /// validator finds it by its id. The ledger gives it no meaning.
-pub fn approval(chain: ChainId, protocol: u16, member: &SigningKey) -> Vec<u8> {
+pub fn approval(chain: ChainId, protocol: u16, member: &dyn Sign) -> Vec<u8> {
     let data = format!(r#"{{"approves_protocol":{protocol},"chain_id":"{chain}"}}"#);
-    // Without the entropy that a key may have for its signatures.
-    create(&data, "null", &SigningKey::from_seed(member.seed()))
+    create(&data, "null", &Deterministic(member))
 }
 
-fn create(data: &str, metadata: &str, member: &SigningKey) -> Vec<u8> {
-    build::create(data, metadata, &[Share::to(member.public(), 1)], member)
+/// A key without the entropy that it may have for its signatures.
+struct Deterministic<'a>(&'a dyn Sign);
+
+impl Sign for Deterministic<'_> {
+    fn public(&self) -> PublicKey {
+        self.0.public()
+    }
+
+    fn sign(&self, message: &[u8]) -> [u8; 64] {
+        self.0.sign_deterministically(message)
+    }
+}
+
+fn create(data: &str, metadata: &str, member: &dyn Sign) -> Vec<u8> {
+    build::statement(data, metadata, member)
         .expect("the consents of 128 validators fit into a transaction")
 }
 

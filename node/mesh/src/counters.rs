@@ -128,13 +128,9 @@ impl Tally {
     }
 
     /// A peer authenticated with a key that is not expected.
-    pub(super) fn unauthenticated(&self, fingerprint: &str) {
+    pub(super) fn unauthenticated(&self, fingerprint: &str, why: &str) {
         self.unauthenticated.fetch_add(1, Relaxed);
-        self.warn_limited(
-            "PEER_UNAUTHENTICATED",
-            fingerprint,
-            "its key is not the expected member's",
-        );
+        self.warn_limited("PEER_UNAUTHENTICATED", fingerprint, why);
     }
 
     /// Logs a warning, or a debug line when the same one was logged within a minute. `code` is stable; `subject`

@@ -6,7 +6,7 @@
 //! Delivery is not guaranteed: a message is queued or dropped, a request is answered or not, and a caller
 //! that needs an answer retries.
 //!
-//! Read in this order: `tls` (authentication), `hello` (chain and version), `key_proof` (consensus keys),
+//! Read in this order: `tls` and `credentials` (authentication), `hello` (chain and version), `key_proof` (consensus keys),
 //! `frame` (wire format), `outbox` (send queues), `connection` (one connection), `duplicate` (two processes
 //! as one validator), `guests`, `links` (connections to all peers), `inquiry` (a request without a
 //! connection).
@@ -32,6 +32,7 @@
 
 mod connection;
 mod counters;
+mod credentials;
 mod duplicate;
 mod frame;
 mod guests;
@@ -55,7 +56,6 @@ use bytes::Bytes;
 use cairn_ledger::{
     genesis::Validator,
     ids::{ChainId, PublicKey},
-    signature::SigningKey,
 };
 use tokio::sync::{broadcast, watch};
 
@@ -71,6 +71,7 @@ use self::{
 };
 pub use self::{
     counters::{Counters, PeerTraffic},
+    credentials::SharedCredential,
     duplicate::DuplicateReports,
     frame::PAYLOAD_BYTES_MAX,
     inquiry::{FORMER_MEMBER, InquiryAnswer},
@@ -156,8 +157,8 @@ pub struct MeshConfig {
     pub is_guest: bool,
     /// Whether the validators never change, so that an index means the same on all sides.
     pub has_fixed_indexes: bool,
-    /// This member's key.
-    pub member_key: SigningKey,
+    /// This member's key, or its delegate.
+    pub credential: SharedCredential,
     /// Random for each start of the process.
     pub incarnation: u64,
 }
@@ -226,7 +227,7 @@ impl Mesh {
     /// A mesh that connects nothing before [`Mesh::start`].
     ///
     /// # Panics
-    /// When `member_key` is not that of the peer `me`.
+    /// When `credential` is not that of the peer `me`.
     pub fn new(config: MeshConfig) -> Arc<Self> {
         let MeshConfig { chain, peers, me, is_guest, has_fixed_indexes, .. } = config;
         let members = Members {
@@ -238,23 +239,23 @@ impl Mesh {
         };
         let addresses = (0..).zip(peers).map(|(index, peer)| (index, peer.address));
         let addresses = addresses.filter(|(_, address)| !address.is_empty()).collect();
-        Self::among(members, me, &config.member_key, addresses, config.incarnation)
+        Self::among(members, me, config.credential, addresses, config.incarnation)
     }
 
     fn among(
         members: Members,
         me: Peer,
-        member_key: &SigningKey,
+        credential: SharedCredential,
         addresses: BTreeMap<Peer, String>,
         incarnation: u64,
     ) -> Arc<Self> {
         assert_eq!(
             members.keys.get(usize::from(me)),
-            Some(&member_key.public()),
+            Some(&credential.current().member_key()),
             "the member key is that of validator {me}"
         );
         Arc::new(Self {
-            links: Links::new(members, me, member_key, addresses, incarnation),
+            links: Links::new(members, me, credential, addresses, incarnation),
             tasks: Tasks::default(),
         })
     }

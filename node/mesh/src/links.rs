@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_ledger::{ids::PublicKey, signature::SigningKey};
+use cairn_ledger::ids::PublicKey;
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader},
@@ -22,7 +22,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client::TlsStream, server};
 
 use super::{
     Channel, ConsensusKeys, Contact, EVENTS, FORMER_MEMBER, Hello, Identity, Members, Peer,
-    PeerEvent, Services,
+    PeerEvent, Services, SharedCredential,
     connection::{Connection, Remote},
     count,
     counters::Tally,
@@ -91,7 +91,7 @@ impl Links {
     pub(super) fn new(
         members: Members,
         me: Peer,
-        member_key: &SigningKey,
+        credential: SharedCredential,
         addresses: BTreeMap<Peer, String>,
         incarnation: u64,
     ) -> Arc<Self> {
@@ -100,7 +100,7 @@ impl Links {
         Arc::new(Self {
             me,
             services: Arc::default(),
-            identity: Identity::new(member_key, Arc::clone(&tally)),
+            identity: Identity::new(credential, members.chain, Arc::clone(&tally)),
             hello: Hello { chain: members.chain, index, incarnation },
             tally,
             events: broadcast::Sender::new(EVENTS),
@@ -431,7 +431,7 @@ async fn finish_handshake(links: Arc<Links>, tasks: Tasks, stream: TcpStream, fr
             return Ok(None);
         }
         if peer == FORMER_MEMBER {
-            links.tally.unauthenticated(&member_key.to_string());
+            links.tally.unauthenticated(&member_key.to_string(), tls::UNEXPECTED_KEY);
             return Ok(None);
         }
         let secret = tls::secret(session);

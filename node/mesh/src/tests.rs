@@ -3,6 +3,10 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use cairn_ledger::{
+    delegation::{Credential, Delegation},
+    signature::SigningKey,
+};
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -88,7 +92,7 @@ fn unstarted(members: Members, me: Peer, key: &SigningKey, at: &[String]) -> Nod
     let mesh = Mesh::among(
         members,
         me,
-        key,
+        SharedCredential::of(key),
         others.collect(),
         u64::from_be_bytes(cairn_base::clock::random()),
     );
@@ -172,7 +176,7 @@ async fn a_full_queue_drops_messages_without_waiting() {
 async fn too_many_requests_at_once_are_declined() {
     let (mut listeners, at) = listeners(2).await;
     let gate = Arc::new(Notify::new());
-    let second = Mesh::among(members(2, 1), 1, &key(1), BTreeMap::new(), 7);
+    let second = Mesh::among(members(2, 1), 1, SharedCredential::of(&key(1)), BTreeMap::new(), 7);
     let echo = Arc::new(Echo { gate: Some(gate.clone()), ..Echo::default() });
     second.serve(Channel::Blocks, echo.clone());
     second.start(listeners.pop().unwrap());
@@ -255,7 +259,11 @@ async fn junk_and_idle_connections_do_not_keep_members_out() {
 async fn cut_off_after(bytes: &[u8]) -> Counters {
     let (mut listeners, at) = listeners(2).await;
     let honest = node(members(2, 1), 1, &key(1), listeners.pop().unwrap(), &at);
-    let identity = Identity::new(&key(0), Arc::new(counters::Tally::new()));
+    let identity = Identity::new(
+        SharedCredential::of(&key(0)),
+        ChainId([1; 32]),
+        Arc::new(counters::Tally::new()),
+    );
     let connector = tokio_rustls::TlsConnector::from(identity.client(Some(key(1).public()), None));
     let stream = TcpStream::connect(&at[1]).await.unwrap();
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
@@ -310,7 +318,11 @@ async fn a_validator_that_was_restarted_is_connected_again() {
 async fn a_validator_that_is_not_dialled_asks_for_it() {
     let (mut listeners, at) = listeners(2).await;
     let waiting = node(members(2, 1), 1, &key(1), listeners.pop().unwrap(), &at);
-    let identity = Identity::new(&key(0), Arc::new(counters::Tally::new()));
+    let identity = Identity::new(
+        SharedCredential::of(&key(0)),
+        ChainId([1; 32]),
+        Arc::new(counters::Tally::new()),
+    );
     let acceptor = tokio_rustls::TlsAcceptor::from(identity.server(vec![key(1).public()]));
     let (stream, _) = listeners[0].accept().await.unwrap();
     let mut stream = acceptor.accept(stream).await.unwrap();
@@ -364,7 +376,11 @@ async fn of_two_processes_of_a_validator_the_earlier_stays_connected_and_both_ar
 
 /// A member's connection without answers, like that of a paused process.
 async fn paused_process(at: &str, incarnation: u64) -> impl tokio::io::AsyncRead + Unpin {
-    let identity = Identity::new(&key(0), Arc::new(counters::Tally::new()));
+    let identity = Identity::new(
+        SharedCredential::of(&key(0)),
+        ChainId([1; 32]),
+        Arc::new(counters::Tally::new()),
+    );
     let connector = tokio_rustls::TlsConnector::from(identity.client(Some(key(1).public()), None));
     let stream = TcpStream::connect(at).await.unwrap();
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
@@ -450,7 +466,7 @@ async fn a_peer_is_found_by_its_name() {
 #[tokio::test]
 async fn a_peer_that_does_not_answer_in_time_or_ends_is_silent() {
     let (mut listeners, at) = listeners(2).await;
-    let second = Mesh::among(members(2, 1), 1, &key(1), BTreeMap::new(), 7);
+    let second = Mesh::among(members(2, 1), 1, SharedCredential::of(&key(1)), BTreeMap::new(), 7);
     let echo = Arc::new(Echo { gate: Some(Arc::default()), ..Echo::default() });
     second.serve(Channel::Blocks, echo.clone());
     second.start(listeners.pop().unwrap());
@@ -531,4 +547,38 @@ async fn a_former_member_may_inquire_and_a_stranger_may_not() {
     eventually("it gets no connection", || nodes[0].mesh.counters().unauthenticated > refused)
         .await;
     assert_eq!(nodes[0].mesh.connected(), [1]);
+}
+
+#[tokio::test]
+async fn a_delegate_connects_only_with_a_valid_delegation_of_its_own_key() {
+    let delegation = |chain, delegate, expires, by| {
+        let mut it =
+            Delegation::new(ChainId([chain; 32]), key(delegate).public(), expires, &key(by));
+        it.member_key = key(1).public();
+        it
+    };
+    let credential = |it| Credential { key: key(50), delegation: Some(it) };
+    let mut prolonged = delegation(1, 50, 1, 1);
+    prolonged.expires = u64::MAX;
+    for (wrong, case) in [
+        (delegation(2, 50, u64::MAX, 1), "another chain"),
+        (delegation(1, 51, u64::MAX, 1), "copied from another handshake"),
+        (delegation(1, 50, u64::MAX, 2), "signed by a stranger"),
+        (delegation(1, 50, 1, 1), "expired"),
+        (prolonged, "prolonged"),
+    ] {
+        let (mut listeners, at) = listeners(2).await;
+        let shared = SharedCredential::new(credential(wrong));
+        let delegate = Mesh::among(members(2, 1), 1, shared.clone(), BTreeMap::new(), 7);
+        delegate.serve(Channel::Blocks, Arc::new(Echo::default()));
+        delegate.start(listeners.remove(1));
+        let peer = node(members(2, 1), 0, &key(0), listeners.remove(0), &at).mesh;
+        let request = || Bytes::from_static(b"ab");
+        assert_eq!(delegate.inquire(&at[0], request(), DEADLINE).await, None, "{case}");
+        assert_eq!(peer.inquire(&at[1], request(), DEADLINE).await, None, "{case}");
+        assert_eq!(peer.counters().connects, 0, "{case}");
+        shared.renew(credential(delegation(1, 50, u64::MAX, 1)));
+        assert!(delegate.inquire(&at[0], request(), DEADLINE).await.is_some());
+        eventually("it connects after a renewal", || peer.connected() == [1]).await;
+    }
 }

@@ -1,36 +1,39 @@
 //! Authentication of both sides of a connection: TLS 1.3 with raw ed25519 public keys (RFC 7250).
 //!
-//! There are no certificates, and so no authority, name or expiry: a key is accepted if the chain
-//! names it.
+//! There is no authority and no name: a key is accepted if the chain names it, or if such a key has
+//! certified it (`credentials`).
 //!
 //! What follows the handshake is negotiated with ALPN (RFC 7301). Programs that know neither
 //! [`KEY_PROOF`] nor [`INQUIRY`] negotiate nothing, and get a connection without proofs.
 
 use std::sync::Arc;
 
-use cairn_ledger::{ids::PublicKey, signature::SigningKey};
+use cairn_ledger::ids::{ChainId, PublicKey};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, ServerConfig,
     SignatureScheme,
     client::{
-        AlwaysResolvesClientRawPublicKeys, Resumption,
+        Resumption,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
     crypto::{
         CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls13_signature_with_raw_key,
     },
-    pki_types::{
-        CertificateDer, PrivatePkcs8KeyDer, ServerName, SubjectPublicKeyInfoDer, UnixTime,
-    },
+    pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime},
     server::{
-        AlwaysResolvesServerRawPublicKeys, NoServerSessionStorage,
+        NoServerSessionStorage,
         danger::{ClientCertVerified, ClientCertVerifier},
     },
-    sign::CertifiedKey,
     version::TLS13,
 };
 
-use super::counters::Tally;
+use super::{
+    counters::Tally,
+    credentials::{Presented, SharedCredential},
+};
+
+/// Why the key of a stranger is refused.
+pub(super) const UNEXPECTED_KEY: &str = "its key is not the expected member's";
 
 /// A connection whose hellos are followed by proofs of consensus keys.
 pub(super) const KEY_PROOF: &[u8] = b"cairn-mesh/2";
@@ -41,32 +44,17 @@ pub(super) const INQUIRY: &[u8] = b"cairn-inquiry/1";
 /// The label of [`secret`].
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-cairn-key-proof";
 
-/// The DER of an ed25519 SubjectPublicKeyInfo, up to the 32 bytes of the key (RFC 8410, 4).
-const SPKI_PREFIX: [u8; 12] =
-    [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
-
-/// The DER of an ed25519 PKCS #8 private key, up to the 32 bytes of the seed (RFC 8410, 7).
-const PKCS8_PREFIX: [u8; 16] = [
-    0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
-];
-
-/// The member key and the algorithms of every handshake.
+/// The key and the algorithms of every handshake.
 pub(super) struct Identity {
     provider: Arc<CryptoProvider>,
-    certified: Arc<CertifiedKey>,
+    credential: SharedCredential,
+    chain: ChainId,
     tally: Arc<Tally>,
 }
 
 impl Identity {
-    pub(super) fn new(member_key: &SigningKey, tally: Arc<Tally>) -> Self {
-        let mut pkcs8 = PKCS8_PREFIX.to_vec();
-        pkcs8.extend_from_slice(&member_key.seed());
-        let private = ring::sign::any_eddsa_type(&PrivatePkcs8KeyDer::from(pkcs8))
-            .expect("every 32-byte seed is an ed25519 key");
-        let mut spki = SPKI_PREFIX.to_vec();
-        spki.extend_from_slice(&member_key.public().0);
-        let certified = CertifiedKey::new(vec![CertificateDer::from(spki)], private);
-        Self { provider: Arc::new(ring::default_provider()), certified: Arc::new(certified), tally }
+    pub(super) fn new(credential: SharedCredential, chain: ChainId, tally: Arc<Tally>) -> Self {
+        Self { provider: Arc::new(ring::default_provider()), credential, chain, tally }
     }
 
     /// For accepting connections from any of the `expected` keys.
@@ -75,9 +63,7 @@ impl Identity {
             .with_protocol_versions(&[&TLS13])
             .expect("ring speaks TLS 1.3")
             .with_client_cert_verifier(self.pins(Some(expected)))
-            .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(Arc::clone(
-                &self.certified,
-            ))));
+            .with_cert_resolver(Arc::new(self.credential.clone()));
         // A connection lasts for days, so resumption would save nothing, and each handshake proves the key.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -96,9 +82,7 @@ impl Identity {
             .expect("ring speaks TLS 1.3")
             .dangerous()
             .with_custom_certificate_verifier(self.pins(expected.map(|key| vec![key])))
-            .with_client_cert_resolver(Arc::new(AlwaysResolvesClientRawPublicKeys::new(
-                Arc::clone(&self.certified),
-            )));
+            .with_client_cert_resolver(Arc::new(self.credential.clone()));
         config.resumption = Resumption::disabled();
         config.enable_sni = false;
         config.alpn_protocols.extend(protocol.map(<[u8]>::to_vec));
@@ -108,6 +92,7 @@ impl Identity {
     fn pins(&self, expected: Option<Vec<PublicKey>>) -> Arc<Pins> {
         Arc::new(Pins {
             expected,
+            chain: self.chain,
             algorithms: self.provider.signature_verification_algorithms,
             tally: Arc::clone(&self.tally),
         })
@@ -119,10 +104,10 @@ pub(super) fn any_name() -> ServerName<'static> {
     ServerName::try_from("validator").expect("one label is a name")
 }
 
-/// The key that the peer proved to hold.
+/// The member key that the peer proved to hold, or to be the delegate of.
 pub(super) fn key_of(connection: &rustls::CommonState) -> Option<PublicKey> {
     let [spki] = connection.peer_certificates()? else { return None };
-    key_in(spki)
+    Some(Presented::read(spki)?.member_key())
 }
 
 pub(super) fn is_inquiry(connection: &rustls::CommonState) -> bool {
@@ -136,33 +121,29 @@ pub(super) fn secret<Side>(connection: &rustls::ConnectionCommon<Side>) -> Optio
     secret.ok().filter(|_| connection.alpn_protocol() == Some(KEY_PROOF))
 }
 
-fn key_in(spki: &[u8]) -> Option<PublicKey> {
-    let key = spki.strip_prefix(&SPKI_PREFIX)?;
-    Some(PublicKey(key.try_into().ok()?))
-}
-
 /// Accepts the pinned keys only.
 #[derive(Debug)]
 struct Pins {
     /// `None` accepts every key.
     expected: Option<Vec<PublicKey>>,
+    chain: ChainId,
     algorithms: WebPkiSupportedAlgorithms,
     tally: Arc<Tally>,
 }
 
 impl Pins {
     fn check(&self, spki: &CertificateDer<'_>) -> Result<(), Error> {
-        match key_in(spki) {
-            Some(key) if self.expected.as_ref().is_none_or(|it| it.contains(&key)) => Ok(()),
-            Some(key) => {
-                self.tally.unauthenticated(&key.to_string());
-                Err(Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure))
-            }
-            None => {
-                self.tally.unauthenticated("not an ed25519 key");
-                Err(Error::InvalidCertificate(CertificateError::BadEncoding))
-            }
-        }
+        let Some(presented) = Presented::read(spki) else {
+            self.tally.unauthenticated("not an ed25519 key", UNEXPECTED_KEY);
+            return Err(CertificateError::BadEncoding.into());
+        };
+        let key = presented.member_key();
+        let is_expected = self.expected.as_ref().is_none_or(|it| it.contains(&key));
+        let verified = if is_expected { presented.verify(self.chain) } else { Err(UNEXPECTED_KEY) };
+        verified.map_err(|why| {
+            self.tally.unauthenticated(&key.to_string(), why);
+            CertificateError::ApplicationVerificationFailure.into()
+        })
     }
 }
 
@@ -184,7 +165,8 @@ macro_rules! verify_signatures {
             spki: &CertificateDer<'_>,
             signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            let spki = SubjectPublicKeyInfoDer::from(spki.as_ref());
+            let presented = Presented::read(spki).ok_or(CertificateError::BadEncoding)?;
+            let spki = SubjectPublicKeyInfoDer::from(presented.spki());
             verify_tls13_signature_with_raw_key(message, &spki, signed, &self.algorithms)
         }
 

@@ -29,12 +29,12 @@ use cairn_ledger::{
     genesis::Genesis,
     ids::{Height, PublicKey},
     protocol::Protocol,
-    signature::SigningKey,
 };
 use cairn_mempool::Mempool;
-use cairn_mesh::{Channel, Mesh, Peer, Service};
+use cairn_mesh::{Channel, Mesh, Peer, Service, SharedCredential};
 use cairn_order::Order;
 use cairn_query::Query;
+use cairn_signer::MemberKey;
 use cairn_store::{Findings, Store};
 use cairn_telemetry::metrics::{Metrics, value_of};
 use tokio::{
@@ -69,7 +69,9 @@ use crate::{
 pub(crate) struct Node {
     pub(crate) config: Config,
     pub(crate) genesis: Arc<Genesis>,
-    pub(crate) member_key: SigningKey,
+    pub(crate) member_key: MemberKey,
+    /// Signs handshakes and batches.
+    pub(crate) credential: SharedCredential,
     pub(crate) store: Arc<dyn Store>,
     /// Set if the log or the store is in TiKV.
     pub(crate) tikv: Option<Tikv>,
@@ -79,12 +81,8 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    fn copy_member_key(&self) -> SigningKey {
-        SigningKey::from_seed(self.member_key.seed())
-    }
-
     fn consent_signer(&self) -> ConsentSigner {
-        ConsentSigner { member: self.copy_member_key(), query: Arc::clone(&self.query) }
+        ConsentSigner { member: self.member_key.clone(), query: Arc::clone(&self.query) }
     }
 }
 
@@ -139,7 +137,7 @@ impl EpochOpener {
         let (data, ledger) =
             (node.config.data.clone(), (Arc::clone(&node.query), Arc::clone(&node.store)));
         let recovery =
-            Arc::new(ChainRecovery::new(data, node.copy_member_key(), ledger, status.subscribe()));
+            Arc::new(ChainRecovery::new(data, node.member_key.clone(), ledger, status.subscribe()));
         Self {
             node,
             quorum_height: Arc::default(),
@@ -217,7 +215,7 @@ impl EpochOpener {
         let parts = Parts {
             history: Arc::clone(&epoch.history),
             me: epoch.me,
-            member_key: node.copy_member_key(),
+            credential: node.credential.clone(),
             store: Arc::clone(&node.store),
             order: Arc::clone(&epoch.order),
             mesh: Arc::clone(&epoch.mesh),

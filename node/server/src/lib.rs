@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`config`] | reads and checks `cairn.toml`, environment variables and flags |
 //! | `start` | founds a chain, opens store and ports, starts and stops the process |
+//! | `delegate` | renews the key that signs handshakes and batches for a member key in a KMS or HSM |
 //! | `epoch` | begins and ends signing, mesh, log and chain for one validator set |
 //! | `governance` | registers a new key, votes in elections, upgrades the protocol |
 //! | `recovery` | continues a chain that cannot decide, and detects an abandoned branch |
@@ -12,6 +13,7 @@
 //! | `failures` | gives each error its exit code |
 
 pub mod config;
+mod delegate;
 mod epoch;
 mod examination;
 mod failures;

@@ -20,12 +20,12 @@ use cairn_ledger::{
     genesis::Validator,
     ids::{Height, PublicKey},
     recovery::{Document, Terms},
-    signature::SigningKey,
     transaction,
     validator_set::ValidatorSet,
     vote::is_quorum,
 };
 use cairn_mesh::{Mesh, Peer};
+use cairn_signer::{MemberKey, SignerError};
 use cairn_store::Store;
 use parking_lot::{Mutex, RwLock};
 use tokio::{sync::watch, task::block_in_place};
@@ -75,7 +75,7 @@ impl RecoveryEpoch {
 
 pub(super) struct ChainRecovery {
     data: PathBuf,
-    member: SigningKey,
+    member: MemberKey,
     query: Arc<Query>,
     store: Arc<dyn Store>,
     status: watch::Receiver<NodeStatus>,
@@ -97,7 +97,7 @@ impl std::fmt::Debug for ChainRecovery {
 impl ChainRecovery {
     pub(super) fn new(
         data: PathBuf,
-        member: SigningKey,
+        member: MemberKey,
         (query, store): (Arc<Query>, Arc<dyn Store>),
         status: watch::Receiver<NodeStatus>,
     ) -> Self {
@@ -154,9 +154,20 @@ impl ChainRecovery {
         status.quorum && is_quorum(power, status.voting_power.values().sum())
     }
 
-    fn register(&self, key: &PublicKey) -> Option<Vec<u8>> {
-        let federation = self.query.history().tip();
-        federation.record().registration_for_recovery(key, self.query.height(), &self.member)
+    fn register(&self, key: &PublicKey) -> Result<Option<Vec<u8>>, SignerError> {
+        let (federation, height) = (self.query.history().tip(), self.query.height());
+        self.member.sign_with(|it| federation.record().registration_for_recovery(key, height, it))
+    }
+
+    /// The registration of the consensus key on the volume, if the chain knows another one.
+    fn own_registration(&self, without: &[String]) -> Result<Option<Vec<u8>>, String> {
+        let epoch = self.epoch()?;
+        let key = epoch.consensus_key;
+        let is_new = epoch.own().is_ok_and(|known| known.consensus_key != key)
+            && !self.query.history().tip().record().is_retired(&key);
+        // While the chain goes on, it is of no use, and would cost a signature for each block.
+        let is_wasted = self.member.signer().is_some() && self.sees_quorum(without);
+        Ok(if is_new && !is_wasted { self.register(&key)? } else { None })
     }
 
     /// What a document has to take into account of this validator.
@@ -172,7 +183,7 @@ impl ChainRecovery {
             height: tip.height,
             block: tip.block,
             quorum: self.sees_quorum(without),
-            registration: self.registration().map(hex::encode),
+            registration: self.own_registration(without)?.map(hex::encode),
             round: promised.round(),
             lock: promised.lock,
             precommitted,
@@ -187,7 +198,7 @@ impl ChainRecovery {
     fn spare_registration(&self) -> Result<Vec<u8>, String> {
         self.check_no_quorum(&[])?;
         let key = spare_key::make(&self.data, self.query.history().tip().record())?;
-        self.register(&key).ok_or_else(|| "no key can be registered".to_owned())
+        self.register(&key)?.ok_or_else(|| "no key can be registered".to_owned())
     }
 
     fn check_no_quorum(&self, without: &[String]) -> Result<(), String> {
@@ -226,7 +237,9 @@ impl ChainRecovery {
             self.check_own_key(&epoch, &document)?;
         }
         self.promise.approve(&document, by, &epoch.chain)?;
-        document.approve(&self.member).map_err(|error| error.to_string())?;
+        self.member
+            .sign_with(|member| document.approve(member))?
+            .map_err(|error| error.to_string())?;
         tracing::warn!(target: "cairn_node::node", height = document.height.next().0, "casts no vote at the height of a recovery");
         Ok(document)
     }
@@ -252,7 +265,9 @@ impl ChainRecovery {
             return Err("not all validators have approved it".to_owned());
         }
         self.promise.sign(&document, &epoch.chain)?;
-        document.sign(&self.member).map_err(|error| error.to_string())?;
+        self.member
+            .sign_with(|member| document.sign(member))?
+            .map_err(|error| error.to_string())?;
         Ok(document)
     }
 }
@@ -264,11 +279,7 @@ impl Recovery for ChainRecovery {
     }
 
     fn registration(&self) -> Option<Vec<u8>> {
-        let epoch = self.epoch().ok()?;
-        let (known, key) = (epoch.own().ok()?, epoch.consensus_key);
-        let is_new =
-            known.consensus_key != key && !self.query.history().tip().record().is_retired(&key);
-        is_new.then(|| self.register(&key)).flatten()
+        block_in_place(|| self.own_registration(&[])).ok()?
     }
 
     async fn document(&self, request: RecoveryRequest) -> Result<Document, String> {

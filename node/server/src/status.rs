@@ -63,6 +63,7 @@ impl StatusPublisher {
             history: Arc::clone(&epoch.history),
             election_problem: Arc::clone(&self.election_problem),
             name: node.config.name.clone(),
+            signer: node.member_key.signer().cloned(),
             me: epoch.me,
             role: epoch.role,
             has_no_key: epoch.not_voting_because.subscribe(),

@@ -213,6 +213,12 @@ cairn_metrics::metrics! {
     http_connections: Gauge = gauge("cairn_http_connections", "connections");
     /// Idle connections closed to make room for new ones.
     http_connections_evicted: Counter = counter("cairn_http_connections_evicted_total", "connections");
+    /// 1 if the last request to the signer of the member key failed, else 0.
+    signer_failing: Gauge = gauge("cairn_signer_failing", "boolean");
+    /// Requests to the signer of the member key.
+    signer_requests: Counter = counter("cairn_signer_requests_total", "requests");
+    /// Unix time until which the validator can connect without its signer; 0 with a key file.
+    delegation_expiry: Gauge = gauge("cairn_delegation_expiry_seconds", "seconds");
     /// Unix time at which the certificate of the API ends; 0 without TLS.
     tls_certificate_expiry: Gauge = gauge("cairn_tls_certificate_expiry_seconds", "seconds");
     /// Open event streams.

@@ -145,6 +145,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         recoveries: current.recoveries,
         joining: current.joining,
         no_election_because: current.no_election_because,
+        signer_problem: current.signer_problem,
         validator,
         height: tip.height,
         block_id: tip.block.to_string(),

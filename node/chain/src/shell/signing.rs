@@ -1,6 +1,6 @@
 //! Decides when a chain may sign. [`crate::identity`] explains the rules.
 
-use cairn_ledger::vote::is_quorum;
+use cairn_ledger::{signature::SigningKey, vote::is_quorum};
 
 use super::{abstention::OwnPrecommits, *};
 use crate::identity;

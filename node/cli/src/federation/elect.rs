@@ -12,16 +12,16 @@ use cairn_ledger::{
     genesis::Validator,
     ids::{PublicKey, TransactionId},
     json::Strictness,
-    signature::SigningKey,
     transaction::{self, Parsed, build, claimed_id},
 };
+use cairn_signer::MemberKey;
 use clap::Args;
 use serde_json::json;
 
 use super::{ChainFields, Signing, Validators, chain, machines, validators};
 use crate::{
     Context,
-    asset::{send, send_advising, signers},
+    asset::{send, send_advising},
     client::Client,
     json::Json,
     pasted::pasted,
@@ -154,13 +154,14 @@ pub(super) fn propose(
     if before.is_some_and(|it| it.validator.member_key != change.validator.member_key) {
         note!("{name} is a validator: this election replaces its keys");
     }
-    let [key] = &signers(&member.signer, context)?[..] else {
+    let [key] = &member.keys(context)?[..] else {
         return Err(Failure::general("one member proposes an election: give one --key"));
     };
     // Elections with the same change need different ids.
     let seed = hex::encode(cairn_base::clock::random::<8>());
     let named = Member { address, ..change.clone() };
-    let bytes = build::proposal(&named, &seed, (chain.chain_id, &known.validators), key);
+    let voters = (chain.chain_id, &known.validators[..]);
+    let bytes = key.sign_with(|key| build::proposal(&named, &seed, voters, key))?;
     let bytes = bytes.map_err(Failure::general)?;
     let open = open_elections(&client)?.0.elections;
     if let Some(own) = open.iter().find(|it| it.proposer == key.public() && change_of(it) == change)
@@ -197,7 +198,7 @@ pub(super) fn approve(
     let Some(open) = open_elections(&client)?.0.elections.into_iter().find(|it| it.id == id) else {
         return ended(&client, &election);
     };
-    let [key] = &signers(&member.signer, context)?[..] else {
+    let [key] = &member.keys(context)?[..] else {
         return Err(Failure::general("one member votes at a time: give one --key"));
     };
     Voter { client: &client, key, member }.vote(&election, &change_of(&open))
@@ -206,7 +207,7 @@ pub(super) fn approve(
 /// A member that votes.
 struct Voter<'a> {
     client: &'a Client,
-    key: &'a SigningKey,
+    key: &'a MemberKey,
     member: &'a Signing,
 }
 
@@ -214,7 +215,7 @@ impl Voter<'_> {
     /// Votes for an election that proposes this change, and for all equal ones.
     fn vote(&self, election: &Parsed, change: &Member) -> Result<Printed, Failure> {
         let (Self { client, key, member }, id) = (self, election.id());
-        let Some(vote) = build::vote_of(key, election) else {
+        let Some(vote) = key.sign_with(|key| build::vote_of(key, election))? else {
             return Err(Failure::general(format!(
                 "{} has no vote in election {id}: --key names the member key of a validator",
                 key.public()
@@ -241,7 +242,8 @@ impl Voter<'_> {
         }
         if !counts_by_change {
             for equal in self.open_for(change)?.iter().filter(|it| it.id != id) {
-                if let Some(vote) = build::vote_of(key, &client.transaction(&equal.id)?) {
+                let equal = client.transaction(&equal.id)?;
+                if let Some(vote) = key.sign_with(|key| build::vote_of(key, &equal))? {
                     send(client, &vote, &member.sending)?;
                 }
             }

@@ -23,6 +23,7 @@ use serde_json::json;
 use crate::{genesis, number, print::Printed};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_keys as keys;
+use cairn_signer::MemberKey;
 
 /// Larger than the file of the largest federation.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -176,7 +177,7 @@ fn take_part(file: &mut FederationFile, path: &Path, own: &Own) -> Result<Printe
     };
     fs::create_dir_all(home.join("data")).map_err(unmade)?;
     let consensus_key = keys::read_or_make(&home.join("data/consensus.key"))?.public();
-    let member_key = keys::read_or_make(&home.join("member.key"))?.public();
+    let member_key = crate::key::proven(&MemberKey::read_or_make(&home.join("member.key"))?)?;
     let known = file.members.iter().find(|(_, entry)| entry.member_key == member_key);
     let name = match (known.map(|(name, _)| name.clone()), &own.validator) {
         (Some(known), wanted) => {

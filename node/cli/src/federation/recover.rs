@@ -16,11 +16,11 @@ use serde_json::json;
 use crate::{Context, admin_port::AdminPort, print::Printed, profile::Signer, top::Admin};
 use cairn_api_types::{ApprovalRequest, NodeIdentity, NodeStatus, RecoveryRequest};
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_keys as keys;
 use cairn_server::{
     config::{Config, Overrides},
     signed_by_earlier_version,
 };
+use cairn_signer::MemberKey;
 
 /// Largest document: one with 128 validators that all register a key has 400 KB.
 const DOCUMENT_BYTES_MAX: u64 = 4 << 20;
@@ -188,7 +188,7 @@ fn approve(
     Sign { admin, ca, record, replace, .. }: &Sign,
     context: &Context,
 ) -> Result<Document, Failure> {
-    let member = keys::read(&key_file)?;
+    let member = MemberKey::read(&key_file)?;
     let own = document.validators.iter().find(|it| it.member_key == member.public());
     let stranger = cairn_ledger::recovery::RecoveryError::Stranger(member.public());
     let name = &own.ok_or_else(|| Failure::general(stranger))?.name;
@@ -217,7 +217,7 @@ fn approve(
                 "it has to run, because it promises to stop voting; --admin names its admin port",
             )
         })?;
-    let request = ApprovalRequest::new(document.clone(), *replace, &member);
+    let request = member.sign_with(|key| ApprovalRequest::new(document.clone(), *replace, key))?;
     let request = serde_json::to_vec(&request.map_err(Failure::general)?);
     let approved = port.post("/recovery/approval", &request.map_err(Failure::general)?)?;
     parse(&approved, Path::new("the validator's answer"))

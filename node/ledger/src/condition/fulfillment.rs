@@ -5,7 +5,7 @@ use crate::{
     ids::PublicKey,
     json::Strictness,
     limits::{CONDITION_DEPTH_MAX, CONDITION_KEYS_MAX},
-    signature::SigningKey,
+    signature::{Sign, SigningKey},
 };
 
 /// The signatures for a condition. They are decoded, not verified.
@@ -132,6 +132,15 @@ impl Fulfillment {
     /// Fulfils `condition` by signing `message` with as few of `keys` as the condition requires.
     /// `None` when they do not suffice.
     pub fn sign(condition: &Condition, message: &[u8], keys: &[&SigningKey]) -> Option<Self> {
+        Self::signed_by(condition, message, keys)
+    }
+
+    /// The same for any kind of key.
+    pub(crate) fn signed_by(
+        condition: &Condition,
+        message: &[u8],
+        keys: &[&(impl Sign + ?Sized)],
+    ) -> Option<Self> {
         Self::with(condition, &mut |key| {
             let signer = keys.iter().find(|signer| signer.public() == *key)?;
             Some(signer.sign(message))

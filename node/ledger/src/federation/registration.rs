@@ -12,11 +12,8 @@ use crate::{
     ids::{Height, PublicKey},
     protocol::Protocol,
     refusal::Refusal,
-    signature::SigningKey,
-    transaction::{
-        Parsed, Registration,
-        build::{self, Share},
-    },
+    signature::Sign,
+    transaction::{Parsed, Registration, build},
 };
 
 /// After its first registration of a consensus key, a member waits for so many blocks before the next,
@@ -34,7 +31,7 @@ impl Federation {
         &self,
         key: &PublicKey,
         height: Height,
-        member: &SigningKey,
+        member: &dyn Sign,
     ) -> Option<Vec<u8>> {
         self.signed_registration(key, &format!(r#""height":{height}"#), member)
     }
@@ -44,7 +41,7 @@ impl Federation {
         &self,
         key: &PublicKey,
         height: Height,
-        member: &SigningKey,
+        member: &dyn Sign,
     ) -> Option<Vec<u8>> {
         self.signed_registration(key, &format!(r#""height":{height},"recovery":true"#), member)
     }
@@ -54,7 +51,7 @@ impl Federation {
         &self,
         key: &PublicKey,
         fields: &str,
-        member: &SigningKey,
+        member: &dyn Sign,
     ) -> Option<Vec<u8>> {
         let known = self.set.validators().iter().find(|it| it.member_key == member.public())?;
         let (name, chain, old) = (&known.name, self.set.chain(), known.consensus_key);
@@ -64,7 +61,7 @@ impl Federation {
             true => (format!("{{{new},{binding}}}"), format!("{{{fields}}}")),
             false => (format!("{{{new}}}"), format!("{{{fields},{binding}}}")),
         };
-        let built = build::create(&data, &metadata, &[Share::to(member.public(), 1)], member);
+        let built = build::statement(&data, &metadata, member);
         Some(built.expect("names and keys need no escapes in JSON"))
     }
 

@@ -10,7 +10,7 @@ use crate::{
     ids::{BlockId, ChainId, Height, PublicKey},
     json::Strictness,
     limits::VALIDATORS_MAX,
-    signature::{self, Claim, SigningKey},
+    signature::{self, Claim, Sign},
     transaction::parse_all,
     validator_set::ValidatorSet,
     vote::{Certificate, VoteKind, is_quorum, vote_sign_bytes},
@@ -164,7 +164,7 @@ impl Document {
     ///
     /// # Errors
     /// As [`Document::approval_bytes`], and when the key is not that of a member.
-    pub fn approve(&mut self, member: &SigningKey) -> Result<(), RecoveryError> {
+    pub fn approve(&mut self, member: &dyn Sign) -> Result<(), RecoveryError> {
         let approval = self.signature_of(member, &self.approval_bytes()?)?;
         self.round.iter_mut().for_each(|round| approval.clone().put(&mut round.approvals));
         Ok(())
@@ -175,7 +175,7 @@ impl Document {
     ///
     /// # Errors
     /// As [`Document::block`], and when the key is not that of a member.
-    pub fn sign(&mut self, member: &SigningKey) -> Result<String, RecoveryError> {
+    pub fn sign(&mut self, member: &dyn Sign) -> Result<String, RecoveryError> {
         let signature = self.signature_of(member, &self.sign_bytes(&self.block()?.header))?;
         let name = signature.validator.clone();
         signature.put(&mut self.signatures);
@@ -291,7 +291,7 @@ impl Document {
 
     fn signature_of(
         &self,
-        member: &SigningKey,
+        member: &dyn Sign,
         message: &[u8],
     ) -> Result<MemberSignature, RecoveryError> {
         let known = self.validators.iter().find(|it| it.member_key == member.public());

@@ -14,7 +14,7 @@ use crate::{
     genesis::Validator,
     ids::{ChainId, Height, OutputReference, PublicKey, TransactionId},
     json::{self, JsonError, Spelling, Strictness, Value},
-    signature::SigningKey,
+    signature::{Sign, SigningKey},
 };
 
 /// Why a transaction cannot be built.
@@ -105,7 +105,7 @@ pub fn proposal(
     change: &Member,
     seed: &str,
     (chain, voters): (ChainId, &[Validator]),
-    proposer: &SigningKey,
+    proposer: &dyn Sign,
 ) -> Result<Vec<u8>, BuildError> {
     election_of(change, seed, (Some(chain), voters), proposer)
 }
@@ -124,7 +124,7 @@ fn election_of(
     change: &Member,
     seed: &str,
     (chain, voters): (Option<ChainId>, &[Validator]),
-    proposer: &SigningKey,
+    proposer: &dyn Sign,
 ) -> Result<Vec<u8>, BuildError> {
     let Member { validator: Validator { name, consensus_key, member_key, power }, address } =
         change;
@@ -156,16 +156,26 @@ pub fn registration(
 ) -> Result<Vec<u8>, BuildError> {
     let data = format!(r#"{{"consensus_key":"{consensus_key}","validator":"{validator}"}}"#);
     let metadata = format!(r#"{{"height":{height}}}"#);
-    create(&data, &metadata, &[Share::to(member.public(), 1)], member)
+    statement(&data, &metadata, member)
 }
 
 /// Builds and signs the vote of a member for an election, with all of its votes. `None` if it has
 /// none there.
-pub fn vote_of(member: &SigningKey, election: &super::Parsed) -> Option<Vec<u8>> {
+pub fn vote_of(member: &dyn Sign, election: &super::Parsed) -> Option<Vec<u8>> {
     let (id, own) = (election.id(), Condition::Ed25519(member.public()));
     let (index, ballot) = (0..).zip(election.outputs()).find(|(_, it)| it.condition == own)?;
     let spend = Spend::of(member.public(), OutputReference { transaction: id, index });
-    vote(id, &[spend], &[Share::vote_for(id, ballot.amount)], &[member]).ok()
+    let outputs = [Share::vote_for(id, ballot.amount)];
+    spend_outputs(Operation::Vote, id, "null", &[spend], &outputs, &[member]).ok()
+}
+
+/// Builds and signs a CREATE whose only output belongs to the member that states `data`.
+pub(crate) fn statement(
+    data: &str,
+    metadata: &str,
+    member: &dyn Sign,
+) -> Result<Vec<u8>, BuildError> {
+    create_asset(Operation::Create, data, metadata, &[Share::to(member.public(), 1)], &[member])
 }
 
 pub(crate) fn create_asset(
@@ -173,7 +183,7 @@ pub(crate) fn create_asset(
     data: &str,
     metadata: &str,
     outputs: &[Share],
-    issuers: &[&SigningKey],
+    issuers: &[&(impl Sign + ?Sized)],
 ) -> Result<Vec<u8>, BuildError> {
     let asset = object([("data", read("asset data", data)?)]);
     let keys: Vec<PublicKey> = issuers.iter().map(|issuer| issuer.public()).collect();
@@ -228,7 +238,7 @@ fn spend_outputs(
     metadata: &str,
     spends: &[Spend],
     outputs: &[Share],
-    signers: &[&SigningKey],
+    signers: &[&(impl Sign + ?Sized)],
 ) -> Result<Vec<u8>, BuildError> {
     let asset = object([("id", text(asset))]);
     let inputs = spends.iter().map(unsigned_input).collect();
@@ -247,7 +257,7 @@ fn sign(
     metadata: Value<'_>,
     inputs: Vec<UnsignedInput>,
     outputs: &[Share],
-    signers: &[&SigningKey],
+    signers: &[&(impl Sign + ?Sized)],
 ) -> Result<Vec<u8>, BuildError> {
     with_unsigned(operation, asset, metadata, &inputs, outputs, |unsigned| {
         let canonical = Canonical::of(unsigned);
@@ -255,7 +265,7 @@ fn sign(
         let messages = messages(inputs.iter().map(|(spends, ..)| (signing.clone(), *spends)));
         let mut fulfillments = Vec::with_capacity(inputs.len());
         for (at, ((_, condition, _), message)) in inputs.iter().zip(messages).enumerate() {
-            let proof = Fulfillment::sign(condition, &message, signers)
+            let proof = Fulfillment::signed_by(condition, &message, signers)
                 .ok_or(BuildError::Keys { input: at })?;
             fulfillments.push(Some(proof.to_text()));
         }

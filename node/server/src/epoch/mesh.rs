@@ -6,10 +6,9 @@ use cairn_base::{clock, exit::Failure};
 use cairn_chain::{role::Role, shell::guests};
 use cairn_history::History;
 use cairn_keys as keys;
-use cairn_ledger::{
-    federation::Member, genesis::Genesis, signature::SigningKey, validator_set::ValidatorSet,
-};
+use cairn_ledger::{federation::Member, genesis::Genesis, validator_set::ValidatorSet};
 use cairn_mesh::{ConsensusKeys, Contact, Mesh, MeshConfig, Peer};
+use cairn_signer::MemberKey;
 use tokio::{net::TcpListener, task::block_in_place};
 
 use super::Node;
@@ -40,7 +39,7 @@ impl Peers {
         config: &Config,
         genesis: &Genesis,
         history: &History,
-        own: &SigningKey,
+        own: &MemberKey,
     ) -> Result<Self, Failure> {
         let tip = history.tip();
         let record = tip.record();
@@ -100,7 +99,7 @@ impl MeshOpener {
             me: peers.me,
             is_guest,
             has_fixed_indexes: !history.rules().changes_validators() && !is_guest,
-            member_key: node.copy_member_key(),
+            credential: node.credential.clone(),
             incarnation: self.incarnation,
         });
         mesh.admit(guests(&history.tip()));

@@ -17,7 +17,7 @@ use cairn_ledger::{
     json::Strictness,
     protocol::Protocol,
     refusal::Refusal,
-    signature::SigningKey,
+    signature::Sign,
     transaction::{self, Parsed, build},
     vote::is_quorum,
 };
@@ -30,6 +30,7 @@ use cairn_chain::shell::PeerReports;
 use cairn_consensus::ValidatorIndex;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
+use cairn_signer::{Draft, MemberKey};
 
 /// A new validator that is fewer blocks behind has them within a second.
 const CAUGHT_UP_WITHIN_BLOCKS: u64 = 100;
@@ -43,7 +44,7 @@ pub(crate) struct Elections {
     /// Whether it votes; otherwise it only proposes.
     pub(crate) approves: bool,
     pub(crate) me: ValidatorIndex,
-    pub(crate) member: SigningKey,
+    pub(crate) member: MemberKey,
     pub(crate) query: Arc<Query>,
     pub(crate) mempool: Arc<Mempool>,
     pub(crate) mesh: Arc<Mesh>,
@@ -224,11 +225,15 @@ impl Elections {
         let (voters, mut refused) = (record.set().validators(), None);
         let seed = hex::encode(cairn_base::clock::random::<8>());
         for change in changes {
-            let election =
-                build::proposal(change, &seed, (record.set().chain(), voters), &self.member);
-            let (election, next) = (parsed(election)?, self.query.height().next());
-            match record.change(&election).and_then(|_| record.admits(next, &election)) {
+            let build = |key: &dyn Sign| {
+                build::proposal(change, &seed, (record.set().chain(), voters), key)
+            };
+            // A refused change comes again every second, and must cost no signature.
+            let draft = parsed(build(&Draft(self.member.public())))?;
+            let next = self.query.height().next();
+            match record.change(&draft).and_then(|_| record.admits(next, &draft)) {
                 Ok(()) => {
+                    let election = parsed(self.member.sign_with(build)?)?;
                     let (validator, power) = (&change.validator.name, change.validator.power);
                     tracing::info!(target: "cairn_node::node", validator, power, election = %election.id(), "proposes a change of the validators");
                     submit(Arc::clone(election.bytes()), &self.mempool);
@@ -253,7 +258,8 @@ impl Elections {
         let Some(election) = election else { return Ok(()) };
         let election = transaction::parse(election, Strictness::Strict);
         let election = election.map_err(|error| text(&error))?;
-        let Some(vote) = build::vote_of(&self.member, &election) else { return Ok(()) };
+        let vote = self.member.sign_with(|member| build::vote_of(member, &election))?;
+        let Some(vote) = vote else { return Ok(()) };
         let vote = parsed(Ok(vote))?;
         let checked = self.query.check([&vote]).map_err(|error| text(&error))?;
         if checked.iter().all(Result::is_ok) {
@@ -271,6 +277,8 @@ fn parsed(built: Result<Vec<u8>, build::BuildError>) -> Result<Parsed, String> {
 
 #[cfg(test)]
 mod tests {
+    use cairn_ledger::signature::SigningKey;
+
     use super::*;
 
     #[test]

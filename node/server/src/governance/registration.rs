@@ -8,9 +8,9 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::{ids::PublicKey, signature::SigningKey};
+use cairn_ledger::ids::PublicKey;
 use cairn_mesh::Mesh;
-use tokio::{sync::watch, time::sleep};
+use tokio::{sync::watch, task::block_in_place, time::sleep};
 
 use super::submit;
 use crate::status::LOOK;
@@ -20,6 +20,7 @@ use cairn_consensus::ValidatorIndex;
 use cairn_history::History;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
+use cairn_signer::MemberKey;
 
 /// The interval between two registrations, as long as no block has one.
 const REGISTER_EVERY: Duration = Duration::from_secs(10);
@@ -39,7 +40,7 @@ pub(crate) struct Registration {
     pub(crate) me: ValidatorIndex,
     /// The new consensus key.
     pub(crate) key: PublicKey,
-    pub(crate) member: SigningKey,
+    pub(crate) member: MemberKey,
     pub(crate) query: Arc<Query>,
     pub(crate) mempool: Arc<Mempool>,
     pub(crate) mesh: Arc<Mesh>,
@@ -63,11 +64,11 @@ impl Registration {
                 needed = QUORUM_AFTER_OUTAGE_FOR;
             }
             let is_due = submitted.is_none_or(|it| it.elapsed() >= REGISTER_EVERY);
-            if obstacle.is_none() && since.elapsed() >= needed && is_due {
-                self.submit();
+            if obstacle.is_none() && since.elapsed() >= needed && is_due && self.submit() {
                 submitted = Some(Stopwatch::start());
             }
             let waits = obstacle.map(str::to_owned).or_else(|| self.backoff());
+            let waits = waits.or_else(|| Some(self.member.signer()?.problem()?.into()));
             let waits = waits.map(|why| format!(", and {why}")).unwrap_or_default();
             let why = format!("{lacks_key}: the validator does that by itself{waits}");
             self.not_voting_because.send_replace(Some(why));
@@ -90,10 +91,17 @@ impl Registration {
         (from > self.query.height().next()).then(|| format!("has to wait until block {from}"))
     }
 
-    fn submit(&self) {
+    /// Returns whether it has submitted a registration.
+    fn submit(&self) -> bool {
+        let (federation, height) = (self.history.tip(), self.query.height());
+        let signed = block_in_place(|| {
+            self.member
+                .sign_with(|member| federation.record().registration(&self.key, height, member))
+        });
+        // The holder of the old key may have returned while a slow signer worked.
+        let (Ok(bytes), None) = (signed, self.obstacle()) else { return false };
         tracing::info!(target: "cairn_node::node", consensus_key = %self.key, "registers its new consensus key");
-        let federation = self.history.tip();
-        let bytes = federation.record().registration(&self.key, self.query.height(), &self.member);
         submit(bytes.expect("this member has a validator"), &self.mempool);
+        true
     }
 }

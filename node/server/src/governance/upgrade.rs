@@ -6,7 +6,6 @@ use std::{path::PathBuf, sync::Arc};
 use cairn_ledger::{
     ids::Height,
     protocol::Protocol,
-    signature::SigningKey,
     transaction::claimed_id,
     upgrade::{Consent, Upgrade, approval},
 };
@@ -18,30 +17,34 @@ use cairn_chain::shell::ask_consent;
 use cairn_consensus::ValidatorIndex;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
+use cairn_signer::MemberKey;
 
 /// Signs the consents of one validator.
 pub(crate) struct ConsentSigner {
-    pub(crate) member: SigningKey,
+    pub(crate) member: MemberKey,
     pub(crate) query: Arc<Query>,
 }
 
 impl ConsentSigner {
     /// # Errors
-    /// When this program does not support the protocol, or the store fails.
+    /// When this program does not support the protocol, or the store or the signer fails.
     pub(crate) fn sign(&self, protocol: u16) -> Result<Consent, String> {
         if !Protocol::of(protocol).is_supported() {
             return Err(format!("this program does not support protocol {protocol}"));
         }
         let approves = self.has_approved(protocol)?;
-        Ok(Consent::new(self.query.genesis().chain(), protocol, approves, &self.member))
+        let chain = self.query.genesis().chain();
+        Ok(self.member.sign_with(|member| Consent::new(chain, protocol, approves, member))?)
     }
 
-    fn approval(&self, protocol: u16) -> Vec<u8> {
-        approval(self.query.genesis().chain(), protocol, &self.member)
+    fn approval(&self, protocol: u16) -> Result<Vec<u8>, String> {
+        Ok(self
+            .member
+            .sign_with(|member| approval(self.query.genesis().chain(), protocol, member))?)
     }
 
     fn has_approved(&self, protocol: u16) -> Result<bool, String> {
-        let id = claimed_id(&self.approval(protocol)).expect("an approval has an id");
+        let id = claimed_id(&self.approval(protocol)?).expect("an approval has an id");
         Ok(self.query.transaction(&id).map_err(|error| error.to_string())?.found.is_some())
     }
 }
@@ -66,7 +69,8 @@ impl Upgrader {
             let upgrade = self.collect().await;
             let upgrade = upgrade.map_err(|why| format!("protocol {protocol}: {why}"))?;
             tracing::info!(target: "cairn_node::node", protocol, "submits the upgrade of the protocol");
-            submit(upgrade.transaction(height, &self.signer.member), &self.mempool);
+            let sign = || self.signer.member.sign_with(|it| upgrade.transaction(height, it));
+            submit(block_in_place(sign)?, &self.mempool);
             return Ok(());
         }
         *unapproved_at = height;
@@ -74,7 +78,7 @@ impl Upgrader {
         let desired = block_in_place(|| DesiredMembers::read(path))?;
         let federation = self.signer.query.history().tip();
         if desired.approves(self.protocol) {
-            submit(self.signer.approval(protocol), &self.mempool);
+            submit(block_in_place(|| self.signer.approval(protocol))?, &self.mempool);
         } else if !federation.rules().changes_validators()
             && !desired.changes(federation.record())?.is_empty()
         {
@@ -100,7 +104,7 @@ impl Upgrader {
             let answer = ask_consent(&self.mesh, peer, protocol).await;
             let answer = answer.map_err(|error| match error {
                 AskError::Declined { .. } => {
-                    format!("the program of {name} does not support it: install a later version")
+                    format!("the program of {name} does not support it: install a later version, or repair its signer if it has one")
                 }
                 AskError::Disconnected(_) | AskError::Silent(_) => {
                     format!("{name} does not answer, and every validator has to run")

@@ -24,13 +24,14 @@ use super::{
     listeners::{clone_listener, listen},
     shutdown::ShutdownSignal,
 };
-use crate::{config::Config, failures::create_dir_failure, store_failure};
+use crate::{config::Config, delegate::check_signer, failures::create_dir_failure, store_failure};
 use cairn_api::{Admin, Identity, NodeStatus, Phase, serve};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_base::{files::in_file, text::without_mark};
 use cairn_consensus::ValidatorIndex;
 use cairn_history::History;
 use cairn_keys as keys;
+use cairn_signer::MemberKey;
 use cairn_store::{Directory, replace};
 
 pub(super) const LOG_TARGET: &str = "cairn_node::node::founding";
@@ -147,7 +148,8 @@ pub(super) async fn wait(config: &Config) -> Result<Option<FoundedNode>, Failure
 fn make_keys(config: &Config) -> Result<Identity, Failure> {
     // A start that ended between the two finds the first again.
     let consensus = keys::read_or_make(&config.data.join("consensus.key"))?;
-    let member = keys::read_or_make(&config.member_key)?;
+    let member = MemberKey::read_or_make(&config.member_key)?;
+    check_signer(&member)?;
     Ok(Identity {
         validator: config.name.clone(),
         consensus_key: consensus.public(),

@@ -8,7 +8,8 @@ use cairn_base::{
     text,
 };
 use cairn_consensus::ValidatorIndex;
-use cairn_ledger::{genesis::Genesis, signature::SigningKey};
+use cairn_ledger::genesis::Genesis;
+use cairn_signer::MemberKey;
 
 use super::founding;
 use crate::config::Config;
@@ -32,7 +33,7 @@ pub(super) fn read_genesis(path: &Path) -> Result<Genesis, Failure> {
 pub(super) fn find_me(
     genesis: &Genesis,
     config: &Config,
-    member_key: &SigningKey,
+    member_key: &MemberKey,
 ) -> Result<ValidatorIndex, Failure> {
     let failed = |why: String| Failure::new(ExitCode::Genesis, why);
     let found = genesis.validators().iter().find(|validator| validator.name == config.name);

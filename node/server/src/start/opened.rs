@@ -5,8 +5,8 @@ use std::sync::Arc;
 use cairn_base::exit::Failure;
 use cairn_chain::role::Role;
 use cairn_history::History;
-use cairn_keys as keys;
-use cairn_ledger::{genesis::Genesis, signature::SigningKey};
+use cairn_ledger::genesis::Genesis;
+use cairn_signer::MemberKey;
 use cairn_store::{DamagedBlocks, Findings, Store};
 
 use super::{
@@ -29,7 +29,7 @@ pub(crate) struct OpenedNode {
     pub(crate) history: Arc<History>,
     /// Its role before the signing state is opened.
     role: Role,
-    pub(crate) member_key: SigningKey,
+    pub(crate) member_key: MemberKey,
     pub(crate) store: Arc<dyn Store>,
     /// Set if the log or the store is in TiKV.
     pub(crate) tikv: Option<Tikv>,
@@ -47,7 +47,7 @@ impl OpenedNode {
         if config.create_keys {
             founding::check_there(config, &genesis)?;
         }
-        let member_key = keys::read(&config.member_key)?;
+        let member_key = MemberKey::read(&config.member_key)?;
         if !founding::may_have_changed(config, &genesis) {
             let me = find_me(&genesis, config, &member_key)?;
             if config.create_keys {

@@ -22,6 +22,7 @@ use super::{Listeners, OpenedNode, ShutdownSignal, http::settings, store::open_s
 use crate::{
     LOG_TARGET,
     config::Config,
+    delegate::Delegator,
     epoch::{EpochOpener, EpochRuntime, LogEnd, Node, signing::Signing},
     failures::{fatal_failure, store_failure},
     status::{LOOK, volume},
@@ -47,6 +48,13 @@ impl Running {
     ) -> Result<Self, Failure> {
         let OpenedNode { genesis, history, member_key, store, tikv, http, .. } = opened;
         let metrics = Arc::clone(&http.api.metrics);
+        let delegator = Delegator {
+            member: member_key.clone(),
+            chain: genesis.chain(),
+            data: config.data.clone(),
+            metrics: Arc::clone(&metrics),
+        };
+        let credential = tokio::task::block_in_place(|| delegator.start())?;
         let identity = Identity {
             validator: config.name.clone(),
             consensus_key: signing.consensus_key,
@@ -57,7 +65,8 @@ impl Running {
         let mempool = open_mempool(&config, &store, &metrics);
         let (status_sender, status) = watch::channel(NodeStatus::default());
         let query = Arc::new(Query::new(Arc::clone(&store) as _, Arc::clone(&genesis)));
-        let node = Node { config, genesis, member_key, store, tikv, query, mempool, metrics };
+        let node =
+            Node { config, genesis, member_key, credential, store, tikv, query, mempool, metrics };
         let epochs = EpochOpener::new(node, listeners.mesh, status_sender);
         let epoch = epochs.begin(history, Some(signing)).await?;
         let Node { config, genesis, store, tikv, query, mempool, metrics, .. } = &epochs.node;

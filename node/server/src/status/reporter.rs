@@ -28,6 +28,7 @@ use cairn_history::History;
 use cairn_mempool::{AdmissionMode, Mempool};
 use cairn_mesh::{Mesh, Peer};
 use cairn_order::{Lead, Order};
+use cairn_signer::Signer;
 use cairn_store::{DamageCounts, Store};
 use cairn_telemetry::metrics::{Metrics, advance_to, value_of};
 
@@ -65,6 +66,7 @@ pub(super) struct StatusReporter {
     pub(super) election_problem: ElectionProblem,
     /// The name of this validator.
     pub(super) name: String,
+    pub(super) signer: Option<Arc<Signer>>,
     pub(super) me: Peer,
     pub(super) role: Role,
     /// Why it has no key to sign with.
@@ -318,6 +320,7 @@ impl StatusReporter {
             clock_offset_ms: self.reports.clock_offset().map(|offset| offset.ms),
             certificate_expiry: self.metrics.tls_certificate_expiry.get(),
             rejected_files: cairn_api::rejected_files(),
+            signer_problem: self.signer.as_ref().and_then(|it| it.problem()).map(String::from),
             scrubbed_at: read_ms.map(|ms| ms / 1000),
             damaged,
             repaired,

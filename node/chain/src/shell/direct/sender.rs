@@ -8,10 +8,9 @@ use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::{self, Stopwatch};
 use cairn_direct::{BatchId, Limits, Origin, SignedBatch};
-use cairn_ledger::{
-    block::Tip, execution::Candidate, ids::Peer, signature::SigningKey, validator_set::ValidatorSet,
-};
+use cairn_ledger::{block::Tip, execution::Candidate, ids::Peer, validator_set::ValidatorSet};
 use cairn_mempool::{Mempool, Outgoing};
+use cairn_mesh::SharedCredential;
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
@@ -70,7 +69,7 @@ impl Window {
 pub(super) struct Sender {
     pub(super) set: Arc<ValidatorSet>,
     pub(super) me: Peer,
-    pub(super) member_key: SigningKey,
+    pub(super) credential: SharedCredential,
     pub(super) mempool: Arc<Mempool>,
     pub(super) window: Arc<Window>,
     pub(super) tip: watch::Receiver<Tip>,
@@ -118,7 +117,12 @@ impl Sender {
         };
         let body: Vec<_> = candidates.iter().map(|one| Arc::clone(one.bytes())).collect();
         self.metrics.appended_bytes.inc_by(body.iter().map(|bytes| bytes.len() as u64).sum());
-        let batch = Arc::new(SignedBatch::sign(self.set.chain(), &self.member_key, origin, body));
+        let batch = Arc::new(SignedBatch::sign_with(
+            self.set.chain(),
+            &self.credential.current(),
+            origin,
+            body,
+        ));
         let (id, load) = (batch.id(), batch.load());
         outgoing.iter().for_each(Outgoing::sent);
         let sent = Sent { id, load, since: Stopwatch::start(), _transactions: outgoing };

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use cairn_direct::Action;
-use cairn_ledger::signature::SigningKey;
 use cairn_mesh::{Channel, Mesh};
 use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle};
 
@@ -61,7 +60,7 @@ pub(in crate::shell) fn start(
     let sender = Sender {
         set: parts.set().clone(),
         me: parts.me,
-        member_key: SigningKey::from_seed(parts.member_key.seed()),
+        credential: parts.credential.clone(),
         mempool: parts.mempool.clone(),
         window: window.clone(),
         tip: chain.host.tip.subscribe(),

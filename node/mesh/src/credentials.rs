@@ -1,0 +1,138 @@
+//! The key that a side presents in a handshake: its member key, or a delegate of it.
+//!
+//! The presented bytes are a SubjectPublicKeyInfo. That of a delegate is followed by its [`Delegation`],
+//! so programs that know no delegations refuse it.
+
+use std::sync::Arc;
+
+use cairn_base::clock;
+use cairn_ledger::{
+    delegation::{Credential, Delegation},
+    encoding::{Reader, Writer},
+    ids::{ChainId, PublicKey},
+    signature::SigningKey,
+};
+use parking_lot::Mutex;
+use rustls::{
+    SignatureScheme,
+    client::ResolvesClientCert,
+    crypto::ring,
+    pki_types::PrivatePkcs8KeyDer,
+    server::{ClientHello, ResolvesServerCert},
+    sign::CertifiedKey,
+};
+
+/// The DER of an ed25519 SubjectPublicKeyInfo, up to the 32 bytes of the key (RFC 8410, 4).
+const SPKI_PREFIX: [u8; 12] =
+    [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
+
+/// The DER of an ed25519 PKCS #8 private key, up to the 32 bytes of the seed (RFC 8410, 7).
+const PKCS8_PREFIX: [u8; 16] = [
+    0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
+];
+
+/// The credential of this validator. Clones share it, so a renewal reaches every later handshake.
+#[derive(Clone, Debug)]
+pub struct SharedCredential(Arc<Mutex<Arc<Credential>>>);
+
+impl SharedCredential {
+    /// Shares a credential.
+    pub fn new(credential: Credential) -> Self {
+        Self(Arc::new(Mutex::new(Arc::new(credential))))
+    }
+
+    /// Shares the member key itself.
+    pub fn of(member: &SigningKey) -> Self {
+        Self::new(Credential::of(member))
+    }
+
+    /// The newest one.
+    pub fn current(&self) -> Arc<Credential> {
+        Arc::clone(&self.0.lock())
+    }
+
+    /// Replaces it by another one of the same member. Connections stay.
+    pub fn renew(&self, credential: Credential) {
+        *self.0.lock() = Arc::new(credential);
+    }
+
+    fn certified(&self) -> Arc<CertifiedKey> {
+        let Credential { key, delegation } = &*self.current();
+        let pkcs8 = PrivatePkcs8KeyDer::from([&PKCS8_PREFIX[..], &key.seed()].concat());
+        let private =
+            ring::sign::any_eddsa_type(&pkcs8).expect("every 32-byte seed is an ed25519 key");
+        let mut presented = Writer::default();
+        presented.raw(&spki_of(key.public()));
+        if let Some(delegation) = delegation {
+            delegation.write(&mut presented);
+        }
+        Arc::new(CertifiedKey::new(vec![presented.finish().into()], private))
+    }
+}
+
+impl ResolvesServerCert for SharedCredential {
+    fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(self.certified())
+    }
+
+    fn only_raw_public_keys(&self) -> bool {
+        true
+    }
+}
+
+impl ResolvesClientCert for SharedCredential {
+    fn resolve(&self, _hints: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        Some(self.certified())
+    }
+
+    fn only_raw_public_keys(&self) -> bool {
+        true
+    }
+
+    fn has_certs(&self) -> bool {
+        true
+    }
+}
+
+/// The key that a peer has presented.
+pub(super) struct Presented {
+    key: PublicKey,
+    delegation: Option<Delegation>,
+}
+
+impl Presented {
+    pub(super) fn read(bytes: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new("key", bytes.strip_prefix(&SPKI_PREFIX)?);
+        let key = PublicKey(reader.array().ok()?);
+        let delegation = (!reader.is_done()).then(|| Delegation::read(&mut reader));
+        reader.finish().ok()?;
+        Some(Self { key, delegation: delegation.transpose().ok()? })
+    }
+
+    /// The key that signs the handshake.
+    pub(super) fn spki(&self) -> Vec<u8> {
+        spki_of(self.key)
+    }
+
+    /// The member key for which it claims to speak.
+    pub(super) fn member_key(&self) -> PublicKey {
+        self.delegation.map_or(self.key, |it| it.member_key)
+    }
+
+    /// Checks that claim. The error is for the log.
+    pub(super) fn verify(&self, chain: ChainId) -> Result<(), &'static str> {
+        match self.delegation {
+            Some(it) if it.delegate != self.key || !it.holds(chain) => {
+                Err("the member key has not certified its key for this chain")
+            }
+            Some(it) if it.expires <= clock::unix_ms() / 1000 => {
+                Err("its delegation has expired: its signer fails, or a clock is wrong")
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+fn spki_of(key: PublicKey) -> Vec<u8> {
+    [&SPKI_PREFIX[..], &key.0].concat()
+}

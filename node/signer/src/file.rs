@@ -1,0 +1,96 @@
+//! The signer file: TOML with the public key, and the command or socket that signs with the private one.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use cairn_base::text;
+use cairn_ledger::{ids::PublicKey, signature};
+use serde::Deserialize;
+
+const FILE_BYTES_MAX: u64 = 64 * 1024;
+
+/// Less than the time for which validators wait for each other in a recovery.
+const TIMEOUT_SECONDS: u64 = 10;
+const TIMEOUT_SECONDS_MAX: u64 = 300;
+
+/// The base64 of an Ed25519 SubjectPublicKeyInfo, up to the key (RFC 8410, 4).
+const SPKI_PREFIX: &str = "MCowBQYDK2VwAyEA";
+
+#[derive(Debug)]
+pub(crate) struct Settings {
+    pub(crate) public_key: PublicKey,
+    pub(crate) transport: Transport,
+    pub(crate) timeout: Duration,
+}
+
+#[derive(Debug)]
+pub(crate) enum Transport {
+    Command { program: PathBuf, arguments: Vec<String>, directory: PathBuf },
+    Socket(PathBuf),
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Fields {
+    public_key: String,
+    command: Option<Vec<String>>,
+    socket: Option<PathBuf>,
+    timeout_seconds: Option<u64>,
+}
+
+/// `None` if the file is no signer file. The reader of key files then says what is wrong with it.
+pub(crate) fn read(path: &Path) -> Result<Option<Settings>, String> {
+    // A pipe can be read only once.
+    let may_be_one = path.metadata().is_ok_and(|it| it.is_file() && it.len() <= FILE_BYTES_MAX);
+    let sets_field = |line: &str| {
+        let name = line.split_once('=').map(|(name, _)| name.trim());
+        matches!(name, Some("public_key" | "command" | "socket"))
+    };
+    let text = may_be_one.then(|| text::read(path).ok()).flatten();
+    let Some(text) = text.filter(|it| it.lines().any(sets_field)) else { return Ok(None) };
+    let path = std::path::absolute(path).map_err(|error| error.to_string())?;
+    parse(&text, path.parent().unwrap_or(&path)).map(Some)
+}
+
+/// Relative paths begin at `directory`. No error quotes a value, which may contain a PIN.
+pub(crate) fn parse(text: &str, directory: &Path) -> Result<Settings, String> {
+    let Fields { public_key, command, socket, timeout_seconds } =
+        toml::from_str(text).map_err(|error| {
+            let before = text.bytes().take(error.span().map_or(0, |it| it.start));
+            format!(
+                r#"line {}: expected public_key = "…", then command = ["…", "…"] or socket = "…", and optionally timeout_seconds"#,
+                1 + before.filter(|byte| *byte == b'\n').count()
+            )
+        })?;
+    let transport = match (command.as_deref(), socket) {
+        (Some([program, arguments @ ..]), None) => Transport::Command {
+            program: if program.contains('/') { directory.join(program) } else { program.into() },
+            arguments: arguments.to_vec(),
+            directory: directory.to_owned(),
+        },
+        (None, Some(socket)) => Transport::Socket(directory.join(socket)),
+        _ => return Err("it needs either a `command` with a program, or a `socket`".to_owned()),
+    };
+    let seconds = timeout_seconds.unwrap_or(TIMEOUT_SECONDS);
+    if !(1..=TIMEOUT_SECONDS_MAX).contains(&seconds) {
+        return Err(format!("`timeout_seconds` must be 1 to {TIMEOUT_SECONDS_MAX}"));
+    }
+    let public_key = decode_key(&public_key).filter(signature::is_sound);
+    let public_key = public_key.ok_or("`public_key` is no Ed25519 key in base58, base64 or PEM")?;
+    if !public_key.fits_transactions() {
+        return Err(format!("{public_key} is too short for transactions: generate another key"));
+    }
+    Ok(Settings { public_key, transport, timeout: Duration::from_secs(seconds) })
+}
+
+fn decode_key(text: &str) -> Option<PublicKey> {
+    let text: String = text.lines().map(str::trim).filter(|it| !it.starts_with("-----")).collect();
+    if !text.ends_with('=') {
+        return text.parse().ok();
+    }
+    let bytes = STANDARD.decode(text.strip_prefix(SPKI_PREFIX).unwrap_or(&text)).ok()?;
+    Some(PublicKey(bytes.try_into().ok()?))
+}
