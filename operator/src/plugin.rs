@@ -3,7 +3,7 @@
 //! Everything goes through `kubectl`, so contexts, namespaces and logins are those that people use already.
 //! `kubectl` runs it, `status` lays out the state of a ledger, `advice` has the next step for each reason of
 //! a condition, `details` reads what the status of the object lacks, `report` collects what a bug report
-//! needs.
+//! needs, `validators` changes them, `entry` describes them to others, and `forward` reaches their ports.
 
 use std::{ffi::OsString, process::Command as Process};
 
@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use crate::{
-    crd::{BlockchainCluster, ValidatorSpec},
+    crd::BlockchainCluster,
     names::{ANNOTATION_APPROVE, PORT_ADMIN, PORT_API},
     observe::cache::cluster_name,
 };
@@ -20,13 +20,17 @@ use crate::{
 pub mod advice;
 mod backup;
 pub mod details;
+mod entry;
+mod forward;
 mod kubectl;
 mod recover;
 mod report;
 pub mod status;
+mod validators;
 
 use details::Details;
-use kubectl::{Forward, Kubectl, Target};
+use forward::{Forward, Remote};
+use kubectl::{Kubectl, Target};
 
 /// Show and change Cairn ledgers
 #[derive(Debug, Parser)]
@@ -54,14 +58,14 @@ enum Command {
         ledger: String,
     },
     /// Stop a validator and keep its volume
-    Fence(Member),
+    Fence(Stop),
     /// Start a fenced validator again
     Unfence(Member),
     /// Restart a validator, unless the others are no quorum without it
-    Restart(Member),
-    /// Add a validator, or remove one; the federation votes on it
+    Restart(Stop),
+    /// Add or remove a validator by vote, or print the entries for other organisations
     #[command(subcommand)]
-    Members(Change),
+    Members(Members),
     /// Make a backup now, and wait for it
     Backup(backup::Arguments),
     /// Continue a chain after the volumes of a third of the voting power or more were lost
@@ -109,8 +113,17 @@ struct Member {
     validator: String,
 }
 
+#[derive(Debug, Args)]
+struct Stop {
+    #[command(flatten)]
+    member: Member,
+    /// Do not ask, even if the others are no quorum without it
+    #[arg(long)]
+    yes: bool,
+}
+
 #[derive(Debug, Subcommand)]
-enum Change {
+enum Members {
     /// Add a validator
     Add {
         #[command(flatten)]
@@ -121,6 +134,8 @@ enum Change {
     },
     /// Remove a validator
     Remove(Member),
+    /// Print this organisation's validators as entries of the others' spec.federation.members
+    Entry(entry::Arguments),
 }
 
 impl Arguments {
@@ -135,13 +150,22 @@ impl Arguments {
             Command::Approve { ledger } => {
                 let cluster = kubectl.ledger(&ledger)?;
                 let generation = cluster.metadata.generation.unwrap_or_default();
+                // It names its generation, so it approves no later change.
                 let value = json!({ ANNOTATION_APPROVE: generation.to_string() });
-                kubectl.patch(&cluster, &json!({ "metadata": { "annotations": value } }))?;
+                kubectl.patch(
+                    &cluster,
+                    "merge",
+                    &json!({ "metadata": { "annotations": value } }),
+                )?;
             }
-            Command::Fence(member) => fence(&kubectl, &member, true)?,
-            Command::Unfence(member) => fence(&kubectl, &member, false)?,
-            Command::Restart(member) => restart(&kubectl, &member)?,
-            Command::Members(change) => change_members(&kubectl, change)?,
+            Command::Fence(stop) => validators::fence(&kubectl, &stop)?,
+            Command::Unfence(member) => validators::unfence(&kubectl, &member)?,
+            Command::Restart(stop) => validators::restart(&kubectl, &stop)?,
+            Command::Members(Members::Add { member, power }) => {
+                validators::add(&kubectl, &member, power)?
+            }
+            Command::Members(Members::Remove(member)) => validators::remove(&kubectl, &member)?,
+            Command::Members(Members::Entry(arguments)) => entry::print(&kubectl, &arguments)?,
             Command::Logs { ledger, validator, follow, tail } => {
                 let cluster = kubectl.ledger(&ledger)?;
                 return kubectl.logs(&cluster, validator.as_deref(), follow, tail);
@@ -176,79 +200,36 @@ fn show(kubectl: &Kubectl, ledger: Option<&str>) -> Result<u8, String> {
     Ok(u8::from(!clusters.iter().all(status::is_ready)))
 }
 
-/// Checks that a validator is in the spec, so that a typing error is not written.
-fn known(cluster: &BlockchainCluster, validator: &str) -> Result<(), String> {
-    let names: Vec<_> = cluster.spec.validators.iter().map(|it| it.name.as_str()).collect();
-    match names.contains(&validator) {
-        true => Ok(()),
-        false => Err(format!("there is no validator {validator}, only {}", names.join(", "))),
-    }
-}
-
-fn fence(kubectl: &Kubectl, member: &Member, stop: bool) -> Result<(), String> {
-    let cluster = kubectl.ledger(&member.ledger)?;
-    known(&cluster, &member.validator)?;
-    let mut fenced = cluster.spec.fenced_validators.clone();
-    fenced.retain(|name| *name != member.validator);
-    if stop {
-        fenced.push(member.validator.clone());
-    }
-    kubectl.patch(&cluster, &json!({ "spec": { "fencedValidators": fenced } }))
-}
-
-fn restart(kubectl: &Kubectl, member: &Member) -> Result<(), String> {
-    let cluster = kubectl.ledger(&member.ledger)?;
-    known(&cluster, &member.validator)?;
-    let pod = cluster_name(&cluster).pod(&member.validator);
-    // An eviction respects the disruption budget, which a deletion does not.
-    kubectl.evict(&cluster, &pod)
-}
-
-fn change_members(kubectl: &Kubectl, change: Change) -> Result<(), String> {
-    let (Change::Add { member, .. } | Change::Remove(member)) = &change;
-    let cluster = kubectl.ledger(&member.ledger)?;
-    let mut validators = cluster.spec.validators.clone();
-    match &change {
-        Change::Add { member, power } => {
-            if validators.iter().any(|it| it.name == member.validator) {
-                return Err(format!("{} is in the list already", member.validator));
-            }
-            let name = member.validator.clone();
-            validators.push(ValidatorSpec { name, power: *power, ..ValidatorSpec::default() });
-        }
-        Change::Remove(member) => {
-            known(&cluster, &member.validator)?;
-            validators.retain(|it| it.name != member.validator);
-        }
-    }
-    kubectl.patch(&cluster, &json!({ "spec": { "validators": validators } }))?;
-    println!("the federation votes on it: kubectl cairn status {}", member.ledger);
-    Ok(())
+/// Asks on the terminal. The end of the input is a no.
+fn is_confirmed(question: &str) -> bool {
+    eprint!("{question} [y/N] ");
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer).is_ok()
+        && matches!(&*answer.trim().to_lowercase(), "y" | "yes")
 }
 
 fn top(kubectl: &Kubectl, ledger: &str) -> Result<u8, String> {
     let cluster = kubectl.ledger(ledger)?;
-    let mut forwards = Vec::new();
+    let (mut forwards, mut is_any_reached) = (Vec::new(), false);
     for validator in &cluster.spec.validators {
-        match admin_port(kubectl, &cluster, &validator.name) {
-            Ok(forward) => forwards.push(forward),
-            Err(why) => eprintln!("{why}"),
-        }
+        let remote = admin_port(kubectl, &cluster, &validator.name);
+        let forward = remote.clone().forward();
+        is_any_reached |= forward.is_ok();
+        forwards.push(forward.or_else(|why| {
+            eprintln!("{}: {why}", validator.name);
+            remote.forward_later()
+        })?);
     }
-    if forwards.is_empty() {
+    if !is_any_reached {
         return Err("no validator can be reached".into());
     }
     cairn(program().args(["top", "--admin", &addresses(&forwards)]))
 }
 
-/// A local port that leads to the admin port of a validator.
-fn admin_port(
-    kubectl: &Kubectl,
-    cluster: &BlockchainCluster,
-    validator: &str,
-) -> Result<Forward, String> {
-    let pod = format!("pod/{}", cluster_name(cluster).pod(validator));
-    kubectl.forward(cluster, &pod, PORT_ADMIN).map_err(|why| format!("{validator}: {why}"))
+fn admin_port(kubectl: &Kubectl, cluster: &BlockchainCluster, validator: &str) -> Remote {
+    let name = cluster_name(cluster);
+    let object = format!("pod/{}", name.pod(validator));
+    Remote { kubectl: kubectl.clone(), namespace: name.namespace, object, port: PORT_ADMIN }
 }
 
 /// The value of `--admin`.
@@ -275,8 +256,9 @@ fn run(kubectl: &Kubectl, cluster: &BlockchainCluster, command: &[OsString]) -> 
             "the certificate of {ledger} is for its own names, not for this machine: use one of them, as cairn --url https://…"
         ));
     }
-    let service = format!("service/{}", cluster_name(cluster).api());
-    let forward = kubectl.forward(cluster, &service, PORT_API)?;
+    let object = format!("service/{}", cluster_name(cluster).api());
+    let (kubectl, namespace) = (kubectl.clone(), cluster_name(cluster).namespace);
+    let forward = Remote { kubectl, namespace, object, port: PORT_API }.forward()?;
     let url = format!("http://127.0.0.1:{}", forward.port);
     cairn(program().args(command).env("CAIRN_URL", url))
 }

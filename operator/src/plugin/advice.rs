@@ -55,6 +55,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("PodRefused",           "the message names the quota or policy that refuses the pod"),
     ("Unschedulable",        "if the node with its volume was drained: kubectl uncordon NODE; else the message says what the nodes lack: add nodes, or ask for less"),
     ("ContainerNotCreated",  "the message names the Secret or ConfigMap that is missing"),
+    ("SignerFailing",        "repair the signer; the log of the pod's container `signer` says why it fails"),
     ("OutOfMemory",          "give the validators more memory in spec.resources"),
     ("ConfigRejected",       "correct spec.config: the message names the field"),
     ("Crashed",              "kubectl cairn logs LEDGER has the last lines; the validator starts again by itself"),

@@ -27,11 +27,7 @@ impl Details {
     pub(super) fn read(kubectl: &Kubectl, cluster: &BlockchainCluster) -> Self {
         let name = cluster_name(cluster);
         let height = |validator: &str| {
-            let pod = name.pod(validator);
-            let line =
-                ["exec", &pod, "--request-timeout=5s", "--", "cairn", "status", "--output", "json"];
-            let output = kubectl.command(&line).output().ok()?.stdout;
-            let height = serde_json::from_slice::<Value>(&output).ok()?["height"].as_u64()?;
+            let height = kubectl.validator_status(&name.pod(validator))?["height"].as_u64()?;
             Some((validator.to_owned(), height))
         };
         let members = cluster.status.iter().flat_map(|status| &status.members);

@@ -2,8 +2,8 @@
 
 use std::{
     ffi::OsString,
-    io::{BufRead, BufReader, Write},
-    process::{Child, Command, Stdio},
+    io::Write,
+    process::{Command, Stdio},
 };
 
 use clap::Args;
@@ -13,8 +13,10 @@ use serde_json::{Value, json};
 
 use crate::{crd::BlockchainCluster, observe::cache::cluster_name};
 
+const EDIT_ATTEMPTS: usize = 10;
+
 /// Which cluster and namespace, as for `kubectl`.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct Target {
     /// The namespace [default: that of the context]
     #[arg(short, long, global = true)]
@@ -51,25 +53,12 @@ impl Target {
 }
 
 /// `kubectl` with the flags of the command.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Kubectl(pub(super) Target);
 
 #[derive(Deserialize)]
 struct List<T> {
     items: Vec<T>,
-}
-
-/// A local port that leads to one in Kubernetes while this exists.
-pub(super) struct Forward {
-    pub(super) port: u16,
-    process: Child,
-}
-
-impl Drop for Forward {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
 }
 
 impl Kubectl {
@@ -97,10 +86,13 @@ impl Kubectl {
         // If it ends before it has read everything, its error says why.
         let _ = process.stdin.take().map(|mut to| to.write_all(input));
         let ended = process.wait_with_output().map_err(cannot_run)?;
-        match ended.status.success() {
-            true => Ok(ended.stdout),
-            false => Err(String::from_utf8_lossy(&ended.stderr).trim().to_owned()),
+        let said = String::from_utf8_lossy(&ended.stderr);
+        if !ended.status.success() {
+            return Err(said.trim().to_owned());
         }
+        // The warnings of the API server.
+        eprint!("{said}");
+        Ok(ended.stdout)
     }
 
     /// All objects of a kind in the namespace.
@@ -120,27 +112,72 @@ impl Kubectl {
         self.list("blockchainclusters")
     }
 
-    /// Patches a ledger. Fails with a conflict if the object has changed since it was read.
-    pub(super) fn patch(&self, cluster: &BlockchainCluster, change: &Value) -> Result<(), String> {
-        let mut change = change.clone();
-        change["metadata"]["resourceVersion"] = json!(cluster.resource_version());
-        let (name, patch) = (cluster.name_any(), format!("--patch={change}"));
-        let line = ["patch", "blockchainclusters", &name, "--type=merge", &patch];
+    /// The output of `cairn status` in a pod.
+    pub(super) fn validator_status(&self, pod: &str) -> Option<Value> {
+        let line =
+            ["exec", pod, "--request-timeout=5s", "--", "cairn", "status", "--output", "json"];
+        serde_json::from_slice(&self.command(&line).output().ok()?.stdout).ok()
+    }
+
+    /// Applies the JSON Patch operations that `change` makes for the present spec, and begins again if
+    /// somebody else has changed the spec meanwhile. Writes of the status are no conflict.
+    pub(super) fn edit(
+        &self,
+        ledger: &str,
+        change: impl Fn(&BlockchainCluster) -> Result<Vec<Value>, String>,
+    ) -> Result<(), String> {
+        let mut cluster = self.ledger(ledger)?;
+        for _ in 0..EDIT_ATTEMPTS {
+            let generation = cluster.metadata.generation;
+            let mut patch = vec![
+                json!({ "op": "test", "path": "/metadata/uid", "value": cluster.uid() }),
+                json!({ "op": "test", "path": "/metadata/generation", "value": generation }),
+            ];
+            patch.extend(change(&cluster)?);
+            let Err(why) = self.patch(&cluster, "json", &patch.into()) else { return Ok(()) };
+            let is_edited = |now: &BlockchainCluster| {
+                now.uid() == cluster.uid() && now.metadata.generation != generation
+            };
+            cluster = self.ledger(ledger).ok().filter(is_edited).ok_or(why)?;
+        }
+        Err(format!("somebody else keeps changing the spec of {ledger}: try again later"))
+    }
+
+    /// `kind` is the `--type` of `kubectl patch`.
+    pub(super) fn patch(
+        &self,
+        cluster: &BlockchainCluster,
+        kind: &str,
+        patch: &Value,
+    ) -> Result<(), String> {
+        let (name, patch) = (cluster.name_any(), patch.to_string());
+        let line = ["patch", "blockchainclusters", &name, "--type", kind, "--patch", &patch];
         print!("{}", String::from_utf8_lossy(&self.output(&line)?));
         Ok(())
     }
 
-    /// Stops a pod, if the disruption budget allows it.
-    pub(super) fn evict(&self, cluster: &BlockchainCluster, pod: &str) -> Result<(), String> {
+    /// Stops a pod, if first the disruption budget and then `confirm` allow it.
+    pub(super) fn evict(
+        &self,
+        cluster: &BlockchainCluster,
+        pod: &str,
+        confirm: impl FnOnce() -> Result<(), String>,
+    ) -> Result<(), String> {
         let namespace = cluster.namespace().unwrap_or_default();
         let eviction = json!({
             "apiVersion": "policy/v1", "kind": "Eviction",
             "metadata": { "name": pod, "namespace": namespace },
         });
-        let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction");
-        self.filter(&["create", "--raw", &path, "--filename=-"], eviction.to_string().as_bytes())?;
-        println!("{pod} restarts");
-        Ok(())
+        let evict = |query: &str| {
+            let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction{query}");
+            self.filter(
+                &["create", "--raw", &path, "--filename=-"],
+                eviction.to_string().as_bytes(),
+            )
+        };
+        evict("?dryRun=All")?;
+        confirm()?;
+        evict("").map(drop)
     }
 
     pub(super) fn logs(
@@ -163,37 +200,9 @@ impl Kubectl {
         let ended = self.command(&line).status().map_err(cannot_run)?;
         Ok(u8::from(!ended.success()))
     }
-
-    /// Opens a local port that leads to one of a pod or Service.
-    pub(super) fn forward(
-        &self,
-        cluster: &BlockchainCluster,
-        to: &str,
-        port: u16,
-    ) -> Result<Forward, String> {
-        let namespace = format!("--namespace={}", cluster.namespace().unwrap_or_default());
-        let line = ["port-forward", &namespace, "--address=127.0.0.1", to, &format!(":{port}")];
-        let mut command = self.command(&line);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut process = command.spawn().map_err(cannot_run)?;
-        let mut first = String::new();
-        if let Some(output) = &mut process.stdout {
-            let _ = BufReader::new(output).read_line(&mut first);
-        }
-        // Forwarding from 127.0.0.1:40123 -> 9984
-        let local = first.split(' ').find_map(|word| word.strip_prefix("127.0.0.1:")?.parse().ok());
-        match local {
-            Some(port) => Ok(Forward { port, process }),
-            None => {
-                let _ = process.kill();
-                let said = process.wait_with_output().map_err(cannot_run)?.stderr;
-                Err(String::from_utf8_lossy(&said).trim().to_owned())
-            }
-        }
-    }
 }
 
-fn cannot_run(error: std::io::Error) -> String {
+pub(super) fn cannot_run(error: std::io::Error) -> String {
     format!("kubectl cannot be run: {error}")
 }
 

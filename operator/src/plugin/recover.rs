@@ -7,7 +7,7 @@ use clap::Args;
 use jiff::Timestamp;
 use kube::ResourceExt;
 
-use super::{addresses, admin_port, cairn, kubectl::Kubectl, program};
+use super::{addresses, admin_port, cairn, is_confirmed, kubectl::Kubectl, program};
 use crate::{
     objects::{DATA_DIRECTORY, member_key_path},
     observe::cache::cluster_name,
@@ -41,7 +41,11 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
     let mut validators = cluster.spec.validators.clone();
     validators.retain(|validator| !cluster.spec.fenced_validators.contains(&validator.name));
     validators.retain(|validator| !arguments.without.contains(&validator.name));
-    let forwards = validators.iter().map(|it| admin_port(kubectl, &cluster, &it.name));
+    let forwards = validators.iter().map(|it| {
+        admin_port(kubectl, &cluster, &it.name)
+            .forward()
+            .map_err(|why| format!("{}: {why}", it.name))
+    });
     let forwards = forwards.collect::<Result<Vec<_>, _>>().map_err(|why| {
         format!("{why}\nEvery validator has to run, because it may have the last block. --without NAME leaves out one that is gone for good.")
     })?;
@@ -63,7 +67,11 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
     }
     let in_file = |error: io::Error| format!("{}: {error}", file.display());
     let mut document = fs::read(&file).map_err(in_file)?;
-    if !arguments.yes && !is_confirmed(&file.display().to_string()) {
+    let question = format!(
+        "A recovery stays in the chain for ever. Sign {} and continue the chain?",
+        file.display()
+    );
+    if !arguments.yes && !is_confirmed(&question) {
         return Err("nothing was signed; --yes signs without asking".into());
     }
     for validator in &validators {
@@ -88,11 +96,4 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
         );
     }
     Ok(code)
-}
-
-fn is_confirmed(file: &str) -> bool {
-    eprint!("A recovery stays in the chain for ever. Sign {file} and continue the chain? [y/N] ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).is_ok()
-        && matches!(&*answer.trim().to_lowercase(), "y" | "yes")
 }

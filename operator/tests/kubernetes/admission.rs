@@ -15,6 +15,7 @@ use crate::servers::{Servers, shared};
 
 mod chart;
 mod examples;
+mod plugin;
 mod policies;
 mod table;
 mod upgrade;

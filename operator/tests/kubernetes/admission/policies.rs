@@ -2,11 +2,11 @@
 
 use super::*;
 
-const NAMESPACE: &str = "admission-policies";
+pub(super) const NAMESPACE: &str = "admission-policies";
 
 /// Installed for one namespace, so that other tests get no warnings. They take effect after a
 /// moment.
-fn policies() -> &'static Servers {
+pub(super) fn policies() -> &'static Servers {
     static INSTALLED: OnceLock<()> = OnceLock::new();
     INSTALLED.get_or_init(|| {
         let servers = installed();
@@ -45,7 +45,7 @@ fn said(servers: &Servers, cluster: &Value) -> Result<String, String> {
     servers.kubectl_with(&create, &cluster.to_string())
 }
 
-const FOUR: &str = "validators: [{name: a}, {name: b}, {name: c}, {name: d}]";
+pub(super) const FOUR: &str = "validators: [{name: a}, {name: b}, {name: c}, {name: d}]";
 
 #[test]
 fn federations_without_fault_tolerance_get_a_warning() {

@@ -1,0 +1,134 @@
+//! Stops, starts, adds and removes validators, and asks before that takes the quorum.
+
+use cairn_ledger::quorum::is_quorum;
+use serde_json::{Value, json};
+
+use super::{Member, Stop, is_confirmed, kubectl::Kubectl};
+use crate::{
+    crd::{BlockchainCluster, MemberRole, MemberStatus},
+    observe::cache::cluster_name,
+};
+
+pub(super) fn fence(kubectl: &Kubectl, stop: &Stop) -> Result<(), String> {
+    let Member { ledger, validator } = &stop.member;
+    kubectl.edit(ledger, |cluster| {
+        position(cluster, validator)?;
+        let mut fenced = cluster.spec.fenced_validators.clone();
+        if !fenced.contains(validator) {
+            confirm_stop(cluster, stop)?;
+            fenced.push(validator.clone());
+        }
+        Ok(vec![set_fenced(&fenced)])
+    })
+}
+
+pub(super) fn unfence(kubectl: &Kubectl, member: &Member) -> Result<(), String> {
+    kubectl.edit(&member.ledger, |cluster| {
+        position(cluster, &member.validator)?;
+        Ok(Vec::from_iter(lift_fence(cluster, &member.validator)))
+    })
+}
+
+pub(super) fn add(kubectl: &Kubectl, member: &Member, power: u32) -> Result<(), String> {
+    kubectl.edit(&member.ledger, |cluster| {
+        if position(cluster, &member.validator).is_ok() {
+            return Err(format!("{} is in the list already", member.validator));
+        }
+        let entry = json!({ "name": member.validator, "power": power });
+        Ok(vec![json!({ "op": "add", "path": "/spec/validators/-", "value": entry })])
+    })?;
+    announce_vote(member);
+    Ok(())
+}
+
+pub(super) fn remove(kubectl: &Kubectl, member: &Member) -> Result<(), String> {
+    kubectl.edit(&member.ledger, |cluster| {
+        let path = format!("/spec/validators/{}", position(cluster, &member.validator)?);
+        Ok(vec![json!({ "op": "remove", "path": path })])
+    })?;
+    announce_vote(member);
+    Ok(())
+}
+
+pub(super) fn restart(kubectl: &Kubectl, stop: &Stop) -> Result<(), String> {
+    let Member { ledger, validator } = &stop.member;
+    let cluster = kubectl.ledger(ledger)?;
+    let role = reported(&cluster).iter().find(|it| it.name == *validator).map(|it| it.role);
+    if role != Some(MemberRole::Removing) {
+        position(&cluster, validator)?;
+    }
+    let pod = cluster_name(&cluster).pod(validator);
+    if role == Some(MemberRole::Pending) && !says_that_it_votes(kubectl, &pod) {
+        // The disruption budget counts pods, and would protect one that has no vote.
+        kubectl.output(&["delete", "pod", &pod, "--wait=false"])?;
+    } else {
+        kubectl.evict(&cluster, &pod, || confirm_stop(&cluster, stop))?;
+    }
+    println!("{pod} restarts");
+    Ok(())
+}
+
+/// The status of the object may be older than an election.
+fn says_that_it_votes(kubectl: &Kubectl, pod: &str) -> bool {
+    kubectl.validator_status(pod).is_some_and(|status| status["voting"] == true)
+}
+
+fn announce_vote(member: &Member) {
+    println!("the federation votes on it: kubectl cairn status {}", member.ledger);
+}
+
+fn set_fenced(names: &[String]) -> Value {
+    json!({ "op": "add", "path": "/spec/fencedValidators", "value": names })
+}
+
+fn lift_fence(cluster: &BlockchainCluster, validator: &str) -> Option<Value> {
+    let at = cluster.spec.fenced_validators.iter().position(|name| name == validator)?;
+    Some(json!({ "op": "remove", "path": format!("/spec/fencedValidators/{at}") }))
+}
+
+/// The index of a validator in the spec. The error keeps a typing error from being written.
+pub(super) fn position(cluster: &BlockchainCluster, validator: &str) -> Result<usize, String> {
+    let names: Vec<_> = cluster.spec.validators.iter().map(|it| it.name.as_str()).collect();
+    let found = names.iter().position(|name| *name == validator);
+    found.ok_or_else(|| format!("there is no validator {validator}, only {}", names.join(", ")))
+}
+
+pub(super) fn reported(cluster: &BlockchainCluster) -> &[MemberStatus] {
+    cluster.status.as_ref().map_or(&[], |status| &status.members)
+}
+
+fn confirm_stop(cluster: &BlockchainCluster, Stop { member, yes }: &Stop) -> Result<(), String> {
+    let Some(loss) = quorum_loss(cluster, &member.validator) else { return Ok(()) };
+    eprintln!("Warning: {loss}");
+    match *yes || is_confirmed(&format!("Stop {}?", member.validator)) {
+        true => Ok(()),
+        false => Err("nothing was changed; --yes goes on without asking".into()),
+    }
+}
+
+/// A sentence, if the others are no quorum without this validator. Fences are read from the spec, because
+/// the status follows later.
+fn quorum_loss(cluster: &BlockchainCluster, stopped: &str) -> Option<String> {
+    let has_vote =
+        |it: &&MemberStatus| !matches!(it.role, MemberRole::Pending | MemberRole::Founding);
+    let members = || reported(cluster).iter().filter(has_vote);
+    if cluster.spec.suspend || members().all(|it| it.name != stopped) {
+        return None;
+    }
+    // A member has a message if it does not vote, or if that is unknown.
+    let votes = |it: &&MemberStatus| {
+        it.name != stopped
+            && !cluster.spec.fenced_validators.contains(&it.name)
+            && it.ready != Some(false)
+            && it.message.is_none()
+    };
+    let power = |it: &MemberStatus| u64::from(it.power);
+    let (left, total) = (members().filter(votes).map(power).sum(), members().map(power).sum());
+    let missing: Vec<_> = members().filter(|it| !votes(it)).map(|it| it.name.as_str()).collect();
+    (!is_quorum(left, total)).then(|| {
+        format!(
+            "without {}, {left} of {total} voting power votes: that is no quorum, so the ledger takes no writes",
+            missing.join(", ")
+        )
+    })
+}
