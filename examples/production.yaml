@@ -20,8 +20,8 @@ spec:
     retention:
       whenDeleted: Retain # keeps the volumes when the object is deleted
   resources:
-    requests: {cpu: "2", memory: 4Gi}
-    limits: {memory: 8Gi} # no CPU limit, because a throttled validator votes late
+    requests: {cpu: "2", memory: 4Gi} # see docs/guides/sizing.md
+    limits: {memory: 4Gi} # no CPU limit, because a throttled validator votes late
   priorityClassName: ledger # a PriorityClass of yours; some platforms keep system-cluster-critical for themselves
   availability:
     antiAffinity: Required # never two validators on one node

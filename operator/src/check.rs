@@ -25,6 +25,7 @@ pub mod image;
 mod kinds;
 mod membership;
 mod order;
+mod requests;
 mod spec;
 mod volumes;
 
@@ -67,6 +68,8 @@ pub struct Checked {
     pub default_image: String,
     /// What else the operator was installed with, for all pods.
     pub pod_defaults: PodDefaults,
+    /// Whether validators without `resources` get the default requests.
+    pub has_default_requests: bool,
     /// Whether a person approved this generation's update.
     pub approved: bool,
     /// How the spec's validators and those that vote differ.
@@ -189,6 +192,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         image,
         default_image,
         pod_defaults: observed.pod_defaults.clone(),
+        has_default_requests: requests::has_default_requests(observed),
         approved: approval.is_some_and(|approval| *approval == generation.to_string()),
         membership,
         order_change: OrderChange::default(),

@@ -11,6 +11,7 @@ pub mod api;
 pub mod backend;
 pub mod backup;
 pub mod running;
+pub mod signer;
 pub mod storage;
 
 pub mod status;
@@ -25,6 +26,7 @@ pub use backend::*;
 pub use backup::*;
 pub use definition::{ANNOTATION_SCHEMA, crd, crds, schema_hash};
 pub use running::*;
+pub use signer::*;
 pub use spec::*;
 pub use status::*;
 pub use storage::*;

@@ -40,6 +40,8 @@ pub const ANNOTATION_MEMBERS: &str = "cairndb.io/members";
 pub const ANNOTATION_APPROVE: &str = "cairndb.io/approve-update";
 /// Annotation of pod templates: `spec.restartedAt`.
 pub const ANNOTATION_RESTARTED: &str = "cairndb.io/restarted-at";
+/// On a pod that has the default requests.
+pub const ANNOTATION_DEFAULT_REQUESTS: &str = "cairndb.io/default-requests";
 
 /// Port of the client API.
 pub const PORT_API: u16 = 9984;
@@ -62,6 +64,8 @@ pub const CONTAINER: &str = "cairn";
 pub const VOLUME_TIKV_TLS: &str = "tikv-tls";
 /// The init container that restores a backup to a validator's volume.
 pub const RESTORE_CONTAINER: &str = "restore";
+/// The container of `memberKeySigner`.
+pub const SIGNER_CONTAINER: &str = "signer";
 /// `app.kubernetes.io/name` of the Jobs of backups and their pods.
 pub const BACKUP_APPLICATION: &str = "cairn-backup";
 

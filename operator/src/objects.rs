@@ -17,6 +17,7 @@ mod network;
 mod overrides;
 mod pod;
 mod services;
+mod signer;
 mod validator;
 
 use serde_json::{Value, json};

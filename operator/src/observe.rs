@@ -113,6 +113,8 @@ pub struct NodeReport {
     pub certificate_expiry: i64,
     /// Why files of its Secrets, which were changed while it runs, are not in force.
     pub rejected_files: Vec<String>,
+    /// Why the signer of its member key fails.
+    pub signer_problem: Option<String>,
     /// Its version.
     pub version: String,
 }
@@ -148,6 +150,7 @@ impl NodeReport {
             no_quorum_because: status.no_quorum_because,
             certificate_expiry: status.certificate_expiry,
             rejected_files: status.rejected_files,
+            signer_problem: status.signer_problem,
             version: status.version,
         }
     }

@@ -1,4 +1,4 @@
-# For evaluation: four validators with small volumes and without resource requests.
+# For evaluation: four validators with small volumes and the default requests.
 validators:
   - name: alice
   - name: bob

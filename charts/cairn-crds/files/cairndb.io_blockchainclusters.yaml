@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 298938ed4bb335c8a176370dc372f12b
+    cairndb.io/schema-hash: 870f92c3ae55ac68defebaa7ff9eb0c2
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1319,7 +1319,9 @@ spec:
                 - url
                 type: object
               resources:
-                description: CPU and memory of each validator. None requested by default.
+                description: >-
+                  CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is
+                  created without them requests 100m and 256Mi by default; {} requests nothing.
                 properties:
                   limits:
                     additionalProperties:
@@ -1659,6 +1661,93 @@ spec:
                       - key
                       - name
                       type: object
+                    memberKeySigner:
+                      description: >-
+                        A container that signs with a member key in a KMS or HSM. memberKeySecret then
+                        holds a signer file with the public key and the socket, see
+                        docs/guides/signers.md. None by default.
+                      properties:
+                        command:
+                          description: Its program and arguments. Those of the image by default.
+                          items:
+                            maxLength: 4096
+                            type: string
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        egressPorts:
+                          default:
+                          - 443
+                          description: >-
+                            The TCP ports of the KMS or HSM, which the NetworkPolicies open for the
+                            validators. 443 by default.
+                          items:
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                          maxItems: 16
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        envSecret:
+                          description: >-
+                            A Secret whose keys become its environment variables, such as a PIN. None by
+                            default.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                            rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        filesSecret:
+                          description: A Secret whose keys become its files in /etc/cairn-signer. None by default.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                            rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        image:
+                          description: >-
+                            Its image, with tag or digest. It runs as the validator's user, and can write
+                            only to /tmp and to /run/cairn-signer, where it creates its socket.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        resources:
+                          description: Its CPU and memory. None requested by default.
+                          properties:
+                            limits:
+                              additionalProperties:
+                                pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                x-kubernetes-int-or-string: true
+                              description: The most that it may use, by resource. None by default.
+                              maxProperties: 16
+                              type: object
+                            requests:
+                              additionalProperties:
+                                pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                x-kubernetes-int-or-string: true
+                              description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                              maxProperties: 16
+                              type: object
+                          type: object
+                        serviceAccountAnnotations:
+                          additionalProperties:
+                            maxLength: 16384
+                            type: string
+                          description: >-
+                            Annotations of the validator's ServiceAccount, for a workload identity. None by
+                            default.
+                          maxProperties: 64
+                          type: object
+                          x-kubernetes-validations:
+                          - message: >-
+                              keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                              operator
+                            rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                      required:
+                      - image
+                      type: object
                     meshService:
                       description: >-
                         A Service for its mesh port, at which other organisations reach it.
@@ -1834,6 +1923,9 @@ spec:
                   required:
                   - name
                   type: object
+                  x-kubernetes-validations:
+                  - message: "memberKeySigner needs a signer file: name its Secret in memberKeySecret"
+                    rule: "!has(self.memberKeySigner) || has(self.memberKeySecret)"
                 maxItems: 31
                 minItems: 1
                 type: array
@@ -1879,8 +1971,6 @@ spec:
               message: "accessMode is immutable for validators that exist: their volumes keep it; only new validators can have another mode"
               rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? v.storage.accessMode : self.storage.data.accessMode) == (has(o.storage) ? o.storage.accessMode : oldSelf.storage.data.accessMode)))"
           status:
-            default:
-              observedGeneration: -1
             description: The state of the cluster, as the operator observed it.
             properties:
               certificates:
@@ -2029,9 +2119,7 @@ spec:
                   vote 2 of 3".
                 type: string
               observedGeneration:
-                description: >-
-                  The generation of the spec that this status describes; -1 until the operator
-                  has seen the object.
+                description: The generation of the spec that this status describes.
                 format: int64
                 type: integer
               operation:

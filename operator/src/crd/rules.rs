@@ -100,6 +100,14 @@ pub(super) fn endpoints_differ() -> Rule {
     )
 }
 
+/// Without the file, the validator would create a key on its volume.
+pub(super) fn signer_has_its_file() -> Rule {
+    rule(
+        "!has(self.memberKeySigner) || has(self.memberKeySecret)",
+        "memberKeySigner needs a signer file: name its Secret in memberKeySecret",
+    )
+}
+
 /// The genesis does not allow two validators with one member key.
 pub(super) fn member_secrets_differ() -> Rule {
     rule(

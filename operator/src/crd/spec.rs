@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     ApiSpec, AvailabilitySpec, MonitoringSpec, NetworkPolicySpec, OrderSpec, ProxySpec,
-    RestoreSpec, ServiceSpec, StorageSpec, StoreSpec, TikvSpec, UpdateSpec, VolumeSpec, rules,
-    schemas,
+    RestoreSpec, ServiceSpec, SignerSpec, StorageSpec, StoreSpec, TikvSpec, UpdateSpec, VolumeSpec,
+    rules, schemas,
 };
 
 /// The spec of a ledger: the validators that this Kubernetes cluster runs of it.
@@ -107,7 +107,8 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub availability: AvailabilitySpec,
 
-    /// CPU and memory of each validator. None requested by default.
+    /// CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is created without them
+    /// requests 100m and 256Mi by default; {} requests nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,
@@ -209,6 +210,7 @@ impl BlockchainClusterSpec {
 /// A validator that this object runs.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[x_kube(validation = rules::signer_has_its_file())]
 pub struct ValidatorSpec {
     /// Its name in the federation: a DNS label of at most 20 characters. Cannot be changed.
     #[schemars(length(max = 20))]
@@ -223,6 +225,10 @@ pub struct ValidatorSpec {
     /// volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key_secret: Option<SecretKeyRef>,
+    /// A container that signs with a member key in a KMS or HSM. memberKeySecret then holds a signer file
+    /// with the public key and the socket, see docs/guides/signers.md. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member_key_signer: Option<SignerSpec>,
     /// Address of its mesh port for the validators of other organisations, as host:port. It is told to
     /// them when an election adds this validator. By default the load balancer of meshService, or else its
     /// Service inside the Kubernetes cluster.

@@ -123,6 +123,11 @@ fn outside(checked: &Checked) -> Value {
         let pd = endpoints.iter().filter_map(|endpoint| port_of(endpoint));
         egress.push(json!({ "ports": tcp(pd.chain([PORT_TIKV])) }));
     }
+    let signers = checked.spec.validators.iter().filter_map(|it| it.member_key_signer.as_ref());
+    let signers = tcp(signers.flat_map(|it| it.egress_ports.iter().copied()));
+    if !signers.is_empty() {
+        egress.push(json!({ "ports": signers }));
+    }
     let urls = tcp(ports_of_urls(checked));
     if !urls.is_empty() {
         egress.push(json!({ "ports": urls }));

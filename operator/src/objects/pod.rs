@@ -4,14 +4,15 @@
 use k8s_openapi::api::core::v1::Toleration;
 use serde_json::{Value, json};
 
-use super::{backup_container, config::cairn_toml, overrides, unless_empty};
+use super::{backup_container, config::cairn_toml, overrides, signer, unless_empty};
 use crate::{
     check::{Checked, PodDefaults},
     crd::{AntiAffinity, ApiTlsSpec, ImageSpec, ProxySpec, PullPolicy, RestoreSpec, ValidatorSpec},
     manifest::short_hash,
     names::{
-        ANNOTATION_CONFIG, ANNOTATION_RESTARTED, CONFIG_KEY, CONTAINER, PORT_ADMIN, PORT_API,
-        PORT_EVENTS, PORT_MESH, RESTORE_CONTAINER, VOLUME_TIKV_TLS,
+        ANNOTATION_CONFIG, ANNOTATION_DEFAULT_REQUESTS, ANNOTATION_RESTARTED, CONFIG_KEY,
+        CONTAINER, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH, RESTORE_CONTAINER,
+        VOLUME_TIKV_TLS,
     },
 };
 
@@ -38,7 +39,7 @@ const GRACE_SECONDS: u32 = 60;
 /// A hung process does not react to SIGTERM, so the kubelet kills it soon.
 const HUNG_GRACE_SECONDS: u32 = 5;
 /// Read permission for owner and group, none for others.
-const SECRET_MODE: u32 = 0o440;
+pub(super) const SECRET_MODE: u32 = 0o440;
 
 /// The pod template with overrides, without the annotation of its own hash.
 pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
@@ -78,15 +79,34 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
     super::add_common_metadata(spec, &mut base["metadata"]);
     // Not inside `json!`, which would copy them.
     base["spec"]["containers"] = vec![container(checked, validator, &volumes)].into();
+    if checked.has_default_requests && !sets_resources(checked, validator) {
+        base["metadata"]["annotations"][ANNOTATION_DEFAULT_REQUESTS] = "true".into();
+        // From docs/guides/sizing.md. Other values would restart the validators that have these.
+        let requests = json!({ "cpu": "100m", "memory": "256Mi" });
+        base["spec"]["containers"][0]["resources"] = json!({ "requests": requests });
+    }
     let backup = checked.restore.as_ref().and_then(|it| backup_container::volume(&it.from));
     base["spec"]["volumes"] = volumes.into_iter().map(|it| it.volume).chain(backup).collect();
     if let Some(restore) = &checked.restore {
         let container = restore_container(restore, &base["spec"]["containers"][0]);
         base["spec"]["initContainers"] = json!([container]);
     }
+    if let Some(spec) = &validator.member_key_signer {
+        signer::add(&mut base["spec"], spec);
+    }
     let mut template = overrides::apply(checked, validator, base);
     super::pruned(&mut template);
     template
+}
+
+/// Whether the spec says anything about them. A default request could exceed a limit in `podOverrides`.
+fn sets_resources(checked: &Checked, validator: &ValidatorSpec) -> bool {
+    let pod = &checked.spec.pod_overrides.as_ref().unwrap_or(&Value::Null)["spec"];
+    let containers = pod["containers"].as_array().into_iter().flatten();
+    let mut overrides = containers.filter(|it| it["name"] == CONTAINER).chain([pod]);
+    validator.resources.is_some()
+        || checked.spec.resources.is_some()
+        || overrides.any(|it| it.get("resources").is_some())
 }
 
 /// The security context of a pod.

@@ -27,7 +27,11 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
 
 /// The account of a validator's pod. It has no permissions, and its token is not mounted.
 fn account(checked: &Checked, validator: &str) -> Manifest {
-    let rest = json!({ "automountServiceAccountToken": false });
+    let mut rest = json!({ "automountServiceAccountToken": false });
+    let spec = checked.spec.validators.iter().find(|it| it.name == validator);
+    if let Some(signer) = spec.and_then(|it| it.member_key_signer.as_ref()) {
+        rest["metadata"]["annotations"] = unless_empty(&signer.service_account_annotations);
+    }
     owned(checked, Kind::ServiceAccount, checked.name.validator(validator), Some(validator), rest)
 }
 

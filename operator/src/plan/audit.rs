@@ -207,6 +207,7 @@ fn is_silent(validator: &str, observed: &Observed) -> bool {
     let runs = statuses
         .into_iter()
         .flatten()
+        .filter(|container| container.name == crate::names::CONTAINER)
         .any(|container| container.state.as_ref().is_some_and(|state| state.running.is_some()));
     let says_so = |said: &Result<crate::observe::NodeReport, String>| {
         said.as_ref().is_ok_and(|report| !report.voting)

@@ -176,8 +176,8 @@ pub(super) fn degraded(input: &ReportInput<'_>) -> Finding {
             .collect();
         return says(first.reason, sentences.join("; "));
     }
-    if let Some(message) = running.iter().find_map(rejected_secret) {
-        return says("SecretRejected", message);
+    if let Some((reason, message)) = problem_with_keys(&running) {
+        return says(reason, message);
     }
     // Validators that are starting or being changed are not expected to be ready yet.
     match &plan.progress {
@@ -223,6 +223,16 @@ fn left_out(input: &ReportInput<'_>, checked: &Checked) -> Option<String> {
     Some(format!(
         "{validator} has a vote and no StatefulSet: to start it, put it back into spec.validators"
     ))
+}
+
+/// The reason and the message of a problem that a validator reports while it goes on.
+fn problem_with_keys(running: &[(&str, Health<'_>)]) -> Option<(&'static str, String)> {
+    let secret = running.iter().find_map(rejected_secret).map(|why| ("SecretRejected", why));
+    secret.or_else(|| Some(("SignerFailing", running.iter().find_map(failing_signer)?)))
+}
+
+fn failing_signer((validator, health): &(&str, Health<'_>)) -> Option<String> {
+    Some(format!("{validator}: {}", one_line(health.report()?.signer_problem.as_ref()?)))
 }
 
 /// Why a changed Secret is not in force on a validator.

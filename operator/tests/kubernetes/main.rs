@@ -17,6 +17,7 @@ mod leader;
 mod objects;
 mod outage;
 mod platforms;
+mod pods;
 mod process;
 mod scale;
 mod scenarios;

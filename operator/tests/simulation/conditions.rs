@@ -60,6 +60,7 @@ const TABLE: &[(EventFn, &str, &str, &str)] = &[
     (|w| w.margin = Some(0),                        "QuorumAtRisk",            "True",    "OneMoreLoss"),
     (|w| breaks(w, "bob", "unreachable"),           "Available",               "True",    "QuorumAnswers"),
     (|w| breaks(w, "bob", "bad secret"),            "Degraded",                "True",    "SecretRejected"),
+    (|w| breaks(w, "bob", "signer away"),           "Degraded",                "True",    "SignerFailing"),
     (|w| all(w, "unreachable"),                     "Available",               "Unknown", "NotAsked"),
     (|w| all(w, "crashing"),                        "Available",               "False",   "NoQuorum"),
     (|w| breaks(w, "bob", "silent"),                "QuorumAtRisk",            "True",    "OneMoreLoss"),

@@ -195,6 +195,7 @@ impl Simulation {
             protocol: self.protocols.get(name).copied().unwrap_or(0),
             quorum,
             no_quorum_because: (!quorum).then(|| "too few validators can be reached".into()),
+            signer_problem: fault.clone().filter(|it| it == "signer away"),
             rejected_files: Vec::from_iter(
                 (fault.as_deref() == Some("bad secret")).then(|| "keys.toml: line 2".into()),
             ),
