@@ -61,6 +61,8 @@ mod long_outage;
 mod lost_log;
 #[path = "processes/machines.rs"]
 mod machines;
+#[path = "processes/member_files.rs"]
+mod member_files;
 #[path = "processes/members.rs"]
 mod members;
 #[path = "processes/mock.rs"]

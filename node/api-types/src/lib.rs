@@ -42,5 +42,5 @@ pub use operation::{OperationName, operation_named};
 pub use page::{Explain, Page};
 pub use problem::Problem;
 pub use receipts::{Fault, Proof, Recovery, Refusal, Verdict};
-pub use status::{Link, NodeStatus, OpenElection, Phase, Status, Versions};
+pub use status::{Link, MemberEntry, NodeStatus, OpenElection, Phase, Status, Versions};
 pub use transactions::{Reason, Report, TransactionStatus};

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use cairn_ledger::{
-    federation::Election,
+    federation::{Election, Federation, Member},
     genesis::Validator,
     ids::{Height, PublicKey},
     protocol::Protocol,
@@ -36,6 +36,29 @@ impl fmt::Display for Phase {
     }
 }
 
+/// The keys and the address of a validator, as the chain or an election has them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberEntry {
+    /// The key that signs its votes.
+    pub consensus_key: PublicKey,
+    /// The key that identifies its member.
+    pub member_key: PublicKey,
+    /// The address of its mesh as host:port; empty if only the configurations have it.
+    pub address: String,
+}
+
+impl MemberEntry {
+    /// The entry of each validator, by name.
+    pub fn all(federation: &Federation) -> BTreeMap<String, Self> {
+        federation.members().map(|it| (it.validator.name.clone(), Self::of(&it))).collect()
+    }
+
+    fn of(Member { validator, address }: &Member) -> Self {
+        let Validator { consensus_key, member_key, .. } = *validator;
+        Self { consensus_key, member_key, address: address.clone() }
+    }
+}
+
 /// An election that can still conclude.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenElection {
@@ -45,13 +68,23 @@ pub struct OpenElection {
     pub power: u64,
     /// The voting power of the votes for it.
     pub votes: u64,
+    /// The member key that proposed it.
+    pub proposer: Option<PublicKey>,
+    /// The keys and the address that it would give the validator.
+    pub entry: Option<MemberEntry>,
 }
 
 impl OpenElection {
     /// The same for an election of the ledger.
     pub fn of(election: &Election) -> Self {
         let Validator { name, power, .. } = &election.change.validator;
-        Self { validator: name.clone(), power: *power, votes: election.votes }
+        Self {
+            validator: name.clone(),
+            power: *power,
+            votes: election.votes,
+            proposer: Some(election.proposer),
+            entry: Some(MemberEntry::of(&election.change)),
+        }
     }
 }
 
@@ -126,6 +159,12 @@ pub struct NodeStatus {
     /// The voting power of each validator of the next block.
     #[serde(default)]
     pub voting_power: BTreeMap<String, u64>,
+    /// The keys and the address of each validator of the next block.
+    #[serde(default)]
+    pub members: BTreeMap<String, MemberEntry>,
+    /// Whether the chain has retired the consensus key of this process. Its next start makes a new one.
+    #[serde(default)]
+    pub consensus_key_retired: bool,
     /// The protocol of the next block; 0 until the chain is open.
     #[serde(default)]
     pub protocol: u16,

@@ -71,7 +71,8 @@ mod tests;
 
 pub use admin::{Admin, Identity};
 pub use cairn_api_types::{
-    ApprovalRequest, Link, NodeStatus, OpenElection, Phase, RecoveryRequest, codes, status,
+    ApprovalRequest, Link, MemberEntry, NodeStatus, OpenElection, Phase, RecoveryRequest, codes,
+    status,
 };
 pub use files::rejected_files;
 pub use recovery::Recovery;

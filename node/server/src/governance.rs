@@ -15,6 +15,7 @@ use tokio::{task::block_in_place, time::sleep};
 use self::elections::Progress;
 pub use self::elections::{RunningMembers, power_advice};
 pub(crate) use self::{
+    desired::{is_left_out, listed_addresses},
     elections::Elections,
     registration::Registration,
     upgrade::{ConsentSigner, Upgrader},

@@ -66,6 +66,7 @@ impl StatusPublisher {
             signer: node.member_key.signer().cloned(),
             me: epoch.me,
             role: epoch.role,
+            consensus_key_retired: epoch.history.tip().record().is_retired(&epoch.consensus_key),
             has_no_key: epoch.not_voting_because.subscribe(),
             unconnected_because: self.unconnected_because.subscribe(),
             highest_stored_height: epoch.highest_stored_height,

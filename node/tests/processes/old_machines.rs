@@ -21,7 +21,7 @@ fn running(test: &str) -> Federation {
     federation
 }
 
-fn all_vote(nodes: &[Node]) {
+pub(crate) fn all_vote(nodes: &[Node]) {
     for node in nodes {
         until(&format!("{} sees all vote", node.name), || {
             let status = node.status()?;
@@ -32,13 +32,13 @@ fn all_vote(nodes: &[Node]) {
     }
 }
 
-fn says(node: &Node, field: &str, words: &str) {
+pub(crate) fn says(node: &Node, field: &str, words: &str) {
     until(&format!("{} says {words}", node.name), || {
         node.status()?[field].as_str()?.contains(words).then_some(())
     });
 }
 
-fn empty(node: &Node) {
+pub(crate) fn empty(node: &Node) {
     fs::remove_dir_all(node.data()).unwrap();
     fs::create_dir(node.data()).unwrap();
 }

@@ -68,6 +68,7 @@ impl Duties<'_> {
             chain: self.shell.block_inbox(),
             status: self.status.subscribe(),
             configured: self.node.config.peers.values().cloned().collect(),
+            desired_members: self.node.config.desired_members.clone(),
             has_registered_key: match self.epoch.role {
                 Role::Voter(..) | Role::WithoutJournal(_) => true,
                 Role::WithoutKey(_) | Role::Removed | Role::Guest => false,

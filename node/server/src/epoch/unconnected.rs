@@ -8,13 +8,14 @@
 //! The answering process is not authenticated, and gains nothing by a lie: the chain verifies and executes
 //! each block like one from a peer.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_ledger::ids::{Height, PublicKey};
 use cairn_mesh::{Mesh, Peer};
 use futures_util::future::join_all;
 use tokio::{sync::watch, task::spawn_blocking, time::sleep};
 
+use crate::{LOG_TARGET, governance::listed_addresses};
 use cairn_api::NodeStatus;
 use cairn_chain::{
     identity::is_more_than_a_third,
@@ -43,6 +44,8 @@ pub(super) struct UnconnectedCatchUp {
     pub(super) status: watch::Receiver<NodeStatus>,
     /// The addresses in the configuration. They may be those of validators that are not known yet.
     pub(super) configured: Vec<String>,
+    /// The file of desired members. The addresses beside it may change while the process runs.
+    pub(super) desired_members: Option<PathBuf>,
     /// Whether this process has the consensus key that its blocks name.
     pub(super) has_registered_key: bool,
     /// Why it is not ready. It outlives the epoch.
@@ -81,8 +84,9 @@ impl UnconnectedCatchUp {
         if self.status.borrow().quorum {
             return sources;
         }
+        let listed = self.listed();
         let (connected, mut addresses) = (self.mesh.connected(), BTreeSet::new());
-        addresses.extend(self.configured.iter().map(String::as_str));
+        addresses.extend(self.configured.iter().chain(&listed).map(String::as_str));
         addresses.extend(self.validators().filter_map(|(peer, _)| self.mesh.address(peer)));
         for address in connected.iter().filter_map(|peer| self.mesh.address(*peer)) {
             addresses.remove(address);
@@ -98,6 +102,14 @@ impl UnconnectedCatchUp {
             sources.extend(ahead.into_iter().filter(|it| is_unknown(&it.1)).map(|it| it.0));
         }
         sources
+    }
+
+    fn listed(&self) -> Vec<String> {
+        let Some(members) = &self.desired_members else { return Vec::new() };
+        listed_addresses(members).unwrap_or_else(|why| {
+            tracing::warn!(target: LOG_TARGET, why, "the file of addresses is ignored");
+            Vec::new()
+        })
     }
 
     /// The addresses that answer with a certificate for the next block, and their member keys.

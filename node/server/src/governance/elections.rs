@@ -215,6 +215,14 @@ impl Elections {
             return Err(format!("votes to remove {} later: {why}", change.validator.name));
         }
         let status = self.status.borrow().clone();
+        // Otherwise a mistyped or outdated member key in the files would lock out a validator that votes.
+        let Validator { name, consensus_key, member_key, .. } = &change.validator;
+        let mut before = record.set().validators().iter();
+        if before.any(|it| it.consensus_key == *consensus_key && it.member_key != *member_key)
+            && status.joining.get(name) != Some(consensus_key)
+        {
+            return Err(format!("{name} has to connect with the member key {member_key} first"));
+        }
         let running =
             RunningMembers { voting: &status.voting_validators, joining: &status.joining };
         running.check_quorum_after(record.set().validators(), change)
@@ -241,6 +249,10 @@ impl Elections {
                 }
                 Err(why @ Refusal::PowerChange) => {
                     let advice = power_advice(record.rules(), record.set().total_power());
+                    refused.get_or_insert(format!("{}: {why}; {advice}", change.validator.name));
+                }
+                Err(why) if record.is_retired(&change.validator.consensus_key) => {
+                    let advice = "restart that validator, on an empty volume if it keeps the key, and list its new keys";
                     refused.get_or_insert(format!("{}: {why}; {advice}", change.validator.name));
                 }
                 Err(why) => {

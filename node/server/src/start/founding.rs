@@ -3,7 +3,7 @@
 //!
 //! *Invariant:* keys are generated only where no chain can have others: the data directory holds no chain
 //! and no pinned genesis, and there is no genesis yet, or it does not have this member. A lost key is
-//! never replaced.
+//! replaced only for a member that its own file of members leaves out, and counts only after an election.
 //! A validator whose volume is lost and whose member key is not follows its chain with another
 //! consensus key, with which it signs nothing.
 
@@ -24,7 +24,10 @@ use super::{
     listeners::{clone_listener, listen},
     shutdown::ShutdownSignal,
 };
-use crate::{config::Config, delegate::check_signer, failures::create_dir_failure, store_failure};
+use crate::{
+    config::Config, delegate::check_signer, failures::create_dir_failure, governance::is_left_out,
+    store_failure,
+};
 use cairn_api::{Admin, Identity, NodeStatus, Phase, serve};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_base::{files::in_file, text::without_mark};
@@ -248,7 +251,7 @@ pub(super) fn genesis(config: &Config) -> Result<Genesis, Failure> {
 /// on an empty volume, beside a member key that is kept elsewhere. The chain knows its owner, who may
 /// follow.
 pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
-    if is_new(config, genesis) {
+    if is_new(config, genesis) || returns_without_key(config) {
         keys::make_directory(&config.data)
             .map_err(|error| create_dir_failure(&config.data, error))?;
         let _directory = Directory::hold(&config.data).map_err(store_failure)?;
@@ -263,7 +266,7 @@ pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Fail
             return Err(Failure::new(
                 ExitCode::Key,
                 format!(
-                    "the key file {} is missing, and chain {} is founded: a lost key is not made again; restore the volume, or register a new validator",
+                    "the key file {} is missing, and chain {} is founded: a lost key is not made again; restore the file or its volume, or register a new validator",
                     key.display(),
                     genesis.chain()
                 ),
@@ -279,6 +282,13 @@ fn is_new(config: &Config, genesis: &Genesis) -> bool {
     may_have_changed(config, genesis)
         && is_empty_volume(&config.data)
         && genesis.validators().iter().all(|founder| founder.name != config.name)
+}
+
+/// Whether a member has no member key, and its organisation does not count it among the validators. It has
+/// left, and an election can admit it again under its name.
+fn returns_without_key(config: &Config) -> bool {
+    let members = config.desired_members.as_ref();
+    !config.member_key.exists() && members.is_some_and(|file| is_left_out(file, &config.name))
 }
 
 /// Whether the validators may be others than those of the genesis. A genesis of protocol 1 does not say

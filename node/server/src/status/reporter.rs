@@ -17,7 +17,7 @@ use super::{
     voting::VotingFacts,
 };
 use crate::{governance::ElectionProblem, recovery::ChainRecovery};
-use cairn_api::{NodeStatus, OpenElection, Phase};
+use cairn_api::{MemberEntry, NodeStatus, OpenElection, Phase};
 use cairn_base::clock::Stopwatch;
 use cairn_chain::{
     role::Role,
@@ -69,6 +69,8 @@ pub(super) struct StatusReporter {
     pub(super) signer: Option<Arc<Signer>>,
     pub(super) me: Peer,
     pub(super) role: Role,
+    /// Whether the chain has retired the consensus key on the volume.
+    pub(super) consensus_key_retired: bool,
     /// Why it has no key to sign with.
     pub(super) has_no_key: watch::Receiver<Option<String>>,
     /// Why it cannot follow the chain through connections.
@@ -307,6 +309,8 @@ impl StatusReporter {
             peers: self.names(&self.mesh.connected()),
             links: self.traffic.links(now, &self.mesh.traffic()),
             voting_power: self.voting_power(),
+            members: MemberEntry::all(self.history.tip().record()),
+            consensus_key_retired: self.consensus_key_retired,
             protocol: self.history.protocol(),
             joining: self.joining(),
             elections: self.elections(),

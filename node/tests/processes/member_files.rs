@@ -1,0 +1,104 @@
+//! Changes of the members as the operator makes them: by files alone, with the founders in `[peers]`.
+
+use std::fs;
+
+use cairn_node::keys;
+use serde_json::Value;
+
+use super::{
+    federation::{Federation, Node, until},
+    members::{validators, want},
+    old_machines::{all_vote, empty, says},
+};
+
+const THREE: &str = "[validator-0]\n[validator-1]\n[validator-2]\n";
+
+fn running(test: &str, nodes: usize, founders: usize) -> Federation {
+    let mut federation = Federation::found_of(3, test, nodes, founders, &super::backend());
+    let (founders, later) = federation.nodes.split_at(founders);
+    for node in &federation.nodes {
+        let text = fs::read_to_string(node.config()).unwrap();
+        let kept = text.lines().filter(|line| later.iter().all(|it| !line.starts_with(&it.name)));
+        let lines = ["create_keys = true", "federation.members = 'members.toml'"];
+        let lines: Vec<_> = lines.into_iter().chain(kept).collect();
+        fs::write(node.config(), lines.join("\n")).unwrap();
+    }
+    let tables: Vec<_> = founders.iter().map(|it| format!("[{}]", it.name)).collect();
+    want(&federation.nodes, &tables.join("\n"));
+    federation.start_all();
+    federation.nodes[0].commits();
+    federation
+}
+
+/// The table of a validator in the file of members, with the keys that it shows.
+fn entry(node: &Node) -> String {
+    let (_, shown) = until("it shows its keys", || node.asks(node.admin, "/identity"));
+    let shown: Value = serde_json::from_str(&shown).unwrap();
+    format!(
+        "[{}]\nconsensus_key = {}\nmember_key = {}\naddress = '127.0.0.1:{}'\n",
+        node.name, shown["consensus_key"], shown["member_key"], node.mesh
+    )
+}
+
+#[test]
+fn a_member_key_is_elected_once_its_validator_runs_with_it() {
+    let mut federation = running("rotation", 4, 4);
+    let path = federation.nodes[3].directory.join("member.key");
+    let (first, second) = (keys::read(&path).unwrap(), keys::generate());
+    for (old, new) in [(&first, &second), (&second, &first)] {
+        let [old_key, new_key] = [old, new].map(|it| it.public().to_string());
+        let wanted = entry(&federation.nodes[3]).replace(&old_key, &new_key);
+        want(&federation.nodes, &format!("{THREE}{wanted}"));
+        says(&federation.nodes[0], "no_election_because", "has to connect with the member key");
+        let status = federation.nodes[0].status().unwrap();
+        assert_eq!(status["members"]["validator-3"]["member_key"], old_key);
+        assert_eq!(status["elections"][0]["entry"]["member_key"], new_key);
+
+        federation.nodes[3].kill();
+        fs::remove_file(&path).unwrap();
+        keys::write_new(&path, new).unwrap();
+        federation.nodes[3].start_and_serve();
+        all_vote(&federation.nodes);
+        assert_eq!(validators(&federation.nodes[0])[3].member_key, new.public());
+    }
+    federation.agrees_on(&[federation.nodes[3].commits()]);
+}
+
+#[test]
+fn a_founder_that_has_left_returns_with_new_keys() {
+    let mut federation = running("founder-returns", 4, 4);
+    let founder = &mut federation.nodes[3];
+    founder.kill();
+    empty(founder);
+    fs::remove_file(founder.directory.join("member.key")).unwrap();
+    founder.start();
+    assert_eq!(founder.ended().code(), Some(18), "its file still lists it");
+
+    want(&federation.nodes, THREE);
+    until("it has left", || (validators(&federation.nodes[0]).len() == 3).then_some(()));
+    federation.nodes[3].start_and_serve();
+    want(&federation.nodes, &format!("{THREE}{}", entry(&federation.nodes[3])));
+    all_vote(&federation.nodes);
+    federation.agrees_on(&[federation.nodes[3].commits()]);
+}
+
+#[test]
+fn an_empty_volume_joins_after_all_founders_have_left() {
+    let mut federation = running("no-founder", 3, 1);
+    let [second, third] = [1, 2].map(|at| entry(&federation.nodes[at]));
+    want(&federation.nodes, &format!("[validator-0]\n{second}"));
+    all_vote(&federation.nodes[..2]);
+    assert_eq!(federation.nodes[0].status().unwrap()["consensus_key_retired"], false);
+    want(&federation.nodes, &second);
+    until("the founder knows that it has left", || {
+        (federation.nodes[0].status()?["consensus_key_retired"] == true).then_some(())
+    });
+    all_vote(&federation.nodes[1..2]);
+    federation.nodes[0].kill();
+
+    want(&federation.nodes, &format!("{second}{third}"));
+    let addresses = format!("validator-1 = '127.0.0.1:{}'", federation.nodes[1].mesh);
+    fs::write(federation.nodes[2].directory.join("addresses.toml"), addresses).unwrap();
+    all_vote(&federation.nodes[1..]);
+    federation.nodes[2].commits();
+}
