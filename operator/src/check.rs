@@ -23,15 +23,20 @@ use crate::{
 mod genesis;
 pub mod image;
 mod kinds;
+mod member_keys;
 mod membership;
 mod order;
 mod requests;
 mod spec;
+mod unlisted;
 mod volumes;
+mod written;
 
 pub use crate::observe::PodDefaults;
-pub use membership::{Joining, Membership};
-pub(crate) use membership::{can_change, elected_address, protocol, public_endpoint, voting_power};
+pub use membership::{Joining, Membership, NewKeys};
+pub(crate) use membership::{
+    can_change, elected_address, newest_report, protocol, public_endpoint, voting_power,
+};
 pub use order::{Backend, OrderChange};
 
 /// A spec that passed the checks.
@@ -173,7 +178,6 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     let protocol = found.genesis.as_ref().map(|genesis| protocol(genesis, cluster, observed));
     let mut skipped = volumes::adopt_existing(&name, &mut spec, observed);
     skipped.extend(kinds::not_installed(&spec, observed));
-    let barred = volumes::barred(&name, &spec, (&found, power.as_ref(), protocol), observed);
     let is_restored = status.is_some_and(|status| status.restored);
     let generation = cluster.metadata.generation.unwrap_or(0);
     let approval = cluster.annotations().get(ANNOTATION_APPROVE);
@@ -196,10 +200,13 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         approved: approval.is_some_and(|approval| *approval == generation.to_string()),
         membership,
         order_change: OrderChange::default(),
-        barred,
+        barred: BTreeMap::new(),
         skipped,
         name,
     };
+    checked.membership.unlisted_endpoints = unlisted::endpoints(&checked, cluster, observed);
+    member_keys::hold_changes(&mut checked, observed);
+    checked.barred = volumes::barred(&checked, observed);
     let (change, held) = order::next_step(&checked, status.and_then(|it| it.order), observed);
     checked.order_change = change;
     checked.skipped.extend(held);

@@ -36,6 +36,10 @@ pub const ANNOTATION_BECAUSE: &str = "cairndb.io/because";
 pub const ANNOTATION_GENESIS: &str = "cairndb.io/genesis";
 /// Annotation of a running pod: a hash of the validators that the spec wants. As `ANNOTATION_GENESIS`.
 pub const ANNOTATION_MEMBERS: &str = "cairndb.io/members";
+/// Annotation of the desired validators: the new ones that have to vote before another one is removed.
+pub const ANNOTATION_AWAITED: &str = "cairndb.io/awaited";
+/// Annotation of a claim whose volume has a member key from before its validator got a Secret.
+pub const ANNOTATION_HAS_MEMBER_KEY: &str = "cairndb.io/has-member-key";
 /// Annotation of the cluster: the generation whose update a person has approved.
 pub const ANNOTATION_APPROVE: &str = "cairndb.io/approve-update";
 /// Annotation of pod templates: `spec.restartedAt`.
@@ -58,6 +62,10 @@ pub const GENESIS_KEY: &str = "genesis.json";
 pub const CONFIG_KEY: &str = "cairn.toml";
 /// Key of the desired validators in their ConfigMap.
 pub const MEMBERS_KEY: &str = "members.toml";
+/// Key of the addresses of later validators, in the same ConfigMap.
+pub const ADDRESSES_KEY: &str = "addresses.toml";
+/// Name of the volume with the Secret of the member key.
+pub const VOLUME_MEMBER_KEY: &str = "member-key";
 /// The container that runs the validator.
 pub const CONTAINER: &str = "cairn";
 /// The volume of a pod with the Secret for TLS to TiKV.

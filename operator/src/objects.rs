@@ -78,7 +78,12 @@ struct Member<'a> {
 /// The validators with this power, by name. Without it, as there is no genesis yet, those of the spec.
 fn federation_members<'a>(checked: &'a Checked, power: Option<&'a Power>) -> Vec<Member<'a>> {
     let members = || checked.spec.federation.iter().flat_map(|f| &f.members);
-    let endpoint = |name: &str| members().find(|m| m.name == name).map(|m| m.endpoint.as_str());
+    let endpoint = |name: &str| {
+        let listed = members().find(|m| m.name == name).map(|m| &m.endpoint);
+        let is_here = checked.membership.left_out.iter().any(|it| it == name);
+        let unlisted = checked.membership.unlisted_endpoints.get(name).filter(|_| !is_here);
+        listed.or(unlisted).map(String::as_str)
+    };
     let mut all: Vec<_> = match power {
         Some(power) => power
             .iter()

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use crate::manifest::{Kind, Mutations};
 
-pub use cairn_api_types::OpenElection;
+pub use cairn_api_types::{MemberEntry, OpenElection};
 
 /// The complete input of `check`, `plan` and `report`, apart from the cluster itself.
 #[derive(Clone, Debug)]
@@ -95,6 +95,10 @@ pub struct NodeReport {
     pub quorum_margin: Option<i64>,
     /// The voting power of each validator of the next block. Older versions do not report it.
     pub voting_power: Option<BTreeMap<String, u64>>,
+    /// The keys and the address of each validator of the next block. Older versions do not report them.
+    pub members: BTreeMap<String, MemberEntry>,
+    /// Whether the chain has retired its consensus key, so that its next start makes a new one.
+    pub consensus_key_retired: bool,
     /// The protocol of the next block. Older versions do not report it.
     pub protocol: u16,
     /// Its genesis document. It is only requested during a restore.
@@ -142,6 +146,8 @@ impl NodeReport {
             reads_only_because: status.reads_only_because,
             voting: status.voting,
             not_voting_because: status.not_voting_because,
+            members: status.members,
+            consensus_key_retired: status.consensus_key_retired,
             protocol: status.protocol,
             elections: status.elections,
             no_election_because: status.no_election_because,

@@ -154,6 +154,8 @@ pub fn plan(cluster: &BlockchainCluster, checked: &Checked, observed: &Observed)
     steps.extend(validators::annotations_for_members(&input));
     steps.extend(writes::delete_unneeded(&input));
     let (change, operation, progress) = next_change(&input);
+    let renewals = validators::restarts_for_new_keys(&input);
+    steps.extend(renewals.into_iter().filter(|step| !change.contains(step)));
     steps.extend(change);
     steps.extend(validators::removed_claims(&input));
     Plan { steps, operation, progress, updated }

@@ -20,6 +20,7 @@ use crate::{
 mod availability;
 mod certificates;
 mod conditions;
+mod elections;
 mod events;
 mod federation;
 mod gitops;

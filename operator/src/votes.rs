@@ -38,6 +38,16 @@ impl<'a> Votes<'a> {
         Self { observed, deciding: deciding.collect() }
     }
 
+    /// The votes after a validator has stopped: its own connections do not matter then. If no other one
+    /// decides, its report is all that is known.
+    #[must_use]
+    pub fn without(mut self, stopped: &str) -> Self {
+        if self.deciding.iter().any(|report| report.validator != stopped) {
+            self.deciding.retain(|report| report.validator != stopped);
+        }
+        self
+    }
+
     /// Whether any validator that votes sees a quorum.
     #[must_use]
     pub fn see_quorum(&self) -> bool {

@@ -7,6 +7,9 @@ mod audits;
 mod backups;
 #[path = "simulation/conditions.rs"]
 mod conditions;
+#[cfg(test)]
+#[path = "simulation/edits/mod.rs"]
+mod edits;
 #[path = "simulation/federation.rs"]
 mod federation;
 #[path = "simulation/gitops.rs"]

@@ -1639,7 +1639,8 @@ spec:
                     memberKeySecret:
                       description: >-
                         A Secret with the member's private key. By default the validator creates the
-                        key on its volume.
+                        key on its volume. Another key restarts the validator, which votes again when the
+                        others have elected that key.
                       properties:
                         key:
                           description: The key in the Secret.

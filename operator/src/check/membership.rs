@@ -10,7 +10,7 @@ use super::{genesis::with_keys, volumes::claim};
 use crate::{
     crd::{BlockchainCluster, BlockchainClusterSpec, MemberRole, ServiceKind, ValidatorSpec},
     manifest::Kind,
-    names::{ClusterName, PORT_MESH},
+    names::{ANNOTATION_AWAITED, ClusterName, PORT_MESH},
     observe::{NodeReport, Observed},
     power::Power,
 };
@@ -29,6 +29,26 @@ pub struct Membership {
     /// Keys and addresses of those that are pending, as far as they are known. Without them, no
     /// election can propose a validator.
     pub joining: BTreeMap<String, Joining>,
+    /// Validators with a vote whose member key is not the chain's: the key that one here runs with, or that
+    /// the spec has for one elsewhere.
+    pub new_keys: BTreeMap<String, NewKeys>,
+    /// New validators that do not vote yet, while others are to be removed. Those stay until it is empty.
+    pub awaited: Vec<String>,
+    /// The addresses of validators elsewhere that are not in the spec, and are founders or still needed.
+    pub unlisted_endpoints: BTreeMap<String, String>,
+    /// Validators whose volumes have a member key from before they got a Secret.
+    pub keys_on_volumes: BTreeSet<String>,
+}
+
+/// The keys that an election has to give to a validator, in base58.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewKeys {
+    /// Its public consensus key, which may stay the same.
+    pub consensus_key: String,
+    /// Its member's new public key.
+    pub member_key: String,
+    /// The member key that the chain knows.
+    pub replaces: String,
 }
 
 /// What an election needs to know of a new validator.
@@ -46,7 +66,10 @@ impl Membership {
     /// Whether there is no difference.
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        self.pending.is_empty() && self.removing.is_empty() && self.reweighted.is_empty()
+        self.pending.is_empty()
+            && self.removing.is_empty()
+            && self.reweighted.is_empty()
+            && self.new_keys.is_empty()
     }
 }
 
@@ -74,6 +97,11 @@ fn voters(observed: &Observed) -> impl Iterator<Item = (&NodeReport, &BTreeMap<S
     known.filter(|(report, power)| power.contains_key(&report.validator))
 }
 
+/// The report with the most blocks. A validator that joins has its own view of the chain until it is level.
+pub(crate) fn newest_report(observed: &Observed) -> Option<&NodeReport> {
+    observed.nodes.values().flatten().max_by_key(|report| (report.height, report.members.len()))
+}
+
 /// The voting power as the last status has it.
 fn recorded(cluster: &BlockchainCluster) -> BTreeMap<String, u64> {
     use MemberRole::{External, Fenced, Removing, Validator};
@@ -92,7 +120,11 @@ pub(crate) fn voting_power(
     if !can_change(genesis, cluster, observed) {
         return Power::of(genesis);
     }
-    let newest = voters(observed).max_by_key(|(report, _)| report.height);
+    // Without these, an organisation would not notice that its last validator was voted out.
+    let reports = observed.nodes.values().flatten();
+    let informed = reports.filter(|it| it.consensus_key_retired || it.ready && it.quorum);
+    let informed = informed.filter_map(|report| Some((report, report.voting_power.as_ref()?)));
+    let newest = informed.chain(voters(observed)).max_by_key(|(report, _)| report.height);
     let known = || {
         // A status from before the genesis has the members elsewhere, and the founders here without a vote.
         let members = cluster.status.iter().flat_map(|status| &status.members);
@@ -196,6 +228,46 @@ pub(super) fn reconcile(
         });
         let joining = here.chain(elsewhere).filter(|(name, _)| power.held_by(name) == 0);
         membership.joining = joining.map(|(name, joining)| (name.clone(), joining)).collect();
+        membership.new_keys = new_keys(&run, power, observed);
+        if !membership.removing.is_empty() {
+            let is_awaited =
+                |it: &&str| power.held_by(it) == 0 || is_still_awaited(name, it, observed);
+            membership.awaited = named.into_iter().filter(is_awaited).map(str::to_owned).collect();
+        }
     }
     (run, membership)
+}
+
+fn new_keys(
+    spec: &BlockchainClusterSpec,
+    power: &Power,
+    observed: &Observed,
+) -> BTreeMap<String, NewKeys> {
+    let here = spec.validators.iter().filter_map(|it| {
+        with_keys(observed, &it.name)
+            .map(|shown| (&it.name, &shown.consensus_key, &shown.member_key))
+    });
+    let elsewhere = spec.federation.iter().flat_map(|federation| &federation.members);
+    let elsewhere = elsewhere.map(|it| (&it.name, &it.consensus_key, &it.member_key));
+    let newest = newest_report(observed);
+    let differing = here.chain(elsewhere).filter_map(|(name, consensus_key, member_key)| {
+        let replaces = newest?.members.get(name)?.member_key.to_string();
+        (power.held_by(name) > 0 && replaces != *member_key).then(|| {
+            let (consensus_key, member_key) = (consensus_key.clone(), member_key.clone());
+            (name.clone(), NewKeys { consensus_key, member_key, replaces })
+        })
+    });
+    differing.collect()
+}
+
+/// Whether removals waited for a validator when the desired members were last written, and no validator with a
+/// quorum reports its vote yet.
+fn is_still_awaited(name: &ClusterName, validator: &str, observed: &Observed) -> bool {
+    let live = observed.objects.get(&(Kind::ConfigMap, name.desired_members()));
+    let awaited =
+        live.and_then(|live| live["metadata"]["annotations"][ANNOTATION_AWAITED].as_str());
+    let deciding = observed.nodes.values().flatten().filter(|it| it.voting && it.quorum);
+    let mut lists = deciding.filter_map(|report| report.voting_validators.as_ref());
+    awaited.is_some_and(|names| names.split(',').any(|it| it == validator))
+        && !lists.any(|voting| voting.contains(validator))
 }

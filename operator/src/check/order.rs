@@ -6,11 +6,13 @@ use std::collections::BTreeMap;
 use cairn_ledger::protocol::Protocol;
 use serde_json::Value;
 
-use super::{Checked, Refusal, image};
+use super::{
+    Checked, Refusal, image,
+    written::{config, config_hash, named, template},
+};
 use crate::{
     crd::{BlockchainClusterSpec, OrderKind, StoreKind, TikvSpec, TikvTlsSpec, ValidatorSpec},
-    manifest::{Kind, short_hash},
-    names::{ANNOTATION_CONFIG, CONFIG_KEY, CONTAINER, VOLUME_TIKV_TLS},
+    names::{ANNOTATION_CONFIG, CONTAINER, VOLUME_TIKV_TLS},
     observe::Observed,
 };
 
@@ -203,16 +205,10 @@ fn present_backends(
     own.into_iter().filter_map(known).collect()
 }
 
-/// The backend in a validator's `cairn.toml`. `None` if the file is missing, or is not the one that the
-/// operator wrote with the pod template.
+/// The backend in a validator's `cairn.toml`.
 fn configured(checked: &Checked, validator: &str, observed: &Observed) -> Option<Backend> {
     let template = template(checked, validator, observed)?;
-    let live = observed.objects.get(&(Kind::ConfigMap, checked.name.validator(validator)))?;
-    let text = live["data"][CONFIG_KEY].as_str()?;
-    if config_hash(template)? != short_hash(text.as_bytes()) {
-        return None;
-    }
-    let config: Value = toml::from_str(text).ok()?;
+    let config = config(checked, validator, observed)?;
     let order = OrderKind::ALL.into_iter().find(|order| config["order"] == order.in_config())?;
     let tikv = config.get("tikv").and_then(|tikv| {
         let secret = named(&template["spec"]["volumes"], VOLUME_TIKV_TLS)
@@ -227,20 +223,6 @@ fn configured(checked: &Checked, validator: &str, observed: &Observed) -> Option
     Some(Backend { order, tikv })
 }
 
-/// The pod template of a validator's StatefulSet.
-fn template<'a>(checked: &Checked, validator: &str, observed: &'a Observed) -> Option<&'a Value> {
-    let live = observed.objects.get(&(Kind::StatefulSet, checked.name.validator(validator)))?;
-    live.pointer("/spec/template")
-}
-
-fn config_hash(template: &Value) -> Option<&str> {
-    template["metadata"]["annotations"][ANNOTATION_CONFIG].as_str()
-}
-
 fn image_in(template: &Value) -> Option<&str> {
     named(&template["spec"]["containers"], CONTAINER)?["image"].as_str()
-}
-
-fn named<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
-    list.as_array()?.iter().find(|item| item["name"] == name)
 }

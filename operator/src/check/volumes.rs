@@ -8,13 +8,12 @@ use cairn_ledger::protocol::Protocol;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
-use super::{Refusal, genesis::GenesisState};
+use super::{Checked, Refusal};
 use crate::{
     crd::{BlockchainClusterSpec, ValidatorSpec},
     manifest::Kind,
     names::{ClusterName, LABEL_CHAIN},
     observe::Observed,
-    power::Power,
     quantity::bytes,
 };
 
@@ -77,17 +76,14 @@ fn once_for_each_field(mut refusals: Vec<Refusal>) -> Vec<Refusal> {
 }
 
 /// Validators whose volumes do not allow changes, and why.
-pub(super) fn barred(
-    name: &ClusterName,
-    spec: &BlockchainClusterSpec,
-    (found, power, protocol): (&GenesisState, Option<&Power>, Option<u16>),
-    observed: &Observed,
-) -> BTreeMap<String, Refusal> {
-    let chain = found.genesis.as_ref().map(|genesis| genesis.chain().to_string());
+pub(super) fn barred(checked: &Checked, observed: &Observed) -> BTreeMap<String, Refusal> {
+    let (Checked { name, spec, .. }, power, protocol) =
+        (checked, checked.power.as_ref(), checked.protocol);
+    let chain = checked.genesis.as_ref().map(|genesis| genesis.chain().to_string());
     let votes = |validator: &str| power.is_some_and(|power| power.held_by(validator) > 0);
     let otherwise = match protocol.map(Protocol::of).is_some_and(Protocol::changes_validators) {
         true => {
-            "or remove it from spec.validators, and add it again once it has left: then it joins with new keys"
+            "or give it a memberKeySecret, or remove it from spec.validators and add it again once it has left: then an election gives it new keys"
         }
         false => {
             "without it the validator cannot rejoin, because the federation does not know its keys"
@@ -99,7 +95,7 @@ pub(super) fn barred(
         let claim_name = name.claim(validator);
         let live = claim(name, validator, observed);
         let (reason, message) = match live {
-            None if found.founded && votes(validator) && !may_start_empty(spec, founder) => (
+            None if checked.founded && votes(validator) && !may_start_empty(spec, founder) => (
                 "VolumeLost",
                 format!(
                     "the volume {claim_name} with the keys of {validator} is missing: create a claim of that name for the volume itself (spec.volumeName), never for an older copy; {otherwise}"

@@ -222,7 +222,7 @@ pub struct ValidatorSpec {
     #[schemars(range(min = 1, max = u32::MAX))]
     pub power: u32,
     /// A Secret with the member's private key. By default the validator creates the key on its
-    /// volume.
+    /// volume. Another key restarts the validator, which votes again when the others have elected that key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key_secret: Option<SecretKeyRef>,
     /// A container that signs with a member key in a KMS or HSM. memberKeySecret then holds a signer file

@@ -7,43 +7,74 @@ use serde_json::json;
 
 use super::owned;
 use crate::{
-    check::{Checked, Joining},
+    check::{Checked, Joining, NewKeys},
     manifest::{Kind, Manifest},
-    names::MEMBERS_KEY,
+    names::{ADDRESSES_KEY, ANNOTATION_AWAITED, MEMBERS_KEY},
 };
 
-/// Applied at any time: validators read the file without a restart.
+/// Applied at any time: validators read the files without a restart.
 pub(super) fn desired(checked: &Checked) -> Option<Manifest> {
-    let name = checked.name.desired_members();
-    let data = json!({ "data": { MEMBERS_KEY: text(checked) } });
-    checked.members_can_change().then(|| owned(checked, Kind::ConfigMap, name, None, data))
+    let (name, awaited) = (checked.name.desired_members(), &checked.membership.awaited);
+    let mut rest =
+        json!({ "data": { MEMBERS_KEY: text(checked), ADDRESSES_KEY: addresses(checked) } });
+    if !awaited.is_empty() {
+        rest["metadata"]["annotations"][ANNOTATION_AWAITED] = awaited.join(",").into();
+    }
+    checked.members_can_change().then(|| owned(checked, Kind::ConfigMap, name, None, rest))
 }
 
-/// Keys and addresses are only there for new validators: the ledger has those of the others. A new one
-/// whose keys are not known yet is left out.
+/// The validators of the spec, and those that stay until their replacements vote.
 fn text(checked: &Checked) -> String {
     let members = checked.spec.federation.iter().flat_map(|federation| &federation.members);
-    let members = members.map(|member| (&member.name, member.power));
-    let validators = checked.spec.validators.iter().map(|it| (&it.name, it.power));
+    let members = members.map(|member| (&member.name, Some(member.power)));
+    let validators = checked.spec.validators.iter().map(|it| (&it.name, Some(it.power)));
+    let staying =
+        checked.membership.removing.iter().filter(|_| !checked.membership.awaited.is_empty());
     let mut table = toml::Table::new();
     if let Some(protocol) = upgrade(checked) {
         table.insert("protocol".to_owned(), i64::from(protocol.number()).into());
     }
-    for (name, power) in validators.chain(members) {
-        let mut entry = toml::Table::from_iter([("power".to_owned(), i64::from(power).into())]);
-        if checked.membership.pending.contains(name) {
-            let Some(joining) = checked.membership.joining.get(name) else { continue };
-            let Joining { consensus_key, member_key, address } = joining.clone();
-            let fields = [
-                ("consensus_key", consensus_key),
-                ("member_key", member_key),
-                ("address", address),
-            ];
-            entry.extend(fields.map(|(field, value)| (field.to_owned(), value.into())));
-        }
-        table.insert(name.clone(), entry.into());
+    for (name, power) in validators.chain(members).chain(staying.map(|name| (name, None))) {
+        table.extend(entry(checked, name, power).map(|entry| (name.clone(), entry.into())));
     }
     table.to_string()
+}
+
+/// Keys and address are only there if they are new: the ledger has the others. `None` for a new validator whose
+/// keys are not known yet.
+fn entry(checked: &Checked, name: &String, mut power: Option<u32>) -> Option<toml::Table> {
+    let membership = &checked.membership;
+    let mut texts = Vec::new();
+    if membership.pending.contains(name) {
+        let Joining { consensus_key, member_key, address } = membership.joining.get(name)?;
+        texts = vec![
+            ("consensus_key", consensus_key),
+            ("member_key", member_key),
+            ("address", address),
+        ];
+    } else if let Some(NewKeys { consensus_key, member_key, .. }) = membership.new_keys.get(name) {
+        texts = vec![("consensus_key", consensus_key), ("member_key", member_key)];
+        // Its power changes afterwards: one election for both could concern too much.
+        power = None;
+    }
+    let power = power.map(|power| ("power", toml::Value::from(power)));
+    let fields =
+        power.into_iter().chain(texts.into_iter().map(|(field, it)| (field, it.as_str().into())));
+    Some(fields.map(|(field, value)| (field.to_owned(), value)).collect())
+}
+
+/// The addresses that `[peers]` lacks. An empty volume gets its first blocks there when the founders have left.
+fn addresses(checked: &Checked) -> Option<String> {
+    let (founders, membership) = (checked.genesis.as_ref()?.validators(), &checked.membership);
+    let here = checked.spec.validators.iter().map(|it| &it.name).chain(&membership.left_out);
+    let members = checked.spec.federation.iter().flat_map(|federation| &federation.members);
+    let elsewhere =
+        members.map(|it| (&it.name, &it.endpoint)).chain(&membership.unlisted_endpoints);
+    let all = elsewhere.map(|(name, endpoint)| (name, endpoint.clone()));
+    let all = all.chain(here.map(|name| (name, checked.name.mesh(name))));
+    let later = all.filter(|(name, _)| founders.iter().all(|founder| founder.name != **name));
+    let table: toml::Table = later.map(|(name, address)| (name.clone(), address.into())).collect();
+    (!table.is_empty()).then(|| table.to_string())
 }
 
 /// The protocol that the validators approve, if it is later than that of the genesis. The file exists only

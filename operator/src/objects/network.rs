@@ -55,11 +55,14 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
 fn mesh(checked: &Checked) -> Value {
     let ours = json!({ "podSelector": { "matchLabels": checked.name.selector() } });
     let members = checked.spec.federation.as_ref().map_or(&[][..], |f| &f.members);
+    let leaving = checked.membership.unlisted_endpoints.iter();
+    let leaving = leaving.filter(|(name, _)| checked.needed.contains(*name)).map(|(_, it)| it);
+    let endpoints: Vec<_> = members.iter().map(|member| &member.endpoint).chain(leaving).collect();
     // Validators here reach one that joined with a load balancer at that address, too.
     let is_exposed = checked.spec.validators.iter().any(|it| it.mesh_service.is_some());
-    let from = if members.is_empty() && !is_exposed { json!([ours]) } else { Value::Null };
+    let from = if endpoints.is_empty() && !is_exposed { json!([ours]) } else { Value::Null };
     let mut egress = vec![json!({ "to": [ours], "ports": tcp([PORT_MESH]) })];
-    let elsewhere = members.iter().filter_map(|member| port_of(&member.endpoint));
+    let elsewhere = endpoints.iter().filter_map(|endpoint| port_of(endpoint));
     let elsewhere = tcp(elsewhere.chain(is_exposed.then_some(PORT_MESH)));
     if !elsewhere.is_empty() {
         egress.push(json!({ "ports": elsewhere }));

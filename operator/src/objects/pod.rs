@@ -12,7 +12,7 @@ use crate::{
     names::{
         ANNOTATION_CONFIG, ANNOTATION_DEFAULT_REQUESTS, ANNOTATION_RESTARTED, CONFIG_KEY,
         CONTAINER, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH, RESTORE_CONTAINER,
-        VOLUME_TIKV_TLS,
+        VOLUME_MEMBER_KEY, VOLUME_TIKV_TLS,
     },
 };
 
@@ -268,7 +268,7 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
     }
     if let Some(key) = &validator.member_key_secret {
         let item = Some((key.key.as_str(), mounts::MEMBER_KEY_FILE));
-        volumes.push(read(mounts::MEMBER_KEY, secret("member-key", &key.name, item)));
+        volumes.push(read(mounts::MEMBER_KEY, secret(VOLUME_MEMBER_KEY, &key.name, item)));
     }
     if let Some(ApiTlsSpec { secret_name, .. }) = &spec.api.tls {
         let made = name.api_certificate();

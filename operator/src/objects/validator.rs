@@ -9,7 +9,7 @@ use crate::{
     check::Checked,
     crd::{ValidatorSpec, VolumeSpec},
     manifest::{Kind, Manifest, hash},
-    names::{ANNOTATION_TEMPLATE, CONFIG_KEY, GENESIS_KEY, LABEL_CHAIN},
+    names::{ANNOTATION_HAS_MEMBER_KEY, ANNOTATION_TEMPLATE, CONFIG_KEY, GENESIS_KEY, LABEL_CHAIN},
 };
 
 /// How many earlier pod templates the API server keeps.
@@ -71,7 +71,11 @@ pub fn claim(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
         }
     });
     let name = checked.name.claim(&validator.name);
-    kept(checked, Kind::PersistentVolumeClaim, name, Some(&validator.name), rest)
+    let mut claim = kept(checked, Kind::PersistentVolumeClaim, name, Some(&validator.name), rest);
+    if checked.membership.keys_on_volumes.contains(&validator.name) {
+        claim.value["metadata"]["annotations"][ANNOTATION_HAS_MEMBER_KEY] = "true".into();
+    }
+    claim
 }
 
 /// The genesis document. After it was created, only its labels can change.

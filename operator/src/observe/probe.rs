@@ -23,8 +23,8 @@ use tokio::{net::TcpStream, sync::Semaphore};
 use super::NodeReport;
 use crate::{clock::Stopwatch, metrics::Metrics, names::PORT_ADMIN};
 
-/// The largest response that is read.
-const ANSWER_BYTES_MAX: usize = 64 * 1024;
+/// The largest response that is read. It has room for 128 validators, each with an open election.
+const ANSWER_BYTES_MAX: usize = 256 * 1024;
 /// The longest text of a response that is kept.
 const TEXT_CHARS_MAX: usize = 512;
 /// The number of validators that are asked at the same time, over all clusters.

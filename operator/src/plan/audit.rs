@@ -134,7 +134,9 @@ fn others_decide(
     // A validator elsewhere counts when every validator here that votes reports that it does. Older versions
     // do not report it: it then counts when all validators that should run here vote.
     let here = voters.iter().map(|(name, _)| *name).filter(|name| !elsewhere(name));
-    let reports = here.filter(|name| is_voting(name, observed));
+    let voting: Vec<_> = here.filter(|name| is_voting(name, observed)).collect();
+    // The connections of the stopped one end anyway, so its report counts only if there is no other.
+    let reports = voting.iter().copied().filter(|name| *name != stopped || voting.len() == 1);
     let reports = reports.filter_map(|name| observed.nodes.get(name)?.as_ref().ok());
     let lists: Vec<_> = reports.filter_map(|report| report.voting_validators.as_ref()).collect();
     let doubt = voters.iter().any(|(name, _)| {

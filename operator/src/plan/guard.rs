@@ -30,7 +30,7 @@ pub(super) struct MustWait {
 ///   approve the pause.
 pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWait> {
     let health = input.health(target);
-    if !health.is_ready() && health.certainly_does_not_vote() {
+    if !input.is_working(target) && health.certainly_does_not_vote() {
         return Ok(());
     }
     // It may vote, and afterwards it would not be known whether it is back.
@@ -66,7 +66,22 @@ pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWa
     let message = format!(
         "{target} waits: without it {left} of {total} voting power would vote, {needed} is needed"
     );
+    let message = message + &by_hand(input, power, target).unwrap_or_default();
     Err(MustWait { reason: "QuorumAtRisk", message })
+}
+
+/// The way out if votes from elsewhere are missing: the operator cannot tell a validator that is down from one
+/// whose address the update corrects.
+fn by_hand(input: &PlanInput<'_>, power: &Power, target: &str) -> Option<String> {
+    let (votes, pod) = (Votes::of(input.observed), input.checked.name.pod(target));
+    let elsewhere = power.iter().map(|(name, _)| name).filter(|name| !input.runs_here(name));
+    let missing: Vec<_> = elsewhere.filter(|name| votes.vote(name, false) != Vote::Cast).collect();
+    (!missing.is_empty() && power.held_by(target) > 0).then(|| {
+        format!(
+            "; if this update corrects the address of {}, set update.strategy to OnDelete, and delete the pod {pod}",
+            missing.join(" or ")
+        )
+    })
 }
 
 /// Whether the others have no quorum while a validator restarts, even if all vote that can.
@@ -139,7 +154,7 @@ fn others<'a>(
 /// ones report that it votes. Older versions do not report it; validators elsewhere then count if
 /// every local one that should vote sees a quorum.
 fn votes_without(input: &PlanInput<'_>, power: &Power, target: &str) -> u64 {
-    let votes = Votes::of(input.observed);
+    let votes = Votes::of(input.observed).without(target);
     let (mut here, mut reported, mut assumed) = (0, 0, 0);
     let mut all_see_a_quorum = true;
     for (name, held) in power.iter().filter(|(name, _)| *name != target) {

@@ -80,6 +80,12 @@ impl<'a> PlanInput<'a> {
         health.certainly_does_not_vote() && (has_no_volume || has_another_key)
     }
 
+    /// Whether a validator is ready, and has the member key that the chain knows.
+    pub(super) fn is_working(&self, validator: &str) -> bool {
+        self.health(validator).is_ready()
+            && !self.checked.membership.new_keys.contains_key(validator)
+    }
+
     /// The validators whose volume and pod may be changed.
     pub(super) fn changeable(&self) -> impl Iterator<Item = &'a ValidatorSpec> {
         let checked = self.checked;

@@ -15,6 +15,7 @@ use super::{
     writes::apply,
 };
 use crate::{
+    check::Membership,
     crd::{OperationStatus, UpdateStrategy},
     health::leader,
 };
@@ -33,16 +34,21 @@ pub(super) fn next(input: &PlanInput<'_>) -> ChangePlan {
     };
     if let Some(operation) = input.operation().filter(changeable) {
         let target = &operation.target;
-        let is_ready = input.health(target).is_ready();
+        let is_ready = input.is_working(target);
         match changes.iter().find(|change| change.validator == *target) {
             None if is_back(input, target) => {}
-            None => return await_return(input, operation, changes.len()),
+            None => {
+                return match needed_repair(input, target, &changes) {
+                    Some(change) => begin(input, change, &changes),
+                    None => await_return(input, operation, changes.len()),
+                };
+            }
             // The recorded validator still serves, and another one that needs a change is not
             // ready. That one is changed first: otherwise each would wait for the other.
             Some(_)
                 if is_ready
                     && next_target(input, &changes).is_some_and(|change| {
-                        change.validator != *target && !input.health(&change.validator).is_ready()
+                        change.validator != *target && !input.is_working(&change.validator)
                     }) => {}
             Some(change) if change.to == operation.to => {
                 return advance(input, operation, change, &changes);
@@ -59,6 +65,24 @@ pub(super) fn next(input: &PlanInput<'_>) -> ChangePlan {
     }
 }
 
+/// The change of a validator that is out of order, if the recorded one cannot be back before an election or a
+/// quorum. Either may need the vote of the other one, and stopping that one costs none.
+fn needed_repair<'a>(
+    input: &PlanInput<'_>,
+    target: &str,
+    changes: &'a [PendingChange],
+) -> Option<&'a PendingChange> {
+    let Membership { pending, new_keys, .. } = &input.checked.membership;
+    let needs_others = pending.iter().any(|it| it == target)
+        || new_keys.contains_key(target)
+        || input.health(target).report().is_some_and(|report| !report.quorum);
+    changes.iter().find(|PendingChange { validator, .. }| {
+        needs_others
+            && !input.is_working(validator)
+            && input.health(validator).certainly_does_not_vote()
+    })
+}
+
 /// The validator to change next: first those that are not ready, last the leader, because stopping
 /// it causes an election.
 fn next_target<'a>(
@@ -71,7 +95,10 @@ fn next_target<'a>(
     let leader = leader(input.observed).or_else(before);
     due.min_by_key(|change| {
         let health = input.health(&change.validator);
-        (health.is_ready() || health.is_unknown(), leader == Some(change.validator.as_str()))
+        (
+            input.is_working(&change.validator) || health.is_unknown(),
+            leader == Some(change.validator.as_str()),
+        )
     })
 }
 

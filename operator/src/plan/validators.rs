@@ -1,10 +1,11 @@
-//! Volumes, configurations and StatefulSets that can be written without stopping a validator.
+//! Volumes, configurations and StatefulSets that can be written without stopping a validator that has a vote.
 
 use serde_json::{Value, json};
 
 use super::{
     PlanStep,
     changes::holds_this_template,
+    founding::restart,
     input::{PlanInput, is_going},
     writes::apply,
 };
@@ -66,6 +67,17 @@ pub(super) fn stateful_sets(input: &PlanInput<'_>) -> Vec<PlanStep> {
         }
     }
     steps
+}
+
+/// Restarts validators that were voted out and are to return. No election accepts their consensus keys again,
+/// and a start makes a new one.
+pub(super) fn restarts_for_new_keys(input: &PlanInput<'_>) -> Vec<PlanStep> {
+    let is_due = |name: &&String| {
+        input.checked.membership.pending.contains(name)
+            && input.health(name).report().is_some_and(|report| report.consensus_key_retired)
+    };
+    let names = input.changeable().map(|validator| &validator.name);
+    names.filter(is_due).filter_map(|name| restart(input, name)).collect()
 }
 
 /// Validators whose file of desired members may be old. Without the annotation, their kubelets would

@@ -18,8 +18,14 @@ const FINE_IF_FALSE: &[&str] = &[
 ];
 
 /// Reasons that are worth a line although their condition is fine.
-const NOTABLE: &[&str] =
-    &["SharedNode", "ExpiresSoon", "AwaitingApproval", "AwaitingDeletion", "NotCaughtUp"];
+const NOTABLE: &[&str] = &[
+    "ElectionProposed",
+    "SharedNode",
+    "ExpiresSoon",
+    "AwaitingApproval",
+    "AwaitingDeletion",
+    "NotCaughtUp",
+];
 
 /// Conditions about choices that a person made once.
 const CHOICES: &[&str] = &["FederationTrust"];

@@ -179,6 +179,9 @@ fn keys_available(input: &ReportInput<'_>) -> Finding {
             return Finding::new(name, ConditionStatus::False, "KeyMismatch", message);
         }
     }
+    if let Some(message) = membership::unelected_keys(input) {
+        return Finding::new(name, ConditionStatus::False, "KeyNotElected", message);
+    }
     let keyless = |report: &NodeReport| report.consensus_key.is_empty();
     for (validator, health) in &running {
         let Some(report) = health.report() else { continue };

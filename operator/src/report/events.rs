@@ -67,9 +67,8 @@ fn is_problem(condition: &Condition) -> bool {
         "Progressing" => ["UpdateHalted", "ApplyRefused"].contains(&condition.reason.as_str()),
         "ReconciliationPaused" | "Suspended" => false,
         // An election takes its time.
-        "MembershipChangePending" => {
-            ["ElectionMissing", "ElectionRefused"].contains(&condition.reason.as_str())
-        }
+        "MembershipChangePending" => ["ElectionMissing", "ElectionRefused", "KeyRetired"]
+            .contains(&condition.reason.as_str()),
         // It stays True until the certificate expires; the warning comes before.
         "CertificatesValid" => condition.status == "False" || condition.reason == "ExpiresSoon",
         // Before the first start is complete, these are expected to be False.

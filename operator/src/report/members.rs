@@ -47,6 +47,10 @@ fn member(input: &ReportInput<'_>, name: &str) -> MemberStatus {
         address(&cluster_name(input), own, input.observed)
     });
     member.endpoint = endpoint.or_else(|| elsewhere.map(|member| member.endpoint.clone()));
+    if member.endpoint.is_none() && role == MemberRole::External {
+        member.endpoint =
+            input.checked().and_then(|it| it.membership.unlisted_endpoints.get(name).cloned());
+    }
     if let Some(founder) = founder {
         member.consensus_key = Some(founder.consensus_key.to_string());
         member.member_key = Some(founder.member_key.to_string());

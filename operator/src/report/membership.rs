@@ -4,12 +4,15 @@
 use super::{
     ReportInput,
     conditions::{ConditionStatus, Finding},
+    elections,
 };
 use crate::{
-    check::{Checked, Membership},
+    check::{Checked, Membership, NewKeys, newest_report},
     health::{Health, one_line},
+    manifest::Kind,
     observe::OpenElection,
     power::Power,
+    votes::Votes,
 };
 
 /// `status.membership`: `4`, `4→5`, or `4→5, vote 2 of 3`.
@@ -21,23 +24,10 @@ pub(super) fn summary(input: &ReportInput<'_>) -> Option<String> {
         return Some(now.to_string());
     };
     let wanted = now + change.pending.len() - change.removing.len();
-    Some(match open_election(input, change) {
+    Some(match elections::supported(input.checked()?, input.observed) {
         Some(open) => format!("{now}→{wanted}, vote {} of {}", open.votes, power.needed()),
         None => format!("{now}→{wanted}"),
     })
-}
-
-/// An open election for one of the differences.
-fn open_election<'a>(input: &ReportInput<'a>, of: &Membership) -> Option<&'a OpenElection> {
-    let leads_there = |election: &&OpenElection| {
-        let OpenElection { validator, power, .. } = election;
-        of.pending.contains(validator)
-            || of.removing.contains(validator) && *power == 0
-            || of.reweighted.iter().any(|(name, _, wanted)| (name, wanted) == (validator, power))
-    };
-    // A validator that joins has its own view of the chain until it is level.
-    let newest = input.observed.nodes.values().flatten().max_by_key(|report| report.height)?;
-    newest.elections.iter().find(leads_there)
 }
 
 /// Why the validators cannot go on with a change, if one of them says so.
@@ -63,63 +53,138 @@ pub(super) fn condition(input: &ReportInput<'_>) -> Finding {
             "the spec could not be checked",
         );
     };
-    let of = &checked.membership;
-    let can_change = checked.members_can_change();
     let pending = |reason, message| Finding::new(name, ConditionStatus::True, reason, message);
     if checked.awaits_upgrade() {
         return pending("UpgradePending", awaited_upgrade(input, checked));
     }
-    if of.is_settled() {
-        let (reason, message) = match can_change {
-            false => ("AsFounded", "the spec has the validators of the genesis"),
-            true => ("AsElected", "the spec has the validators of the federation"),
+    let opposed = elections::opposed(checked, input.observed);
+    if checked.membership.is_settled() {
+        // The wish of another organisation does not make this one unready.
+        let (reason, message) = match (&opposed, checked.members_can_change()) {
+            (Some(elections), _) => ("ElectionProposed", elections.as_str()),
+            (None, false) => ("AsFounded", "the spec has the validators of the genesis"),
+            (None, true) => ("AsElected", "the spec has the validators of the federation"),
         };
         return Finding::new(name, ConditionStatus::False, reason, message);
     }
-    let mut changes = Vec::new();
-    changes.extend(of.pending.iter().map(|name| format!("admit {name}")));
-    changes.extend(of.removing.iter().map(|name| format!("remove {name}")));
-    changes.extend(
-        of.reweighted
-            .iter()
-            .map(|(name, is, wanted)| format!("change the power of {name} from {is} to {wanted}")),
-    );
-    let changes = changes.join(", to ");
-    if !can_change {
+    let (reason, next) = next_step(input, checked);
+    let parts =
+        [Some(next), held_removals(&checked.membership), needed_leavers(input, checked), opposed];
+    pending(reason, parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
+}
+
+/// Describes the validators here that run with a member key that the chain does not know.
+pub(super) fn unelected_keys(input: &ReportInput<'_>) -> Option<String> {
+    let checked = input.checked()?;
+    let sentences = checked.spec.validators.iter().map(|it| &it.name).filter_map(|name| {
+        let NewKeys { member_key, replaces, .. } = checked.membership.new_keys.get(name)?;
+        Some(format!(
+            "{name} votes again when a quorum of the others has elected its member key {member_key}; to cancel that, give {name} the member key {replaces} again, and delete its pod if only the content of the Secret changes"
+        ))
+    });
+    Some(sentences.collect::<Vec<_>>().join("; ")).filter(|it| !it.is_empty())
+}
+
+/// The reason and the message for what a change waits for.
+fn next_step(input: &ReportInput<'_>, checked: &Checked) -> (&'static str, String) {
+    let (of, changes) = (&checked.membership, changes(&checked.membership));
+    if !checked.members_can_change() {
         let message = format!(
             "an election is needed to {changes}, and the chain's protocol has none: nothing is created or removed"
         );
-        return pending("ElectionMissing", message);
+        return ("ElectionMissing", message);
     }
-    if let Some(OpenElection { validator, power, votes }) = open_election(input, of) {
+    if let Some(name) = of.pending.iter().find(|name| has_missed_its_removal(input, name)) {
+        let (claim, pod) = (checked.name.claim(name), checked.name.pod(name));
+        let message = format!(
+            "{name} was voted out while it was away, and its consensus key cannot be used again: if this stays, delete the claim {claim} and the pod {pod}"
+        );
+        return ("KeyRetired", message);
+    }
+    if let Some(OpenElection { validator, power, votes, .. }) =
+        elections::supported(checked, input.observed)
+    {
         let needed = input.power.map_or(0, Power::needed);
-        let what = match power {
-            0 => format!("remove {validator}"),
-            power => format!("give {validator} the power {power}"),
+        let what = match (power, of.new_keys.get(validator)) {
+            (0, _) => format!("remove {validator}"),
+            (_, Some(new)) => format!("change the member key of {validator} to {}", new.member_key),
+            (power, None) => format!("give {validator} the power {power}"),
         };
         let message = format!(
             "an election is open to {what}: {votes} voting power is for it, {needed} is needed"
         );
         let why = obstacle(input).map_or_else(String::new, |why| format!("; {why}"));
-        return pending("ElectionOpen", message + &why);
+        return ("ElectionOpen", message + &why);
     }
     if let Some(why) = obstacle(input) {
-        let message = format!("no election can be proposed to {changes}: {why}");
-        return pending("ElectionRefused", message);
+        return ("ElectionRefused", format!("no election can be proposed to {changes}: {why}"));
     }
-    let starts = of.pending.iter().find(|name| !of.joining.contains_key(*name));
-    if let Some(validator) = starts {
-        let health = Health::of(input.observed, validator);
-        let message = match health.report().filter(|report| !report.consensus_key.is_empty()) {
-            Some(_) => {
-                format!("the Service {} has no address yet", checked.name.mesh_service(validator))
-            }
-            None => format!(
-                "{validator} has to start and show its keys first: {}",
-                health.why_not_ready()
-            ),
-        };
-        return pending("Joining", message);
+    match joining(input, checked) {
+        Some(message) => ("Joining", message),
+        None => {
+            ("ElectionAwaited", format!("an election is needed to {changes}, and will be proposed"))
+        }
     }
-    pending("ElectionAwaited", format!("an election is needed to {changes}, and will be proposed"))
+}
+
+fn changes(of: &Membership) -> String {
+    let mut changes = Vec::new();
+    changes.extend(of.pending.iter().map(|name| format!("admit {name}")));
+    changes.extend(of.removing.iter().map(|name| format!("remove {name}")));
+    changes.extend(of.new_keys.keys().map(|name| format!("change the member key of {name}")));
+    changes.extend(
+        of.reweighted
+            .iter()
+            .map(|(name, is, wanted)| format!("change the power of {name} from {is} to {wanted}")),
+    );
+    changes.join(", to ")
+}
+
+/// What a new validator has to do before the next election.
+fn joining(input: &ReportInput<'_>, checked: &Checked) -> Option<String> {
+    let of = &checked.membership;
+    let Some(validator) = of.pending.iter().find(|name| !of.joining.contains_key(*name)) else {
+        let elected = of.awaited.first().filter(|_| of.pending.is_empty())?;
+        return Some(format!("{elected} is elected, and does not vote yet"));
+    };
+    let health = Health::of(input.observed, validator);
+    Some(match health.report().filter(|report| !report.consensus_key.is_empty()) {
+        Some(_) => {
+            format!("the Service {} has no address yet", checked.name.mesh_service(validator))
+        }
+        None => {
+            format!("{validator} has to start and show its keys first: {}", health.why_not_ready())
+        }
+    })
+}
+
+/// Whether a validator without a vote finds its consensus key among the validators of its own blocks, and gets
+/// no later ones.
+fn has_missed_its_removal(input: &ReportInput<'_>, name: &str) -> bool {
+    let Some(report) = Health::of(input.observed, name).report() else { return false };
+    let is_own = report
+        .members
+        .get(name)
+        .is_some_and(|it| it.consensus_key.to_string() == report.consensus_key);
+    is_own && !report.quorum && newest_report(input.observed).is_some_and(|it| it.quorum)
+}
+
+fn held_removals(of: &Membership) -> Option<String> {
+    let (leaving, new) = (of.removing.join(", "), of.awaited.join(", "));
+    (!new.is_empty()).then(|| {
+        format!("the removal of {leaving} waits for the vote of {new}: to remove first, take {new} out of the spec until then")
+    })
+}
+
+/// Names validators that were taken out of the spec and do not vote, while no election is possible. The operator
+/// changes only the pods of validators in the spec.
+fn needed_leavers(input: &ReportInput<'_>, checked: &Checked) -> Option<String> {
+    let is_here = |name: &&String| {
+        input.observed.objects.contains_key(&(Kind::StatefulSet, checked.name.validator(name)))
+    };
+    let mut leaving = checked.membership.removing.iter().filter(is_here);
+    let name = leaving.find(|name| Health::of(input.observed, name).certainly_does_not_vote())?;
+    (!Votes::of(input.observed).see_quorum() && !checked.spec.suspend).then(|| {
+        format!("a removal needs a quorum: put {name} back into spec.validators until it votes")
+    })
 }

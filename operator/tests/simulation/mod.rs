@@ -15,7 +15,7 @@ use cairn_operator::{
     crd::BlockchainCluster,
     manifest::{Kind, Manifest},
     names::LABEL_VALIDATOR,
-    observe::{Observed, PodDefaults},
+    observe::{NodeReport, Observed, PodDefaults},
     plan::{Plan, PlanStep, audit::audit, plan},
     report::{ConditionEvent, Outcome, condition_events, report},
 };
@@ -52,6 +52,8 @@ pub(crate) struct Simulation {
     pub(crate) margin: Option<i64>,
     /// Expiry of the API's certificate, as the validators report it; 0 without one.
     pub(crate) certificate_expiry: i64,
+    /// The reports of another model of the validators, which replace those of [`nodes`].
+    pub(crate) reports: Option<BTreeMap<String, Result<NodeReport, String>>>,
     /// The genesis that the validators have read.
     genesis: Option<Genesis>,
     made: u64,
@@ -90,6 +92,7 @@ impl Simulation {
             protocols: BTreeMap::new(),
             margin: None,
             certificate_expiry: 0,
+            reports: None,
             genesis: None,
             made: 0,
         }
@@ -102,7 +105,7 @@ impl Simulation {
             now: self.now,
             objects: self.objects.clone(),
             pods: self.pods.iter().map(|(name, value)| (name.clone(), pod(value))).collect(),
-            nodes: self.nodes(),
+            nodes: self.reports.clone().unwrap_or_else(|| self.nodes()),
             genesis_reference: self.reference.clone(),
             prefix_rivals: self.rivals.clone(),
             installed: self.installed.clone(),
@@ -230,6 +233,12 @@ impl Simulation {
 
     /// Runs everything but the operator once.
     pub(crate) fn tick(&mut self) {
+        self.run_controllers();
+        self.run_nodes();
+    }
+
+    /// Binds claims, and makes the pods of StatefulSets.
+    pub(crate) fn run_controllers(&mut self) {
         for ((kind, _), live) in &mut self.objects {
             if *kind == Kind::PersistentVolumeClaim {
                 live["status"]["phase"] = "Bound".into();
@@ -241,7 +250,6 @@ impl Simulation {
             .map(|(_, name)| name.clone())
             .collect();
         sets.iter().for_each(|name| self.control(name));
-        self.run_nodes();
     }
 
     /// Runs the StatefulSet controller.

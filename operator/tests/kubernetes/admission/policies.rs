@@ -109,6 +109,21 @@ fn specs_with_a_surprising_effect_get_a_warning() {
 }
 
 #[test]
+fn dropping_the_secret_of_a_member_key_gets_a_warning() {
+    let servers = policies();
+    let keyed = FOUR.replace("name: a", "name: a, memberKeySecret: {name: s, key: k}");
+    let keyed = cluster("keyed", &keyed).to_string();
+    servers.kubectl_with(&["-n", NAMESPACE, "create", "-f", "-"], &keyed).unwrap();
+    let list = |validators: &str| {
+        let patch = json!({ "spec": cluster("keyed", validators)["spec"] }).to_string();
+        let flags = ["--dry-run=server", "--warnings-as-errors", "--type=merge", "-p", &patch];
+        servers.kubectl(&[&["-n", NAMESPACE, "patch", "bcc", "keyed"], &flags[..]].concat())
+    };
+    assert!(list(FOUR).unwrap_err().contains("MemberKeySecretDropped"));
+    list(&FOUR.replace("name: a", "name: e")).unwrap();
+}
+
+#[test]
 fn requests_above_limits_are_refused() {
     let servers = policies();
     for (requests, limits) in [("{cpu: 2}", "{cpu: 1500m}"), ("{memory: 2Gi}", "{memory: 2G}")] {

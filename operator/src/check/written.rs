@@ -1,0 +1,39 @@
+//! Reads what the operator last wrote for a validator.
+
+use serde_json::Value;
+
+use super::Checked;
+use crate::{
+    manifest::{Kind, short_hash},
+    names::{ANNOTATION_CONFIG, CONFIG_KEY},
+    observe::Observed,
+};
+
+/// A validator's `cairn.toml`. `None` if the file is missing, or is not the one that the operator wrote with
+/// the pod template.
+pub(super) fn config(checked: &Checked, validator: &str, observed: &Observed) -> Option<Value> {
+    let live = observed.objects.get(&(Kind::ConfigMap, checked.name.validator(validator)))?;
+    let text = live["data"][CONFIG_KEY].as_str()?;
+    if config_hash(template(checked, validator, observed)?)? != short_hash(text.as_bytes()) {
+        return None;
+    }
+    toml::from_str(text).ok()
+}
+
+/// The pod template of a validator's StatefulSet.
+pub(super) fn template<'a>(
+    checked: &Checked,
+    validator: &str,
+    observed: &'a Observed,
+) -> Option<&'a Value> {
+    let live = observed.objects.get(&(Kind::StatefulSet, checked.name.validator(validator)))?;
+    live.pointer("/spec/template")
+}
+
+pub(super) fn config_hash(template: &Value) -> Option<&str> {
+    template["metadata"]["annotations"][ANNOTATION_CONFIG].as_str()
+}
+
+pub(super) fn named<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
+    list.as_array()?.iter().find(|item| item["name"] == name)
+}

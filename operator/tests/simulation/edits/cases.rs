@@ -1,0 +1,193 @@
+//! Common edits, and what an administrator sees of each.
+
+use super::{
+    remedies::lead_to_ready,
+    world::{
+        Edit::{self, *},
+        KeySource::{self, *},
+        World,
+    },
+};
+
+const FOUR: &str = "a1 a2 a3 a4";
+const TWO_ORGANISATIONS: &str = "a1 a2 a3 b1 b2";
+const MEMBERSHIP: &str = "MembershipChangePending";
+
+fn found(names: &str, source: KeySource) -> World {
+    World::found(&names.split(' ').map(|name| (name, source)).collect::<Vec<_>>())
+}
+
+impl World {
+    fn after(&mut self, edits: &[(&str, Edit)]) -> &mut Self {
+        edits.iter().for_each(|(name, edit)| self.edit(name, *edit));
+        self.settle();
+        self
+    }
+
+    #[track_caller]
+    fn says(&mut self, organisation: &str, condition: &str, words: &str) {
+        let condition = self.owner(organisation).condition(condition);
+        let said = format!("{} {}: {}", condition.status, condition.reason, condition.message);
+        assert!(said.contains(words), "{said}");
+    }
+
+    /// It becomes Ready by itself, and the operators have restarted these pods since the last call.
+    #[track_caller]
+    fn is_ready_after_restarts(&mut self, expected: &[&str]) {
+        self.settle();
+        assert!(self.is_ready(), "{}", self.describe());
+        let restarted = self.organisations.iter_mut().flat_map(|it| it.restarted.drain(..));
+        assert_eq!(restarted.collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
+fn a_refused_removal_cuts_no_link_and_the_other_organisation_sees_it() {
+    for founders in [TWO_ORGANISATIONS, "a1 a2 b2"] {
+        let mut world = found(founders, OnVolume);
+        let before = world.specs();
+        world.after(&[("b2", Expel)]).says("a", MEMBERSHIP, "True ElectionOpen");
+        assert!(world.chain.votes("b2"));
+        world.says("b", MEMBERSHIP, "False ElectionProposed: a1 proposes to remove b2");
+        world.says("b", "Ready", "True");
+        world.put_back(before);
+        world.is_ready_after_restarts(&[]);
+        world.says("a", MEMBERSHIP, "False AsElected");
+    }
+}
+
+#[test]
+fn a_founder_of_another_organisation_leaves_without_a_restart() {
+    let mut world = found(TWO_ORGANISATIONS, OnVolume);
+    world.after(&[("b2", Expel), ("b2", Remove)]).is_ready_after_restarts(&[]);
+}
+
+#[test]
+fn a_wrong_address_does_not_block_its_repair() {
+    let mut world = found(TWO_ORGANISATIONS, OnVolume);
+    world.after(&[("b2", MistypeAddress)]).agree();
+    world.is_ready_after_restarts(&["a1", "a1"]);
+}
+
+#[test]
+fn an_election_that_differs_from_the_spec_is_shown_with_the_difference() {
+    let mut world = found("a1 a2 b1 b2", OnVolume);
+    world.after(&[("a3", Add(OnVolume))]).agree();
+    world.after(&[("a3", MistypeAddress)]);
+    world.says("b", MEMBERSHIP, "endpoint demo-a3.a.svc:9987 (this spec: typo.example:9987)");
+    world.says("a", MEMBERSHIP, "endpoint typo.example:9987 (this spec: demo-a3.a.svc:9987)");
+    world.agree();
+    world.is_ready_after_restarts(&[]);
+}
+
+#[test]
+fn a_validator_stays_until_its_replacement_votes() {
+    let mut world = found(FOUR, OnVolume);
+    world.after(&[("a5", Add(MissingSecret)), ("a4", Remove)]);
+    world.says("a", MEMBERSHIP, "the removal of a4 waits for the vote of a5");
+    world.edit("a5", Key(NewSecret));
+    while world.chain.validator("a5").is_none() {
+        assert!(world.round(), "{}", world.describe());
+    }
+    world.after(&[("a5", DeletePod), ("a5", Fence)]);
+    assert!(world.chain.votes("a4"), "a5 is elected, and has not voted");
+    assert!(lead_to_ready(&mut world).is_empty());
+}
+
+#[test]
+fn empty_volumes_join_after_all_founders_have_left() {
+    let mut world = found("a1", NewSecret);
+    world.after(&["a2", "a3", "a4", "a5"].map(|name| (name, Add(NewSecret))));
+    world.after(&[("a1", Remove)]).is_ready_after_restarts(&[]);
+    world.after(&[("a2", LoseVolume), ("a6", Add(OnVolume))]).is_ready_after_restarts(&[]);
+}
+
+#[test]
+fn a_founder_that_lost_its_keys_is_removed_and_added_again_or_gets_a_secret() {
+    let mut world = found(FOUR, OnVolume);
+    world.after(&[("a2", LoseVolume)]).after(&[("a2", Remove)]);
+    world.after(&[("a2", Add(OnVolume))]).is_ready_after_restarts(&[]);
+    world.after(&[("a3", LoseVolume)]).after(&[("a3", Key(NewSecret))]);
+    world.is_ready_after_restarts(&["a3"]);
+}
+
+#[test]
+fn a_member_key_follows_its_secret() {
+    let mut world = found(FOUR, OnVolume);
+    let first = world.elected_key("a4");
+    for (edits, restarted) in [
+        (&[("a4", Key(NewSecret))][..], &["a4"][..]),
+        (&[("a4", Key(NewSecret))], &["a4"]),
+        (&[("a4", OverwriteSecret), ("a4", DeletePod)], &[]),
+        (&[("a4", Key(OnVolume))], &["a4"]),
+    ] {
+        let before = world.elected_key("a4");
+        world.after(edits).is_ready_after_restarts(restarted);
+        assert_ne!(world.elected_key("a4"), before, "{edits:?}");
+    }
+    assert_eq!(world.elected_key("a4"), first);
+}
+
+#[test]
+fn a_new_member_key_waits_for_the_other_organisation() {
+    let mut world = found(TWO_ORGANISATIONS, NewSecret);
+    world.after(&[("a3", Key(NewSecret))]).says("a", "KeysAvailable", "False KeyNotElected");
+    let key = world.chain.processes["a3"].member_key;
+    world.says("b", MEMBERSHIP, &format!("memberKey {key}"));
+    world.agree();
+    world.is_ready_after_restarts(&["a3"]);
+}
+
+#[test]
+fn a_change_of_a_secret_that_would_lock_a_validator_out_is_held() {
+    for (founders, source) in [(FOUR, OnVolume), ("a1 a2 a3", NewSecret)] {
+        let mut world = found(founders, NewSecret);
+        let before = world.specs();
+        world.after(&[("a2", Key(source))]).says("a", "SpecValid", "False KeyChangeHeld");
+        world.put_back(before);
+        world.is_ready_after_restarts(&[]);
+    }
+}
+
+#[test]
+fn an_approval_moves_the_same_key_to_another_secret() {
+    let mut world = found("a1 a2", NewSecret);
+    let metadata =
+        &mut world.after(&[("a2", Key(CopiedSecret))]).owner("a").simulation.cluster.metadata;
+    let approval = ("cairndb.io/approve-update".into(), metadata.generation.unwrap().to_string());
+    metadata.annotations = Some([approval].into());
+    world.is_ready_after_restarts(&["a2"]);
+}
+
+#[test]
+fn a_validator_that_returns_gets_a_new_consensus_key() {
+    let mut world = found("a1 a2 a3 a4 a5", OnVolume);
+    world.after(&[("a5", Fence)]).after(&[("a5", Remove)]);
+    world.after(&[("a5", Add(OnVolume))]).is_ready_after_restarts(&["a5"]);
+    // After another change it gets no connection, and cannot learn of its removal.
+    world.after(&[("a5", Fence)]).after(&[("a5", Remove)]).after(&[("a4", Remove)]);
+    world.after(&[("a5", Add(OnVolume))]).says("a", MEMBERSHIP, "True KeyRetired");
+    assert_eq!(lead_to_ready(&mut world).len(), 1);
+}
+
+#[test]
+fn an_organisation_notices_that_its_last_validator_was_voted_out() {
+    let mut world = found("a1 b1 b2 b3", OnVolume);
+    world.after(&[("a1", Expel)]).says("a", MEMBERSHIP, "an election is needed to admit a1");
+    world.agree();
+    world.is_ready_after_restarts(&["a1"]);
+}
+
+#[test]
+fn keys_that_took_the_quorum_can_be_put_back() {
+    let mut world = found(FOUR, NewSecret);
+    let all = |edit| ["a1", "a2", "a3"].map(|name| (name, edit));
+    world.after(&all(OverwriteSecret)).after(&all(DeletePod)).says(
+        "a",
+        "Available",
+        "False NoQuorum",
+    );
+    // The first one stays locked out, and must not hold up the others.
+    world.after(&[("a1", Key(NewSecret))]).after(&all(Key(CopiedSecret))[1..]);
+    world.is_ready_after_restarts(&["a1", "a2", "a3"]);
+}
