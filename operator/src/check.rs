@@ -206,7 +206,8 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     };
     checked.membership.unlisted_endpoints = unlisted::endpoints(&checked, cluster, observed);
     member_keys::hold_changes(&mut checked, observed);
-    checked.barred = volumes::barred(&checked, observed);
+    let barred = volumes::barred(&checked, observed);
+    checked.barred.extend(barred);
     let (change, held) = order::next_step(&checked, status.and_then(|it| it.order), observed);
     checked.order_change = change;
     checked.skipped.extend(held);

@@ -7,7 +7,10 @@ use serde_json::Value;
 use super::{Checked, Refusal, membership::newest_report, volumes::claim, written};
 use crate::{
     crd::{SecretKeyRef, ValidatorSpec},
-    names::{ANNOTATION_APPROVE, ANNOTATION_HAS_MEMBER_KEY, CONTAINER, VOLUME_MEMBER_KEY},
+    names::{
+        ANNOTATION_APPROVE, ANNOTATION_HAS_MEMBER_KEY, CONTAINER, SIGNER_CONTAINER,
+        VOLUME_MEMBER_KEY,
+    },
     observe::Observed,
 };
 
@@ -18,7 +21,8 @@ const EXIT_KEY: i32 = 18;
 pub(super) fn hold_changes(checked: &mut Checked, observed: &Observed) {
     for (at, validator) in checked.spec.validators.clone().iter().enumerate() {
         let name = &validator.name;
-        let present = written::template(checked, name, observed).map(secret_in);
+        let template = written::template(checked, name, observed);
+        let present = template.map(secret_in);
         let answers = observed.nodes.get(name).is_some_and(Result::is_ok);
         let leaves_key = present == Some(None) && validator.member_key_secret.is_some() && answers;
         let has_key = |live: &Value| {
@@ -30,7 +34,13 @@ pub(super) fn hold_changes(checked: &mut Checked, observed: &Observed) {
         if let Some(present) = present.filter(|it| *it != validator.member_key_secret)
             && let Some(why) = obstacle(checked, validator, observed)
         {
-            checked.skipped.push(refusal(checked, name, present.as_ref(), why));
+            let held = refusal(checked, name, present.as_ref(), why);
+            // The present key needs the present signer, which the spec may no longer describe.
+            if template.is_some_and(has_signer) {
+                checked.barred.insert(name.clone(), held);
+            } else {
+                checked.skipped.push(held);
+            }
             checked.spec.validators[at].member_key_secret = present;
         }
     }
@@ -95,4 +105,8 @@ fn secret_in(template: &Value) -> Option<SecretKeyRef> {
     let secret = &written::named(&template["spec"]["volumes"], VOLUME_MEMBER_KEY)?["secret"];
     let (name, key) = (secret["secretName"].as_str()?, secret["items"][0]["key"].as_str()?);
     Some(SecretKeyRef { name: name.to_owned(), key: key.to_owned() })
+}
+
+fn has_signer(template: &Value) -> bool {
+    written::named(&template["spec"]["containers"], SIGNER_CONTAINER).is_some()
 }

@@ -56,6 +56,12 @@ pub(super) fn available(input: &ReportInput<'_>) -> Finding {
     if !is_quorum_of(input, |name| may_vote(input, name)) {
         return says(False, "NoQuorum", &(why + &remedy(input).unwrap_or_default()));
     }
+    // The quorum may lack the lost keys of several organisations, of which each knows only its own.
+    let has_lost_key = reports(input).any(|(_, report)| {
+        let registered = report.members.get(&report.validator);
+        registered.is_some_and(|it| it.consensus_key.to_string() != report.consensus_key)
+    });
+    let why = why + &remedy(input).filter(|_| has_lost_key).unwrap_or_default();
     let finding = says(False, "NoQuorum", &why);
     let may_connect = reports(input).any(|(_, report)| !report.quorum);
     if may_connect { once_it_lasts(input, finding) } else { finding }

@@ -191,3 +191,23 @@ fn keys_that_took_the_quorum_can_be_put_back() {
     world.after(&[("a1", Key(NewSecret))]).after(&all(Key(CopiedSecret))[1..]);
     world.is_ready_after_restarts(&["a1", "a2", "a3"]);
 }
+
+#[test]
+fn a_validator_whose_key_is_held_keeps_its_signer() {
+    let mut world = found(FOUR, NewSecret);
+    let signer = serde_json::from_value(serde_json::json!({ "image": "hsm:1" }));
+    world.entry("a2").unwrap().member_key_signer = signer.unwrap();
+    world.is_ready_after_restarts(&["a2"]);
+    let before = world.specs();
+    world.entry("a2").unwrap().member_key_signer = None;
+    world.after(&[("a2", Key(OnVolume))]).says("a", "SpecValid", "False KeyChangeHeld");
+    world.put_back(before);
+    world.is_ready_after_restarts(&[]);
+}
+
+#[test]
+fn volumes_lost_in_two_organisations_lead_to_the_recovery() {
+    let mut world = found("a1 a2 b1 b2", NewSecret);
+    world.after(&[("a2", LoseVolume), ("b2", LoseVolume)]);
+    assert_eq!(lead_to_ready(&mut world), ["kubectl cairn recover"]);
+}
