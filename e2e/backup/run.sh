@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Backs up a federation under load to a real S3 server, kills the backup in the middle, continues it, and restores
 # it elsewhere: both ledgers are the same, byte for byte. Exits with 75 if the server cannot be installed.
+# clouds.py has the cases that this server cannot show.
 # Usage: [ROWS=3000] run.sh PATH/TO/cairn
 set -euo pipefail
 cairn=$(realpath "$1")
@@ -15,14 +16,16 @@ port=${BASE_PORT:-29984}
 start_federation "$port"
 PATH="$(dirname "$cairn"):$PATH"
 export AWS_ACCESS_KEY_ID=key AWS_SECRET_ACCESS_KEY=secret AWS_ENDPOINT_URL="http://127.0.0.1:$((port + 90))"
-mkdir -p "$data/s3/backups"
-"$versitygw" --access key --secret secret --port "127.0.0.1:$((port + 90))" posix "$data/s3" >"$data/s3.log" 2>&1 &
+mkdir -p "$data/s3/backups" "$data/versions"
+"$versitygw" --access key --secret secret --port "127.0.0.1:$((port + 90))" posix --versioning-dir "$data/versions" "$data/s3" >"$data/s3.log" 2>&1 &
 server=$!
 trap 'kill "$server" 2>/dev/null || true; end_federation' EXIT
 place=s3://backups/dev
 create() { cairn backup create --to "$place" --admin "127.0.0.1:$((port + 2))" "$@"; }
 
 cairn key new --out "$data/key" >/dev/null
+CAIRN_URL="http://127.0.0.1:$port" cairn asset create --key "$data/key" --data '{"n": 0}' >/dev/null
+CAIRN_URL="http://127.0.0.1:$port" CAIRN_ADMIN="127.0.0.1:$((port + 2))" python3 -B clouds.py
 { echo n; seq "$rows"; } >"$data/rows.csv"
 CAIRN_URL="http://127.0.0.1:$port" cairn asset import "$data/rows.csv" --key "$data/key" >"$data/import.log" 2>&1 &
 import=$!
@@ -54,6 +57,18 @@ for round in new verify delete; do
 done
 create >/dev/null
 
+# A bucket with versions and a default retention of Object Lock.
+s3_put() { # PATH BODY HEADER
+  curl --silent --show-error --fail-with-body --aws-sigv4 aws:amz:us-east-1:s3 --user key:secret -X PUT \
+    -H "x-amz-content-sha256: UNSIGNED-PAYLOAD" -H "$3" --data-binary "$2" "$AWS_ENDPOINT_URL/$1"
+}
+lock='<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>'
+s3_put locked "" "x-amz-bucket-object-lock-enabled: true"
+s3_put "locked?object-lock=" "$lock" "Content-MD5: $(printf %s "$lock" | openssl md5 -binary | base64)"
+cairn backup create --to s3://locked/dev --admin "${admins[0]}" >/dev/null
+cairn backup verify s3://locked/dev --to-height 1 >/dev/null
+[[ $(cairn backup list s3://locked/dev) == *"up to block 1"* ]]
+
 # A file that a lifecycle rule has removed is written again.
 rm "$data"/s3/backups/dev/blocks/000000000001-*.gz
 said=$(cairn backup list "$place") && { echo "a damaged backup was listed as whole: $said" >&2; exit 1; }
@@ -74,7 +89,7 @@ wait "$federation" || true
 "$cairn" dev --data "$data/copy" --base-port "$port" --validators 1 >"$data/copy.log" 2>&1 &
 federation=$!
 until grep -qx ready "$data/copy.log"; do sleep 0.1; done
-[[ $(cairn backup copy "$place" --url "http://127.0.0.1:$port") == *"$((rows + 3)) transactions"* ]]
+[[ $(cairn backup copy "$place" --url "http://127.0.0.1:$port") == *"$((rows + 6)) transactions"* ]]
 kill -TERM "$federation"
 wait "$federation" || true
 config=$data/federation/validator-0/cairn.toml

@@ -17,6 +17,7 @@ mod notice;
 mod place;
 mod reader;
 mod rebuild;
+mod rehearse;
 mod source;
 mod survey;
 mod upstream;

@@ -58,6 +58,8 @@ pub enum Error {
     UnknownScheme(String),
     #[error("the AWS profile {0} has no access key")]
     AwsProfile(String),
+    #[error("GOOGLE_APPLICATION_CREDENTIALS names a file of the type {0}, which is not supported")]
+    GoogleCredentials(String),
     #[error("{place} {fault}")]
     Backup { place: String, fault: BackupFault },
     #[error("{place}/{file}: {fault}")]
@@ -152,6 +154,8 @@ pub enum DirectoryFault {
     ForeignDraft(PathBuf),
     #[error("another import fills {0}")]
     Busy(PathBuf),
+    #[error("{0} does not open at the last block that was written to it")]
+    LostBlocks(PathBuf),
 }
 
 /// Why a backup as a whole does not serve a call.
@@ -174,6 +178,8 @@ pub enum BackupFault {
     ValidatorBehind { last: u64, height: u64 },
     #[error("was deleted, and another command has begun a new backup there")]
     BegunAgain,
+    #[error("is in a bucket with a retention policy: nothing was deleted")]
+    Retained,
 }
 
 /// Why a call has failed at one file of a backup. A `String` alone is the reason that the operating

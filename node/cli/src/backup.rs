@@ -5,6 +5,7 @@ mod copy;
 mod create;
 mod delete;
 mod rebuild;
+mod rehearse;
 mod report;
 mod restore;
 mod source;
@@ -78,6 +79,12 @@ pub(super) enum Command {
         #[arg(long)]
         unless_exists: bool,
     },
+    /// Try a restore, and measure how long it takes
+    #[command(after_help = "\
+        The backup is restored to a new directory, which is opened as a validator opens it, and then removed.\n\
+        No key is needed, and no validator is asked.\n\n\
+        Example:\n  cairn backup rehearse s3://backups/bikes --genesis genesis.json --scratch /var/tmp")]
+    Rehearse(rehearse::Arguments),
     /// Send the transactions of a backup to another federation, to test with them
     #[command(after_help = "\
         Ids, signatures and owners stay as they are. The chain id is that of the other federation, so that no one\n\
@@ -108,8 +115,12 @@ pub(super) struct ResultFile {
 
 impl ResultFile {
     fn write(&self, manifest: &Manifest, place: &Place) -> Result<(), Failure> {
+        self.write_json(&report::json(manifest, place))
+    }
+
+    fn write_json(&self, result: &serde_json::Value) -> Result<(), Failure> {
         let Some(path) = &self.result else { return Ok(()) };
-        let text = format!("{}\n", report::json(manifest, place));
+        let text = format!("{result}\n");
         std::fs::write(path, text).map_err(|error| {
             Failure::general(format!("{} cannot be written: {error}", path.display()))
         })
@@ -125,6 +136,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             restore::keep(source, data)
         }
         Command::Restore { source, data, unless_exists: _ } => restore::run(source, data),
+        Command::Rehearse(arguments) => rehearse::run(arguments),
         Command::Copy(arguments) => copy::run(arguments, context),
         Command::Rebuild(arguments) => rebuild::run(arguments),
         Command::Delete(arguments) => delete::run(arguments),

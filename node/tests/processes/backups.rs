@@ -31,6 +31,9 @@ fn a_backup_grows_and_gives_the_same_ledger() {
     assert_eq!(shell.value(&[&verify[..], &["--to-height", "3"]].concat())["blocks"], 3);
     let restore = ["backup", "restore", "copy", "--genesis", "genesis.json", "--data", "restored"];
     assert_eq!(shell.value(&restore)["committed"], 4);
+    let rehearse = ["backup", "rehearse", "copy", "--scratch", "scratch", "--result", "result"];
+    assert_eq!(shell.value(&rehearse)["committed"], 4);
+    assert!(fs::read_to_string(shell.home.join("result")).unwrap().contains(r#""height":4"#));
 
     let node = &mut federation.nodes[0];
     assert!(node.stop().success());
@@ -62,6 +65,8 @@ fn a_backup_grows_and_gives_the_same_ledger() {
     let again = [&restore[..6], &["again"]].concat();
     assert!(shell.fails(1, &again).contains("is missing"));
     assert!(!shell.home.join("again").exists());
+    assert!(shell.fails(1, &rehearse).contains("is missing"));
+    assert_eq!(fs::read_dir(shell.home.join("scratch")).unwrap().count(), 0);
 
     let other = Federation::start("backups-other", 1);
     other.nodes[0].commits();

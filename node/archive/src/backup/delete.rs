@@ -77,6 +77,7 @@ fn truncate(
         let fault = FileFault::NotDeleted { found: before.chain_id, expected: expected.to_owned() };
         return Err(file.place.fail(MANIFEST, fault));
     }
+    file.check_deletable()?;
     let mut after = before.clone();
     after.truncate(above);
     // The listing comes first, so it has no file of a backup that continues the new manifest.

@@ -61,11 +61,25 @@ impl<'a> ManifestFile<'a> {
         self.stored.is_none() && BlocksFile::found_in(self.place).is_ok_and(|it| !it.is_empty())
     }
 
+    /// Fails in a bucket with a retention policy, where a deletion would hide files that it cannot remove.
+    pub(super) fn check_deletable(&mut self) -> Result<(), Error> {
+        let is_retained = |it: &Self| it.stored.as_ref().is_some_and(|it| it.1.is_retained());
+        // Only a write shows the policy.
+        if self.place.is_bucket() && !is_retained(self) {
+            self.write(&self.existing()?)?;
+        }
+        if is_retained(self) { Err(self.place.fail_whole(BackupFault::Retained)) } else { Ok(()) }
+    }
+
     /// Fails if another command has changed the manifest.
     pub(super) fn replace(&mut self, manifest: &Manifest) -> Result<(), Error> {
         if self.manifest() == Some(manifest) {
             return Ok(());
         }
+        self.write(manifest)
+    }
+
+    fn write(&mut self, manifest: &Manifest) -> Result<(), Error> {
         let text = manifest.text();
         let written = self.place.put_if(MANIFEST, text, self.stored.as_ref().map(|it| &it.1))?;
         let written =

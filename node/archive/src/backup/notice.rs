@@ -14,6 +14,8 @@ pub enum Notice<'a> {
     NoConditionalWrites,
     /// The same for a file system that cannot lock this file.
     NoLocks(&'a Path),
+    /// The bucket forbids to replace the manifest, so each later one is a new file.
+    ManifestRetained,
     /// The place has no manifest, and the backup continues after this block of its files.
     ContinuesAfter(u64),
     /// A damaged file was written again.

@@ -1,7 +1,10 @@
 //! Where a backup is: a directory, or a part of a bucket in S3, Google Cloud Storage or Azure.
 
 mod bucket;
+mod client;
 mod directory;
+mod refusal;
+mod revisions;
 
 use std::{
     collections::BTreeMap,
@@ -12,11 +15,8 @@ use std::{
 
 use object_store::UpdateVersion;
 
-use self::{
-    bucket::{Bucket, reason},
-    directory::Draft,
-};
-use super::Notice;
+use self::{bucket::Bucket, directory::Draft, refusal::reason};
+use super::{MANIFEST, Notice};
 use crate::{
     Error,
     error::{BackupFault, FileFault},
@@ -40,6 +40,19 @@ pub(super) struct FileVersion {
     pub(super) content: Vec<u8>,
     /// The name that a bucket has for this version.
     tag: Option<UpdateVersion>,
+    /// The number of a manifest in a bucket that replaces no objects; otherwise 0.
+    revision: u64,
+}
+
+impl FileVersion {
+    fn new(content: Vec<u8>, tag: Option<UpdateVersion>) -> Self {
+        Self { content, tag, revision: 0 }
+    }
+
+    /// Whether this manifest is in a bucket that has refused to replace it.
+    pub(super) fn is_retained(&self) -> bool {
+        self.revision > 0
+    }
 }
 
 impl fmt::Display for Place {
@@ -67,6 +80,10 @@ impl Place {
         Ok(Self { location, on_notice: Box::new(on_notice) })
     }
 
+    pub(super) fn is_bucket(&self) -> bool {
+        matches!(self.location, Location::Bucket(_))
+    }
+
     pub(super) fn notify(&self, notice: Notice<'_>) {
         (self.on_notice)(self, notice);
     }
@@ -86,8 +103,11 @@ impl Place {
         let found = match &self.location {
             Location::Directory(directory) => {
                 directory::unless_missing(fs::read(directory.join(file)))
-                    .map(|found| found.map(|content| FileVersion { content, tag: None }))
+                    .map(|found| found.map(|content| FileVersion::new(content, None)))
                     .map_err(|error| error.to_string())
+            }
+            Location::Bucket(bucket) if file == MANIFEST => {
+                revisions::get(bucket).map_err(|error| reason(&error))
             }
             Location::Bucket(bucket) => bucket.get(file).map_err(|error| reason(&error)),
         };
@@ -120,7 +140,11 @@ impl Place {
                 let is_written = Draft::write(directory.join(file), &content)
                     .and_then(|draft| draft.publish_if(expected, directory, notify));
                 let is_written = is_written.map_err(|error| self.unwritable(file, error))?;
-                Ok(is_written.then_some(FileVersion { content, tag: None }))
+                Ok(is_written.then_some(FileVersion::new(content, None)))
+            }
+            Location::Bucket(bucket) if file == MANIFEST => {
+                revisions::put_if(bucket, content, expected, notify)
+                    .map_err(|error| self.refused(file, &error))
             }
             Location::Bucket(bucket) => bucket
                 .put_if(file, content, expected, notify)

@@ -55,6 +55,9 @@ pub(crate) fn sentence(error: &Error) -> String {
         Error::AwsProfile(name) => format!(
             "{error}: for single sign-on and roles, first run\n  eval \"$(aws configure export-credentials --profile {name} --format env)\""
         ),
+        Error::GoogleCredentials(_) => format!(
+            "{error}: use the key of a service account, or first run\n  export GOOGLE_BEARER_TOKEN=\"$(gcloud auth application-default print-access-token)\""
+        ),
         Error::Backup { place, fault } => format!("{place} {}", of_backup(fault, place)),
         Error::File { place, file, fault } => format!("{place}/{file}: {}", of_file(fault, place)),
         Error::Diagnosed { place, cause, diagnosis } => {
@@ -115,6 +118,9 @@ fn of_backup(fault: &BackupFault, place: &str) -> String {
         }
         BackupFault::ValidatorDiverges { .. } | BackupFault::ValidatorBehind { .. } => format!(
             "{fault}: if the ledger was restored to an earlier block, back it up to a new place"
+        ),
+        BackupFault::Retained => format!(
+            "{fault}; remove the files with the cloud's tools when their retention has ended"
         ),
         BackupFault::BegunAgain => format!("{fault}; stop that, and delete again"),
         _ => fault.to_string(),

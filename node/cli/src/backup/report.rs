@@ -22,6 +22,11 @@ pub(super) fn print_notice(place: &Place, notice: Notice<'_>) {
         Notice::NoLocks(path) => {
             note!("{} cannot be locked: run one command at a time there", path.display());
         }
+        Notice::ManifestRetained => {
+            note!(
+                "{place} has a retention policy: later manifests are in manifests/, which earlier versions of cairn do not read"
+            );
+        }
         Notice::ContinuesAfter(height) => {
             note!("{place} has no manifest: the backup continues after block {height}");
         }

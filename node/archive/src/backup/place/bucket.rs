@@ -3,25 +3,35 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc,
+        OnceLock,
         atomic::{AtomicBool, Ordering},
     },
 };
 
 use futures_util::TryStreamExt;
 use object_store::{
-    Error, ObjectStore, ObjectStoreExt, PutMode, Result as StoreResult, UpdateVersion,
-    parse_url_opts, path::Path as ObjectPath,
+    Error, ObjectStore, ObjectStoreExt, ObjectStoreScheme, PutMode, Result as StoreResult,
+    UpdateVersion, path::Path as ObjectPath,
 };
 use tokio::runtime::Runtime;
 
-use super::FileVersion;
-use crate::backup::{Notice, credentials};
+use super::{
+    FileVersion, client,
+    refusal::{code, is_retained, may_need_checksum, reason, unless_missing},
+};
+use crate::backup::{
+    Notice,
+    credentials::{Cloud, Variables},
+};
 
 pub(super) struct Bucket {
     pub(super) url: String,
     prefix: ObjectPath,
-    store: Arc<dyn ObjectStore>,
+    cloud: Cloud,
+    settings: Variables,
+    store: Box<dyn ObjectStore>,
+    /// The client for uploads, once the server has asked for checksums.
+    with_checksums: OnceLock<Box<dyn ObjectStore>>,
     runtime: Runtime,
     /// Whether the server may support conditional writes.
     has_conditions: AtomicBool,
@@ -35,16 +45,21 @@ impl Bucket {
         // The client of object stores takes the default.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let parsed = url::Url::parse(url).map_err(|error| fail(error.to_string()))?;
-        if !["s3", "s3a", "gs", "az", "azure", "abfs", "abfss"].contains(&parsed.scheme()) {
-            return Err(crate::Error::UnknownScheme(url.to_owned()));
-        }
-        let options = credentials::options(parsed.scheme())?;
-        let _within = runtime.enter();
-        let (store, prefix) =
-            parse_url_opts(&parsed, options).map_err(|error| fail(reason(&error)))?;
-        drop(_within);
-        let url = url.trim_end_matches('/').to_owned();
-        Ok(Self { url, prefix, store: store.into(), runtime, has_conditions: true.into() })
+        let cloud = Cloud::of_scheme(parsed.scheme());
+        let cloud = cloud.ok_or_else(|| crate::Error::UnknownScheme(url.to_owned()))?;
+        let (_, prefix) = ObjectStoreScheme::parse(&parsed).map_err(|it| fail(it.to_string()))?;
+        let settings = cloud.settings()?;
+        let store = client::build(cloud, url, &settings).map_err(|error| fail(reason(&error)))?;
+        Ok(Self {
+            url: url.trim_end_matches('/').to_owned(),
+            prefix,
+            cloud,
+            settings,
+            store,
+            with_checksums: OnceLock::new(),
+            runtime,
+            has_conditions: true.into(),
+        })
     }
 
     fn path(&self, file: &str) -> ObjectPath {
@@ -56,7 +71,7 @@ impl Bucket {
             let found = self.store.get(&self.path(file)).await?;
             let (e_tag, version) = (found.meta.e_tag.clone(), found.meta.version.clone());
             let content = found.bytes().await?.into();
-            Ok(FileVersion { content, tag: Some(UpdateVersion { e_tag, version }) })
+            Ok(FileVersion::new(content, Some(UpdateVersion { e_tag, version })))
         }))
     }
 
@@ -75,7 +90,10 @@ impl Bucket {
         if self.has_conditions.load(Ordering::Relaxed) {
             let mode = expected.and_then(|it| it.tag.clone());
             match self.write(file, &content, mode.map_or(PutMode::Create, PutMode::Update)) {
-                Ok(tag) => return Ok(Some(FileVersion { content, tag: Some(tag) })),
+                Ok(tag) => return Ok(Some(FileVersion::new(content, Some(tag)))),
+                Err(error) if is_retained(&error) => {
+                    return if expected.is_some() { Err(error) } else { Ok(None) };
+                }
                 Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => return Ok(None),
                 Err(Error::NotImplemented { .. }) => {}
                 Err(error) if code(&error).as_deref() == Some("NotImplemented") => {}
@@ -84,11 +102,16 @@ impl Bucket {
             notify(Notice::NoConditionalWrites);
             self.has_conditions.store(false, Ordering::Relaxed);
         }
-        if self.get(file)?.as_ref().map(|it| &it.content) != expected.map(|it| &it.content) {
+        if !self.has(file, expected)? {
             return Ok(None);
         }
         let tag = self.write(file, &content, PutMode::Overwrite)?;
-        Ok(Some(FileVersion { content, tag: Some(tag) }))
+        Ok(Some(FileVersion::new(content, Some(tag))))
+    }
+
+    /// Whether a file has the expected content, where `None` is no file.
+    pub(super) fn has(&self, file: &str, expected: Option<&FileVersion>) -> StoreResult<bool> {
+        Ok(self.get(file)?.as_ref().map(|it| &it.content) == expected.map(|it| &it.content))
     }
 
     pub(super) fn remove(&self, file: &str) -> StoreResult<()> {
@@ -108,52 +131,22 @@ impl Bucket {
     }
 
     fn write(&self, file: &str, content: &[u8], mode: PutMode) -> StoreResult<UpdateVersion> {
-        let (path, content) = (self.path(file), content.to_vec().into());
-        self.runtime.block_on(self.store.put_opts(&path, content, mode.into())).map(Into::into)
+        let path = self.path(file);
+        let upload = |store: &dyn ObjectStore| {
+            let put = store.put_opts(&path, content.to_vec().into(), mode.clone().into());
+            self.runtime.block_on(put).map(UpdateVersion::from)
+        };
+        if let Some(store) = self.with_checksums.get() {
+            return upload(&**store);
+        }
+        match upload(&*self.store) {
+            Err(error) if self.cloud == Cloud::Aws && may_need_checksum(&error) => {
+                let mut settings = self.settings.clone();
+                settings.insert("AWS_CHECKSUM_ALGORITHM".to_owned(), "sha256".to_owned());
+                let store = client::build(self.cloud, &self.url, &settings)?;
+                upload(&**self.with_checksums.get_or_init(|| store))
+            }
+            done => done,
+        }
     }
-}
-
-/// What the server or the network said, after the kind of error.
-pub(super) fn reason(error: &Error) -> String {
-    let kind = match error {
-        Error::PermissionDenied { .. } => "access is denied: ",
-        Error::Unauthenticated { .. } => "the credentials are wrong or missing: ",
-        _ if lacks_bucket(error) => "there is no such bucket: ",
-        _ => "",
-    };
-    let text = cause(error);
-    let line = element(&text, "Message").unwrap_or(&text).split_whitespace();
-    let line = line.collect::<Vec<_>>().join(" ");
-    format!("{kind}{}", line.chars().take(300).collect::<String>())
-}
-
-/// `None` for a file that is not there. A bucket that is not there has the same status, and is an error.
-fn unless_missing<T>(result: StoreResult<T>) -> StoreResult<Option<T>> {
-    match result {
-        Err(error @ Error::NotFound { .. }) if !lacks_bucket(&error) => Ok(None),
-        result => result.map(Some),
-    }
-}
-
-fn lacks_bucket(error: &Error) -> bool {
-    matches!(code(error).as_deref(), Some("NoSuchBucket" | "ContainerNotFound"))
-}
-
-/// The error code in the server's response. The client has the body only as a part of its message.
-fn code(error: &Error) -> Option<String> {
-    element(&cause(error), "Code").map(str::to_owned)
-}
-
-/// The innermost cause.
-fn cause(error: &Error) -> String {
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(inner) = cause.source() {
-        cause = inner;
-    }
-    cause.to_string()
-}
-
-/// The text of an element of the XML with which the servers answer.
-fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
-    Some(xml.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0)
 }
