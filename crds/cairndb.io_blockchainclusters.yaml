@@ -498,8 +498,35 @@ spec:
                       default.
                     properties:
                       from:
-                        description: Where the backup is. A volume must be readable by the pods of all validators.
+                        description: >-
+                          Where the backup is. Only the first validator mounts a claim, and the others
+                          copy from it.
                         properties:
+                          caConfigMap:
+                            description: >-
+                              The certificate authority of the server or the proxy, which is trusted beside
+                              the public ones. None by default.
+                            properties:
+                              key:
+                                default: ca.crt
+                                description: The key with the certificates. ca.crt by default.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                  rule: self.matches('^[-._a-zA-Z0-9]+$')
+                              name:
+                                description: The name of the ConfigMap.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - name
+                            type: object
                           claimName:
                             description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
                             maxLength: 253
@@ -527,6 +554,15 @@ spec:
                         x-kubernetes-validations:
                         - message: set either url or claimName
                           rule: has(self.url) != has(self.claimName)
+                      serviceAccountName:
+                        description: >-
+                          The ServiceAccount of the validators' pods until the chain is restored, for the
+                          workload identity of a cloud. Their own by default.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       toHeight:
                         description: The last block to restore. All by default.
                         minimum: 1
@@ -1293,7 +1329,8 @@ spec:
               proxy:
                 description: >-
                   An HTTP proxy for the validators' requests to an OpenID provider and a trace
-                  collector. The mesh and TiKV never use it. None by default.
+                  collector, and for buckets with backups. The mesh, TiKV and the metadata services
+                  of clouds never use it. None by default.
                 properties:
                   noProxy:
                     description: >-

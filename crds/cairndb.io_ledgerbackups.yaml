@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: cdb2a35f9b6c95dfe5faec8e45b983a4
+    cairndb.io/schema-hash: 7e6e0625f78f588ae32db1732aa947dd
   name: ledgerbackups.cairndb.io
 spec:
   group: cairndb.io
@@ -72,6 +72,86 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              podOverrides:
+                description: "A PodTemplateSpec that is merged over that of its pod: labels, annotations, nodeSelector, tolerations and so on."
+                properties:
+                  metadata:
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      labels:
+                        additionalProperties:
+                          maxLength: 63
+                          type: string
+                        maxProperties: 32
+                        type: object
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  spec:
+                    properties:
+                      activeDeadlineSeconds:
+                        type: integer
+                      automountServiceAccountToken:
+                        type: boolean
+                      hostIPC:
+                        type: boolean
+                      hostNetwork:
+                        type: boolean
+                      hostPID:
+                        type: boolean
+                      hostname:
+                        maxLength: 1024
+                        type: string
+                      nodeName:
+                        maxLength: 1024
+                        type: string
+                      restartPolicy:
+                        maxLength: 1024
+                        type: string
+                      serviceAccount:
+                        maxLength: 1024
+                        type: string
+                      serviceAccountName:
+                        maxLength: 1024
+                        type: string
+                      subdomain:
+                        maxLength: 1024
+                        type: string
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: "podOverrides.metadata.labels: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                  rule: "!has(self.metadata) || !has(self.metadata.labels) || self.metadata.labels.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                - message: "podOverrides.metadata.annotations: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                  rule: "!has(self.metadata) || !has(self.metadata.annotations) || self.metadata.annotations.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                - message: "podOverrides.spec.restartPolicy is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.restartPolicy)"
+                - message: "podOverrides.spec.serviceAccountName is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.serviceAccountName)"
+                - message: "podOverrides.spec.serviceAccount is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.serviceAccount)"
+                - message: "podOverrides.spec.automountServiceAccountToken is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.automountServiceAccountToken)"
+                - message: "podOverrides.spec.hostNetwork is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.hostNetwork)"
+                - message: "podOverrides.spec.hostPID is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.hostPID)"
+                - message: "podOverrides.spec.hostIPC is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.hostIPC)"
+                - message: "podOverrides.spec.hostname is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.hostname)"
+                - message: "podOverrides.spec.subdomain is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.subdomain)"
+                - message: "podOverrides.spec.nodeName is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.nodeName)"
+                - message: "podOverrides.spec.activeDeadlineSeconds is set by the operator: remove it"
+                  rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
               rateLimit:
                 description: >-
                   Megabytes a second that are read from the validator at most. No limit by
@@ -109,6 +189,31 @@ spec:
               to:
                 description: Where the backup is. All backups at one place share their files.
                 properties:
+                  caConfigMap:
+                    description: >-
+                      The certificate authority of the server or the proxy, which is trusted beside
+                      the public ones. None by default.
+                    properties:
+                      key:
+                        default: ca.crt
+                        description: The key with the certificates. ca.crt by default.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                          rule: self.matches('^[-._a-zA-Z0-9]+$')
+                      name:
+                        description: The name of the ConfigMap.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                    required:
+                    - name
+                    type: object
                   claimName:
                     description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
                     maxLength: 253

@@ -117,3 +117,14 @@ groups:
       summary: "The backups of {{ $value }} BlockchainClusters are not proven to restore"
       description: "Reported by the operator in {{ $labels.namespace }}: the last verification failed, or there never was one. kubectl get ledgerbackupschedules --all-namespaces lists them."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnBackupUnverified.md"
+  - alert: CairnRestoreRehearsalFailed
+    expr: |-
+      sum by (namespace) (max by (namespace, reason) (cairn_operator_restore_rehearsals{
+        reason!~"Restored|Scheduled|Suspended|Pending|Starting|Running"})) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The restore rehearsals of {{ $value }} BlockchainClusters have failed or are overdue"
+      description: "Reported by the operator in {{ $labels.namespace }}: a real restore may fail, too. kubectl get ledgerrestorerehearsals --all-namespaces lists them."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnRestoreRehearsalFailed.md"

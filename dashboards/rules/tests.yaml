@@ -1825,6 +1825,27 @@ tests:
   alert_rule_test:
   - eval_time: 20m
     alertname: CairnBackupUnverified
+- name: "CairnRestoreRehearsalFailed: the backup cannot be read"
+  interval: 1m
+  input_series:
+  - series: 'cairn_operator_restore_rehearsals{namespace="cairn-system",job="cairn-operator",instance="a",reason="RehearsalFailed"}'
+    values: '1+0x30'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: CairnRestoreRehearsalFailed
+    exp_alerts:
+    - exp_labels: {"namespace":"cairn-system","severity":"warning"}
+      exp_annotations: {"description":"Reported by the operator in cairn-system: a real restore may fail, too. kubectl get ledgerrestorerehearsals --all-namespaces lists them.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnRestoreRehearsalFailed.md","summary":"The restore rehearsals of 1 BlockchainClusters have failed or are overdue"}
+- name: "CairnRestoreRehearsalFailed: one has succeeded, and one takes long"
+  interval: 1m
+  input_series:
+  - series: 'cairn_operator_restore_rehearsals{namespace="cairn-system",job="cairn-operator",instance="a",reason="Restored"}'
+    values: '1+0x30'
+  - series: 'cairn_operator_restore_rehearsals{namespace="cairn-system",job="cairn-operator",instance="a",reason="Running"}'
+    values: '1+0x30'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: CairnRestoreRehearsalFailed
 - name: "nothing fires: a federation under load"
   interval: 1m
   input_series:

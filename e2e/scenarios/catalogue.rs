@@ -99,7 +99,7 @@ pub(crate) const ALL: &[Definition] = &[
     },
     Definition {
         name: "backup",
-        title: "scheduled backups to S3; the namespace is deleted with its volumes, and comes back by one manifest",
+        title: "scheduled backups to S3 and a rehearsal; the namespace is deleted with its volumes, and comes back by one manifest; a restore from a claim",
         alone: false,
         run: backup::run,
     },

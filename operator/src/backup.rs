@@ -1,27 +1,42 @@
-//! Decides what to do for the `LedgerBackup`s and `LedgerBackupSchedule`s of one namespace. Pure.
+//! Decides what to do for the backups, schedules and rehearsals of one namespace. Pure.
 //!
 //! A backup is a Job that runs `cairn backup`, and has the backup's name. A schedule is a CronJob, so
 //! backups continue while the operator is down; each of its Jobs gets a `LedgerBackup` afterwards.
-//! `jobs` has the manifests, [`plan`] the writes, and `status` reads the results from the pods.
+//! `jobs` has the manifests, [`plan`] the writes, and `progress` reads the results from the pods.
 
 mod jobs;
+mod network;
 mod plan;
+mod pod;
+mod progress;
+mod rehearsal;
 mod status;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use serde_json::Value;
 
 pub use plan::{BackupWrite, Change, plan};
+pub(crate) use plan::{FINALIZER, set_finalizer};
+pub use rehearsal::rehearsal_status;
 pub use status::{backup_status, schedule_status};
 
 use crate::{
-    crd::{BackupPhase, BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerBackupStatus},
+    crd::{
+        BackupPhase, BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerBackupStatus,
+        LedgerRestoreRehearsal,
+    },
     names::LABEL_SCHEDULE,
     observe::PodDefaults,
 };
+
+/// Why the API server has refused writes, by the kind and name of their objects.
+pub type RefusedWrites = BTreeMap<(BackupKind, String), String>;
+
+/// Reason and message of a condition.
+type Cause = (&'static str, String);
 
 /// The kinds of objects that backups consist of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,6 +51,12 @@ pub enum BackupKind {
     CronJob,
     /// A pod of a Job.
     Pod,
+    /// `LedgerRestoreRehearsal`.
+    Rehearsal,
+    /// The NetworkPolicy of the pods of Jobs.
+    NetworkPolicy,
+    /// The RoleBinding that lets the operator remove finalizers.
+    RoleBinding,
 }
 
 impl BackupKind {
@@ -48,6 +69,9 @@ impl BackupKind {
             Self::Job => ("batch", "v1", "Job"),
             Self::CronJob => ("batch", "v1", "CronJob"),
             Self::Pod => ("", "v1", "Pod"),
+            Self::Rehearsal => ("cairndb.io", "v1alpha1", "LedgerRestoreRehearsal"),
+            Self::NetworkPolicy => ("networking.k8s.io", "v1", "NetworkPolicy"),
+            Self::RoleBinding => ("rbac.authorization.k8s.io", "v1", "RoleBinding"),
         }
     }
 }
@@ -63,7 +87,11 @@ pub struct NamespaceBackups {
     pub backups: Vec<LedgerBackup>,
     /// Its schedules.
     pub schedules: Vec<LedgerBackupSchedule>,
-    /// The Jobs of backups.
+    /// Its rehearsals.
+    pub rehearsals: Vec<LedgerRestoreRehearsal>,
+    /// The NetworkPolicies of the Jobs.
+    pub policies: Vec<Value>,
+    /// The Jobs of backups and rehearsals.
     pub jobs: Vec<Value>,
     /// The CronJobs of schedules.
     pub cron_jobs: Vec<Value>,
@@ -81,7 +109,7 @@ impl NamespaceBackups {
     }
 
     fn job(&self, name: &str) -> Option<&Value> {
-        self.jobs.iter().find(|job| job["metadata"]["name"] == name)
+        named(&self.jobs, name)
     }
 
     /// The Job of a backup. One of the same name may be left from a backup that was deleted.
@@ -138,8 +166,6 @@ fn job_condition<'a>(job: &'a Value, kind: &str) -> Option<&'a Value> {
     conditions.find(|condition| condition["type"] == kind && condition["status"] == "True")
 }
 
-/// The statuses of a pod's containers, in the order in which they run.
-fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
-    let lists = ["initContainerStatuses", "containerStatuses"].into_iter();
-    lists.filter_map(|list| pod["status"][list].as_array()).flatten()
+fn named<'a>(objects: &'a [Value], name: &str) -> Option<&'a Value> {
+    objects.iter().find(|object| object["metadata"]["name"] == name)
 }

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStateTerminated, ContainerStatus, Pod};
 
 use crate::{
-    names::{CONTAINER, RESTORE_CONTAINER},
+    names::{CONTAINER, FETCH_CONTAINER, RESTORE_CONTAINER},
     observe::{NodeReport, Observed},
 };
 
@@ -111,7 +111,8 @@ impl<'a> Health<'a> {
             return Some(Fault { reason, message: one_line(&without_attempt_details(words)) });
         }
         if let Some(ended) = ended(state).or_else(|| ended(last)).filter(|e| e.exit_code != 0) {
-            let is_restore = container.is_some_and(|it| it.name == RESTORE_CONTAINER);
+            let is_restore = container
+                .is_some_and(|it| [FETCH_CONTAINER, RESTORE_CONTAINER].contains(&&*it.name));
             let fault = fault_of_exit(ended);
             return Some(if is_restore {
                 Fault { reason: "RestoreFailed", ..fault }

@@ -43,6 +43,8 @@ cairn_metrics::metrics! {
     conditions: Gauges = gauges("cairn_operator_conditions", "clusters", &[CONDITION]);
     /// LedgerBackupSchedules by the reason of their condition Ready. Only the leader reports them.
     backup_schedules: Gauges = gauges("cairn_operator_backup_schedules", "schedules", &[REASON]);
+    /// LedgerRestoreRehearsals by the reason of their condition Ready. Only the leader reports them.
+    restore_rehearsals: Gauges = gauges("cairn_operator_restore_rehearsals", "rehearsals", &[REASON]);
     /// BlockchainClusters that cannot be read: the CRD accepted something that this version does not support.
     undecodable: Gauge = gauge("cairn_operator_clusters_undecodable", "clusters");
     /// 1 when the CRD is not installed, else 0.

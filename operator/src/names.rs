@@ -20,6 +20,10 @@ pub const COMPONENT_READER: &str = "reader";
 pub const LABEL_CHAIN: &str = "cairndb.io/chain";
 /// Label of the Jobs of backups and their pods: the cluster that they read.
 pub const LABEL_BACKUP_OF: &str = "cairndb.io/backup-of";
+/// Label of the Jobs of rehearsals and their pods: the cluster whose backup they restore.
+pub const LABEL_REHEARSAL_OF: &str = "cairndb.io/rehearsal-of";
+/// Label of the same objects: the UID of their LedgerRestoreRehearsal.
+pub const LABEL_REHEARSAL: &str = "cairndb.io/rehearsal-uid";
 /// Label of LedgerBackups and their Jobs: the schedule that made them.
 pub const LABEL_SCHEDULE: &str = "cairndb.io/schedule";
 /// Annotation: the hash of the manifest that was applied last.
@@ -74,6 +78,8 @@ pub const VOLUME_TIKV_TLS: &str = "tikv-tls";
 pub const RESTORE_CONTAINER: &str = "restore";
 /// The container of `memberKeySigner`.
 pub const SIGNER_CONTAINER: &str = "signer";
+/// The init container that copies the backup from the validator that mounts its claim.
+pub const FETCH_CONTAINER: &str = "restore-fetch";
 /// `app.kubernetes.io/name` of the Jobs of backups and their pods.
 pub const BACKUP_APPLICATION: &str = "cairn-backup";
 
@@ -169,6 +175,15 @@ impl ClusterName {
         BTreeMap::from([
             ("app.kubernetes.io/name".into(), BACKUP_APPLICATION.into()),
             (LABEL_BACKUP_OF.into(), self.name.clone()),
+        ])
+    }
+
+    /// Labels that select the pods that rehearse a restore of this cluster.
+    #[must_use]
+    pub fn rehearsal_selector(&self) -> BTreeMap<String, String> {
+        BTreeMap::from([
+            ("app.kubernetes.io/name".into(), BACKUP_APPLICATION.into()),
+            (LABEL_REHEARSAL_OF.into(), self.name.clone()),
         ])
     }
 

@@ -16,6 +16,7 @@ mod monitoring;
 mod network;
 mod overrides;
 mod pod;
+mod restore;
 mod services;
 mod signer;
 mod validator;
@@ -24,7 +25,10 @@ use serde_json::{Value, json};
 
 pub(crate) use config::{DATA_DIRECTORY, member_key_path};
 pub use disruption::MissingVotes;
+pub(crate) use network::dns_rule;
+pub(crate) use overrides::merge;
 pub(crate) use pod::{pod_security, proxy_variables};
+pub(crate) use restore::restores_through;
 pub use validator::{claim, config, genesis, stateful_set, template_hash};
 
 use crate::{

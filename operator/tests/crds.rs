@@ -60,8 +60,9 @@ fn each_of_all(mut seen: impl FnMut(&str, &Value)) {
 const INTRODUCTION: &str = "\
 # Custom resources
 
-The fields of [BlockchainCluster](#blockchaincluster) (`bcc`), [LedgerBackup](#ledgerbackup) and
-[LedgerBackupSchedule](#ledgerbackupschedule), `cairndb.io/v1alpha1`. Generated from
+The fields of [BlockchainCluster](#blockchaincluster) (`bcc`), [LedgerBackup](#ledgerbackup),
+[LedgerBackupSchedule](#ledgerbackupschedule) and [LedgerRestoreRehearsal](#ledgerrestorerehearsal),
+`cairndb.io/v1alpha1`. Generated from
 `operator/src/crd` by `make crds`. `kubectl explain bcc.spec` shows the same descriptions;
 `examples/` has a commented manifest for each common setup.
 
@@ -166,7 +167,7 @@ fn every_field_is_documented() {
     let mut silent = Vec::new();
     each_of_all(|path, schema| {
         // The fields of open objects are only listed to be rejected.
-        let refused = path.starts_with(".spec.podOverrides.") || path.starts_with(".spec.config.");
+        let refused = path.contains(".podOverrides.") || path.starts_with(".spec.config.");
         let named = !path.is_empty() && !path.ends_with("[]") && !refused;
         if named && schema["description"].as_str().unwrap_or_default().is_empty() {
             silent.push(path.to_owned());

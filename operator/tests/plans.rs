@@ -3,6 +3,8 @@
 
 #[path = "simulation/audits.rs"]
 mod audits;
+#[path = "simulation/backup_pods.rs"]
+mod backup_pods;
 #[path = "simulation/backups.rs"]
 mod backups;
 #[path = "simulation/conditions.rs"]

@@ -16,10 +16,10 @@ Creating an object by server-side apply needs `create` and `patch`.
   resources: [ledgerbackups]
   verbs: [list, watch, create, patch, delete]
 - apiGroups: [cairndb.io]
-  resources: [ledgerbackupschedules]
+  resources: [ledgerbackupschedules, ledgerrestorerehearsals]
   verbs: [list, watch]
 - apiGroups: [cairndb.io]
-  resources: [ledgerbackups/status, ledgerbackupschedules/status]
+  resources: [ledgerbackups/status, ledgerbackupschedules/status, ledgerrestorerehearsals/status]
   verbs: [patch]
 - apiGroups: [batch]
   resources: [jobs]
@@ -118,7 +118,34 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-lease}
 subjects: [{{ $subject }}]
 {{- if .Values.watchNamespaces }}
+---
+# A namespace that is deleted loses its Roles at once. The operator keeps its binding to this role with a
+# finalizer, until it has removed the finalizers of the backups there.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-{{ .Release.Namespace }}-finalizers
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- $labels | nindent 4 }}
+rules:
+  - apiGroups: [cairndb.io]
+    resources: [ledgerbackups]
+    verbs: [list, watch, patch]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    resourceNames: [{{ $name }}-finalizers]
+    verbs: [get, patch]
 {{- range .Values.watchNamespaces }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-finalizers
+  namespace: {{ . }}
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- $labels | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}-{{ $.Release.Namespace }}-finalizers}
+subjects: [{{ $subject }}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -171,7 +198,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -184,6 +211,6 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch]
 {{- end }}

@@ -20,6 +20,7 @@ pub(super) const ALERTS: &[Alert] = &[
     CLUSTER_DEGRADED,
     BACKUP_STALE,
     BACKUP_UNVERIFIED,
+    REHEARSAL_FAILED,
 ];
 
 const OPERATOR_DOWN: Alert = Alert {
@@ -374,6 +375,40 @@ const BACKUP_UNVERIFIED: Alert = Alert {
             why: "the next backup was verified",
             step: "1m",
             series: &[("cairn_operator_backup_schedules{a, reason=\"Unverified\"}", "1+0x9 stale")],
+            at: "20m",
+            fires: &[],
+        },
+    ],
+};
+
+const REHEARSAL_FAILED: Alert = Alert {
+    name: "CairnRestoreRehearsalFailed",
+    severity: Severity::Warning,
+    hold: "15m",
+    expression: r#"
+        sum by (namespace) (max by (namespace, reason) (cairn_operator_restore_rehearsals{
+          reason!~"Restored|Scheduled|Suspended|Pending|Starting|Running"})) > 0"#,
+    cluster_expression: None,
+    summary: "The restore rehearsals of {{ $value }} BlockchainClusters have failed or are overdue",
+    description: "Reported by the operator in {{ $labels.namespace }}: a real restore may fail, too. kubectl get ledgerrestorerehearsals --all-namespaces lists them.",
+    tests: &[
+        AlertTest {
+            why: "the backup cannot be read",
+            step: "1m",
+            series: &[(
+                "cairn_operator_restore_rehearsals{a, reason=\"RehearsalFailed\"}",
+                "1+0x30",
+            )],
+            at: "20m",
+            fires: &[operator("1")],
+        },
+        AlertTest {
+            why: "one has succeeded, and one takes long",
+            step: "1m",
+            series: &[
+                ("cairn_operator_restore_rehearsals{a, reason=\"Restored\"}", "1+0x30"),
+                ("cairn_operator_restore_rehearsals{a, reason=\"Running\"}", "1+0x30"),
+            ],
             at: "20m",
             fires: &[],
         },

@@ -27,6 +27,10 @@ const NOT_SHOWN: &[(&str, &str)] = &[
     ("cairn_signer_failing", "few validators have a signer, and its alert matters"),
     ("cairn_signer_requests_total", "it is compared with the bill of a KMS"),
     ("cairn_delegation_expiry_seconds", "it matters only after the alert for the signer"),
+    (
+        "cairn_operator_restore_rehearsals",
+        "its alert matters; `kubectl get rehearsal` has the names",
+    ),
     ("cairn_recoveries", "it changes only when the members sign a recovery"),
     (
         "cairn_operator_backup_schedules",

@@ -1,5 +1,8 @@
-//! A schedule backs a ledger up to a real S3 server while clients write. Then its namespace is deleted with
-//! all volumes, and the ledger comes back from the backup.
+//! A schedule backs a ledger up to a real S3 server while clients write, in a namespace that denies all
+//! connections by default, and a rehearsal restores it. Then the namespace is deleted with all volumes, and the
+//! ledger comes back from the bucket. At last it comes back from a claim that is bound to one node.
+
+use std::collections::BTreeSet;
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
@@ -28,6 +31,11 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let federation = Federation::of_four(scenario, json!({ "validators": validators }))?;
     let chain = federation.identity(scenario, "alice")?.chain;
     let client = Client::start(&federation.service(scenario)?, 2);
+    let deny = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": { "name": "deny-all" },
+        "spec": { "podSelector": {}, "policyTypes": ["Ingress", "Egress"] },
+    });
+    scenario.apply("no connection by default", &deny)?;
     let schedule = json!({
         "apiVersion": "cairndb.io/v1alpha1", "kind": "LedgerBackupSchedule", "metadata": { "name": "often" },
         "spec": { "schedule": "* * * * *", "timeZone": "Europe/Berlin", "backup": { "cluster": "ledger", "to": place } },
@@ -38,13 +46,14 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
         ensure!(status["verifiedHeight"].as_u64() > Some(0), "{status}");
         Ok(())
     })?;
+    rehearse(scenario, &place)?;
     client.wait_for_commits(20, TIMEOUT)?;
     let mut seen = ClientRecord::default();
     let silence = client.stop_and_add_to(&mut seen);
     scenario.plugin(&["backup", "ledger"])?;
     let screen = scenario.plugin(&["status", "ledger"])?;
     ensure!(screen.contains("ago, up to block"), "the backup is missing");
-    let lists = scenario.kubectl(&["get", "ledgerbackups,ledgerbackupschedules"])?;
+    let lists = scenario.kubectl(&["get", "ledgerbackups,ledgerbackupschedules,rehearsal"])?;
     lists.lines().for_each(|line| scenario.print(format!("  {line}")));
 
     scenario.print("--- the namespace is deleted with its volumes");
@@ -61,8 +70,58 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     client.wait_for_commits(20, TIMEOUT)?;
     let silence = silence.max(client.stop_and_add_to(&mut seen));
     scenario.plugin(&["query", "assets", "--limit", "1"])?;
+    let federation = restore_from_claim(scenario, &validators)?;
     scenario.check_record(&federation, &seen, silence)?;
     scenario.cluster.kubectl(&["delete", "namespace", STORAGE, "--wait=false"], None).map(drop)
+}
+
+fn rehearse(scenario: &Scenario, place: &Value) -> anyhow::Result<()> {
+    let rehearsal = json!({
+        "apiVersion": "cairndb.io/v1alpha1", "kind": "LedgerRestoreRehearsal", "metadata": { "name": "drill" },
+        "spec": { "cluster": "ledger", "from": place },
+    });
+    scenario.apply("a rehearsal of the restore", &rehearsal)?;
+    scenario.until("it has restored the backup, and its volume is gone", || {
+        let status = scenario.object("rehearsal", "drill")?["status"].take();
+        let has_figures =
+            ["height", "durationSeconds"].iter().all(|it| status["last"][it].as_u64() > Some(0));
+        ensure!(status["conditions"][0]["reason"] == "Restored" && has_figures, "{status}");
+        let claims = scenario.kubectl_quiet(&["get", "pvc"])?;
+        ensure!(!claims.contains("drill"), "{claims}");
+        Ok(())
+    })
+}
+
+fn restore_from_claim(scenario: &Scenario, validators: &[Value]) -> anyhow::Result<Federation> {
+    scenario.print("--- the ledger is deleted, and its backup is on a volume of one node");
+    let place = json!({ "claimName": "backup" });
+    let objects = json!({ "apiVersion": "v1", "kind": "List", "items": [{
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "backup" },
+        "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } },
+    }, {
+        "apiVersion": "cairndb.io/v1alpha1", "kind": "LedgerBackup", "metadata": { "name": "local" },
+        "spec": { "cluster": "ledger", "to": place, "verify": false },
+    }]});
+    scenario.apply("a backup to a claim", &objects)?;
+    scenario.until("it is complete", || {
+        let status = scenario.object("ledgerbackup", "local")?["status"].take();
+        ensure!(status["phase"] == "Completed", "{status}");
+        Ok(())
+    })?;
+    scenario.kubectl(&["delete", "bcc", "ledger", "--cascade=foreground"])?;
+    scenario.kubectl(&["delete", "pvc", "--selector=cairndb.io/cluster=ledger"])?;
+    let spec = json!({ "validators": validators, "bootstrap": { "restore": { "from": place } } });
+    let federation = Federation::apply_four(scenario, spec)?;
+    federation.wait_for_status(scenario, "restored", &json!(true))?;
+    federation.wait_for(scenario, "Ready", "True")?;
+    let columns = "--output=jsonpath={.items[*].spec.nodeName}";
+    let nodes =
+        scenario.kubectl(&["get", "pods", "--selector=cairndb.io/cluster=ledger", columns])?;
+    ensure!(
+        nodes.split_whitespace().collect::<BTreeSet<_>>().len() > 1,
+        "all are on one node: {nodes}"
+    );
+    Ok(federation)
 }
 
 /// Creates what is kept outside of a backup: credentials and member keys. Returns the spec's validators.

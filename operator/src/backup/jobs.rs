@@ -3,20 +3,19 @@
 use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 
-use super::NamespaceBackups;
+use super::{
+    NamespaceBackups,
+    pod::{JobPod, RESULT},
+};
 use crate::{
     crd::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerBackupSpec, ValidatorSpec},
     manifest::hash,
     names::{ANNOTATION_APPLIED, ClusterName, GENESIS_KEY, LABEL_SCHEDULE, PORT_ADMIN},
-    objects::{add_common_metadata, backup_container, pod_security, proxy_variables, pruned},
+    objects::{add_common_metadata, backup_container, pruned},
 };
 
-/// Further pods after one that failed. A backup continues where the last one stopped.
-const RETRIES: u32 = 2;
 /// Finished Jobs that a CronJob keeps, so that an operator that was down still finds their results.
 const HISTORY: u32 = 3;
-/// Kubernetes copies this file of a container into the status of its pod.
-const RESULT: &str = "--result=/dev/termination-log";
 const GENESIS_MOUNT: &str = "/etc/cairn-genesis";
 
 /// The Job of a backup.
@@ -40,25 +39,49 @@ pub(super) fn cron_job(
     let (name, spec) = (schedule.name_any(), &schedule.spec);
     let mut template = creation(state, &spec.backup, cluster);
     template["metadata"]["labels"][LABEL_SCHEDULE] = name.as_str().into();
-    let mut cron_job = json!({
-        "metadata": {
-            "name": name,
-            "labels": template["metadata"]["labels"],
-            "ownerReferences": [owner(schedule)],
-        },
-        "spec": {
-            "schedule": spec.schedule.trim(),
-            "timeZone": spec.time_zone,
-            "suspend": spec.suspend || cluster.spec.suspend,
-            "concurrencyPolicy": "Forbid",
-            "successfulJobsHistoryLimit": HISTORY,
-            "failedJobsHistoryLimit": HISTORY,
-            "jobTemplate": template,
-        },
-    });
-    add_common_metadata(&cluster.spec, &mut cron_job["metadata"]);
-    cron_job["metadata"]["annotations"][ANNOTATION_APPLIED] = hash(&cron_job).into();
-    cron_job
+    let suspend = spec.suspend || cluster.spec.suspend;
+    let timetable = Timetable { schedule: &spec.schedule, time_zone: &spec.time_zone, suspend };
+    with_hash(cluster, timetable.cron_job(&name, schedule, &template))
+}
+
+/// When a CronJob starts its Jobs.
+pub(super) struct Timetable<'a> {
+    pub(super) schedule: &'a str,
+    pub(super) time_zone: &'a str,
+    pub(super) suspend: bool,
+}
+
+impl Timetable<'_> {
+    pub(super) fn cron_job(
+        &self,
+        name: &str,
+        parent: &impl Resource<DynamicType = ()>,
+        job: &Value,
+    ) -> Value {
+        json!({
+            "metadata": {
+                "name": name,
+                "labels": job["metadata"]["labels"],
+                "ownerReferences": [owner(parent)],
+            },
+            "spec": {
+                "schedule": self.schedule.trim(),
+                "timeZone": self.time_zone,
+                "suspend": self.suspend,
+                "concurrencyPolicy": "Forbid",
+                "successfulJobsHistoryLimit": HISTORY,
+                "failedJobsHistoryLimit": HISTORY,
+                "jobTemplate": job,
+            },
+        })
+    }
+}
+
+/// Adds the cluster's common metadata to an object, and then its hash as an annotation.
+pub(super) fn with_hash(cluster: &BlockchainCluster, mut object: Value) -> Value {
+    add_common_metadata(&cluster.spec, &mut object["metadata"]);
+    object["metadata"]["annotations"][ANNOTATION_APPLIED] = hash(&object).into();
+    object
 }
 
 /// The name of the Job that deletes the files of a backup.
@@ -79,14 +102,20 @@ pub(super) fn deletion(
     // Another ledger may use the place by now.
     arguments.extend(status.chain_id.map(|chain| format!("--chain={chain}")));
     let containers = vec![backup_container::container(&spec.to, &arguments, None)];
-    let mut job = template(state, spec, status.image.as_deref(), containers);
+    let mut job = pod(spec, status.image.as_deref(), None).job(state, containers);
+    // Overrides for `create` and `verify` have become containers without an image.
+    for list in ["initContainers", "containers"] {
+        if let Some(Value::Array(all)) = job["spec"]["template"]["spec"].get_mut(list) {
+            all.retain(|container| container["name"] != "create" && container["name"] != "verify");
+        }
+    }
     job["metadata"]["name"] = deletion_name(backup).into();
     job["metadata"]["ownerReferences"] = json!([owner(backup)]);
     job
 }
 
 /// Without `blockOwnerDeletion`, which needs a further permission.
-fn owner(object: &impl Resource<DynamicType = ()>) -> Value {
+pub(super) fn owner(object: &impl Resource<DynamicType = ()>) -> Value {
     let mut owner = json!(object.controller_owner_ref(&()));
     owner["blockOwnerDeletion"] = Value::Null;
     pruned(&mut owner);
@@ -115,64 +144,24 @@ fn creation(
         containers.push(backup_container::container(&spec.to, &verify, Some(mount)));
     }
     let image = cluster.status.as_ref().and_then(|status| status.image.as_deref());
-    let mut job = template(state, spec, image, containers);
     let genesis = json!({ "name": "genesis", "configMap": { "name": name.genesis() } });
-    let volumes = job["spec"]["template"]["spec"]["volumes"].as_array_mut();
-    volumes.expect("the template has the list").push(genesis);
-    job
+    pod(spec, image, Some(genesis)).job(state, containers)
 }
 
-/// A Job, without a name, that runs the containers one after the other.
-fn template(
-    state: &NamespaceBackups,
-    spec: &LedgerBackupSpec,
-    image: Option<&str>,
-    mut containers: Vec<Value>,
-) -> Value {
-    let ledger = state.cluster(&spec.cluster).map(|cluster| &cluster.spec);
-    let pull = ledger.map(|it| &it.image);
-    let secrets = pull.map(|it| &it.pull_secrets).filter(|names| !names.is_empty());
-    let secrets = secrets.unwrap_or(&state.pod_defaults.pull_secrets);
-    for container in &mut containers {
-        container["image"] = image.into();
-        container["imagePullPolicy"] =
-            json!(pull.and_then(|it| it.pull_policy).unwrap_or_default());
-        container["env"] = json!(ledger.and_then(|it| it.proxy.as_ref()).map(proxy_variables));
-        container["resources"] = json!(spec.resources);
+fn pod<'a>(
+    spec: &'a LedgerBackupSpec,
+    image: Option<&'a str>,
+    volume: Option<Value>,
+) -> JobPod<'a> {
+    JobPod {
+        cluster: &spec.cluster,
+        labels: ClusterName { namespace: String::new(), name: spec.cluster.clone() }
+            .backup_selector(),
+        place: &spec.to,
+        image,
+        account: spec.service_account_name.as_deref(),
+        resources: spec.resources.as_ref(),
+        overrides: spec.pod_overrides.as_ref(),
+        volume,
     }
-    let last = containers.pop();
-    let labels = ClusterName { namespace: String::new(), name: spec.cluster.clone() };
-    let labels = labels.backup_selector();
-    let mut job = json!({
-        "metadata": { "labels": labels },
-        "spec": {
-            "backoffLimit": RETRIES,
-            "template": {
-                "metadata": { "labels": labels },
-                "spec": {
-                    "restartPolicy": "Never",
-                    "serviceAccountName": spec.service_account_name,
-                    "automountServiceAccountToken": false,
-                    "enableServiceLinks": false,
-                    "securityContext": pod_security(&state.pod_defaults),
-                    "imagePullSecrets": secrets.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>(),
-                    "initContainers": containers,
-                    "containers": [last],
-                    "volumes": Vec::from_iter(backup_container::volume(&spec.to)),
-                },
-            },
-        },
-    });
-    if let Some(ledger) = ledger {
-        add_common_metadata(ledger, &mut job["metadata"]);
-        add_common_metadata(ledger, &mut job["spec"]["template"]["metadata"]);
-    }
-    // Azure gives its workload identity only to pods with this label.
-    let is_azure = spec.to.url.as_ref().is_some_and(|url| url.starts_with("az://"));
-    if is_azure && spec.service_account_name.is_some() {
-        job["spec"]["template"]["metadata"]["labels"]["azure.workload.identity/use"] =
-            "true".into();
-    }
-    pruned(&mut job);
-    job
 }

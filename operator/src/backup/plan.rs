@@ -1,9 +1,13 @@
 //! The next writes for the backups and schedules of a namespace.
 
-use kube::ResourceExt;
+use kube::{ResourceExt, core::ObjectMeta};
 use serde_json::{Value, json};
 
-use super::{BackupKind, NamespaceBackups, containers, finished, job_condition, jobs};
+use super::{
+    BackupKind, NamespaceBackups, finished, job_condition, jobs, named, network,
+    progress::{JobProgress, exit_beside_sidecar, has_started},
+    rehearsal,
+};
 use crate::{
     crd::{BackupPhase, LedgerBackup, LedgerBackupSchedule, Retention},
     names::{ANNOTATION_APPLIED, LABEL_SCHEDULE},
@@ -11,7 +15,7 @@ use crate::{
 };
 
 /// Keeps a backup with the policy `Delete` until its files are deleted.
-const FINALIZER: &str = "cairndb.io/backup-files";
+pub(crate) const FINALIZER: &str = "cairndb.io/backup-files";
 /// Annotation of a Job of a schedule: it has had its `LedgerBackup`, which may have been deleted since.
 const ANNOTATION_RECORDED: &str = "cairndb.io/recorded";
 /// Time for a node to be added and an image to be pulled.
@@ -43,6 +47,12 @@ pub enum Change {
 #[must_use]
 pub fn plan(state: &NamespaceBackups, is_ending: bool) -> Vec<BackupWrite> {
     let mut writes = Vec::new();
+    for cluster in state.clusters.iter().filter(|it| it.metadata.deletion_timestamp.is_none()) {
+        writes.extend(network::writes(state, cluster));
+    }
+    for it in state.rehearsals.iter().filter(|it| it.metadata.deletion_timestamp.is_none()) {
+        writes.extend(rehearsal::writes(state, it));
+    }
     for schedule in state.schedules.iter().filter(|it| it.metadata.deletion_timestamp.is_none()) {
         writes.extend(cron_job(state, schedule));
         writes.extend(state.jobs.iter().filter_map(|job| record(state, schedule, job)));
@@ -63,44 +73,63 @@ pub fn plan(state: &NamespaceBackups, is_ending: bool) -> Vec<BackupWrite> {
 }
 
 fn cron_job(state: &NamespaceBackups, schedule: &LedgerBackupSchedule) -> Option<BackupWrite> {
-    let name = schedule.name_any();
     let wanted = jobs::cron_job(state, schedule, state.cluster(&schedule.spec.backup.cluster)?);
+    create_or_patch(BackupKind::CronJob, &state.cron_jobs, wanted)
+}
+
+/// Writes an object, unless one of `live` has its name and hash.
+pub(super) fn create_or_patch(
+    kind: BackupKind,
+    live: &[Value],
+    mut wanted: Value,
+) -> Option<BackupWrite> {
+    let name = wanted["metadata"]["name"].as_str()?.to_owned();
     let applied = |it: &Value| it["metadata"]["annotations"][ANNOTATION_APPLIED].clone();
-    let change = match state.cron_jobs.iter().find(|it| it["metadata"]["name"] == *name) {
+    let owner = |it: &Value| it["metadata"]["ownerReferences"][0]["kind"].clone();
+    // A schedule and a rehearsal may want one name. The API server then refuses the second.
+    let is_own = |live: &&Value| owner(live).is_null() || owner(live) == owner(&wanted);
+    let change = match named(live, &name).filter(is_own) {
         None => Change::Create(wanted),
         Some(live) if applied(live) == applied(&wanted) => return None,
-        Some(_) => Change::Patch(clearing(wanted)),
+        Some(live) => {
+            clear_others(&mut wanted["spec"], &live["spec"]);
+            Change::Patch(wanted)
+        }
     };
-    Some(BackupWrite { kind: BackupKind::CronJob, name, change })
+    Some(BackupWrite { kind, name, change })
 }
 
-/// A merge patch keeps what it does not name, so optional fields outside of lists are named.
-fn clearing(mut cron_job: Value) -> Value {
-    let pod = &mut cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
-    pod["serviceAccountName"] = pod["serviceAccountName"].take();
-    pod["serviceAccount"] = pod["serviceAccountName"].clone();
-    for field in ["runAsUser", "runAsGroup", "fsGroup"] {
-        pod["securityContext"][field] = pod["securityContext"][field].take();
+/// A merge patch keeps what it does not name, so it names the other fields of the live object as null.
+fn clear_others(patch: &mut Value, live: &Value) {
+    let (Value::Object(patch), Value::Object(live)) = (patch, live) else { return };
+    for (key, value) in live {
+        clear_others(patch.entry(key).or_insert(Value::Null), value);
     }
-    cron_job
 }
 
-/// Makes a Job fail whose pod does not start. Kubernetes would wait for ever, and its schedule with it.
+/// Ends a Job whose pod does not start, or runs only a sidecar. Kubernetes would wait for ever, and its
+/// schedule with it.
 fn give_up(state: &NamespaceBackups, job: &Value) -> Option<BackupWrite> {
-    let pod = state.last_pod(job);
-    let first = pod.and_then(|pod| containers(pod).next());
-    let has_started = first.is_some_and(|container| container["state"]["waiting"].is_null());
+    let (pod, name) = (state.last_pod(job), job["metadata"]["name"].as_str()?);
     let since = pod.unwrap_or(job)["metadata"]["creationTimestamp"].as_str()?.parse().ok()?;
     let is_left = has_ended(job) || !job["spec"]["activeDeadlineSeconds"].is_null();
-    if has_started || is_left || !state.has_passed(START_WITHIN, since) {
-        return None;
-    }
+    let is_stuck = !pod.is_some_and(has_started) && state.has_passed(START_WITHIN, since);
+    let is_done = pod.and_then(exit_beside_sidecar).is_some() && is_reported(state, job, name);
     let change = Change::Patch(json!({ "spec": { "activeDeadlineSeconds": 1 } }));
-    Some(BackupWrite {
+    (!is_left && (is_stuck || is_done)).then(|| BackupWrite {
         kind: BackupKind::Job,
-        name: job["metadata"]["name"].as_str()?.into(),
+        name: name.into(),
         change,
     })
+}
+
+/// Whether no status waits for the result of a Job, which is lost with its pod.
+fn is_reported(state: &NamespaceBackups, job: &Value, name: &str) -> bool {
+    match state.backups.iter().find(|backup| backup.name_any() == name) {
+        Some(backup) => finished(backup).is_some(),
+        None if !job["metadata"]["annotations"][ANNOTATION_RECORDED].is_null() => true,
+        None => state.rehearsals.iter().filter_map(rehearsal::last_run).any(|run| run.job == name),
+    }
 }
 
 /// Gives a Job of a schedule its `LedgerBackup`, once.
@@ -146,17 +175,25 @@ fn expired(state: &NamespaceBackups, schedule: &LedgerBackupSchedule) -> Vec<Bac
     writes
 }
 
-/// Adds or removes the finalizer, unless it is as wanted.
 fn finalizer(backup: &LedgerBackup, wanted: bool) -> Option<BackupWrite> {
-    let mut list = backup.finalizers().to_vec();
-    list.retain(|name| name != FINALIZER);
-    if (list.len() < backup.finalizers().len()) == wanted {
+    set_finalizer(BackupKind::Backup, &backup.metadata, wanted)
+}
+
+/// Adds or removes the finalizer, unless it is as wanted.
+pub(crate) fn set_finalizer(
+    kind: BackupKind,
+    object: &ObjectMeta,
+    wanted: bool,
+) -> Option<BackupWrite> {
+    let mut list = object.finalizers.clone().unwrap_or_default();
+    if list.iter().any(|name| name == FINALIZER) == wanted {
         return None;
     }
+    list.retain(|name| name != FINALIZER);
     list.extend(wanted.then(|| FINALIZER.to_owned()));
-    let metadata = json!({ "finalizers": list, "resourceVersion": backup.resource_version() });
+    let metadata = json!({ "finalizers": list, "resourceVersion": object.resource_version });
     let change = Change::Patch(json!({ "metadata": metadata }));
-    Some(BackupWrite { kind: BackupKind::Backup, name: backup.name_any(), change })
+    Some(BackupWrite { kind, name: object.name.clone()?, change })
 }
 
 /// Creates the Job of a backup that is not finished. It waits while files at its place are deleted.
@@ -174,7 +211,8 @@ fn start(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<BackupWrite>
 fn delete_files(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<BackupWrite> {
     let name = jobs::deletion_name(backup);
     if let Some(job) = state.job(&name) {
-        return job_condition(job, "Complete").and_then(|_| finalizer(backup, false));
+        let is_done = JobProgress::of(state, job, &[]).phase == BackupPhase::Completed;
+        return finalizer(backup, !is_done);
     }
     let is_active = |it: &LedgerBackup| finished(it).is_none() && state.job_of(it).is_some();
     if is_active(backup)
@@ -219,7 +257,9 @@ fn others_at<'a>(
 
 /// Whether a Job deletes the files of this backup now.
 fn is_deleting(state: &NamespaceBackups, backup: &LedgerBackup) -> bool {
-    state.job(&jobs::deletion_name(backup)).is_some_and(|job| !has_ended(job))
+    state
+        .job(&jobs::deletion_name(backup))
+        .is_some_and(|job| !JobProgress::of(state, job, &[]).has_ended())
 }
 
 fn has_ended(job: &Value) -> bool {

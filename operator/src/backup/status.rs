@@ -4,7 +4,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time
 use kube::ResourceExt;
 use serde_json::Value;
 
-use super::{NamespaceBackups, containers, finished, job_condition, jobs};
+use super::{
+    Cause, NamespaceBackups, finished, job_condition, jobs,
+    progress::{JobProgress, problem},
+};
 use crate::{
     crd::{
         BackupPhase, LedgerBackup, LedgerBackupSchedule, LedgerBackupScheduleStatus,
@@ -12,9 +15,6 @@ use crate::{
     },
     health::one_line,
 };
-
-/// Reason and message of a condition.
-type Cause = (&'static str, String);
 
 /// The status of a backup. `refusal`: why the API server has just refused its Job.
 #[must_use]
@@ -46,7 +46,7 @@ fn not_begun(state: &NamespaceBackups, backup: &LedgerBackup, refusal: Option<&s
     }
 }
 
-fn cluster_missing(name: &str) -> Cause {
+pub(super) fn cluster_missing(name: &str) -> Cause {
     ("ClusterMissing", format!("this namespace has no BlockchainCluster {name} with a chain"))
 }
 
@@ -64,16 +64,12 @@ fn of_job(
     job: &Value,
     before: &LedgerBackupStatus,
 ) -> (LedgerBackupStatus, Cause) {
-    let pod = state.last_pod(job);
-    let results = pod.into_iter().flat_map(containers).filter_map(|container| {
-        let ended = &container["state"]["terminated"];
-        serde_json::from_str::<Value>(ended["message"].as_str().filter(|_| ended["exitCode"] == 0)?)
-            .ok()
-    });
-    let result = results.last().unwrap_or_default();
+    let JobProgress { phase, finished_at, result, mut cause, .. } =
+        JobProgress::of(state, job, &before.conditions);
     let image = &job["spec"]["template"]["spec"]["containers"][0]["image"];
-    let mut status = LedgerBackupStatus {
-        phase: BackupPhase::Running,
+    let status = LedgerBackupStatus {
+        phase,
+        finished_at,
         chain_id: result["chain_id"].as_str().map(str::to_owned),
         height: result["height"].as_u64(),
         verified_height: result["verified"].as_u64(),
@@ -81,64 +77,13 @@ fn of_job(
         image: image.as_str().map(str::to_owned),
         ..LedgerBackupStatus::default()
     };
-    let time = |it: &Value| serde_json::from_value(it["lastTransitionTime"].clone()).ok();
-    // A Job that is given up deletes its pod, and with it the cause.
-    let known = before.conditions.iter().find(|it| it.reason == "Retrying");
-    let known = known.filter(|_| !job["spec"]["activeDeadlineSeconds"].is_null());
-    let problem = known.map(|it| ("Failed", it.message.clone())).or_else(|| pod.and_then(problem));
-    let cause = if let Some(complete) = job_condition(job, "Complete") {
-        (status.phase, status.finished_at) = (BackupPhase::Completed, time(complete));
-        let message = match (status.height, status.verified_height) {
-            (Some(height), Some(verified)) => {
-                format!(
-                    "it has the blocks up to {height}, and a restore is proven up to {verified}"
-                )
-            }
-            _ => "its Job completed, and the pod with the result is gone".to_owned(),
-        };
-        ("Completed", message)
-    } else if let Some(failed) = job_condition(job, "Failed") {
-        (status.phase, status.finished_at) = (BackupPhase::Failed, time(failed));
-        let of_job = || ("Failed", one_line(failed["message"].as_str().unwrap_or_default()));
-        problem.unwrap_or_else(of_job)
-    } else if let Some((_, why)) = problem {
-        ("Retrying", why)
-    } else {
-        let name = job["metadata"]["name"].as_str().unwrap_or_default();
-        match pod.map(|pod| pod["status"]["phase"] == "Pending" && containers(pod).count() == 0) {
-            Some(false) => {
-                ("Running", format!("kubectl logs job/{name} --all-containers shows the progress"))
-            }
-            _ => (
-                "Starting",
-                format!("if its pod does not start, kubectl describe job {name} says why"),
-            ),
-        }
-    };
+    if let (BackupPhase::Completed, Some(height), Some(verified)) =
+        (phase, status.height, status.verified_height)
+    {
+        cause.1 =
+            format!("it has the blocks up to {height}, and a restore is proven up to {verified}");
+    }
     (status, cause)
-}
-
-/// Why a pod failed, or cannot start.
-fn problem(pod: &Value) -> Option<Cause> {
-    let of_container = |container: &Value| {
-        let (ended, waiting) = (&container["state"]["terminated"], &container["state"]["waiting"]);
-        let Some(code) = ended["exitCode"].as_i64() else {
-            return Some(("Failed", one_line(waiting["message"].as_str()?)));
-        };
-        let said = ended["message"].as_str().and_then(|it| it.trim_end().lines().last());
-        let why = match (ended["reason"].as_str(), said) {
-            (Some("OOMKilled"), _) => "it ran out of memory: raise resources".to_owned(),
-            (_, Some(said)) => one_line(said),
-            (_, None) => format!("it exited with code {code}"),
-        };
-        let reason = if container["name"] == "verify" { "VerificationFailed" } else { "Failed" };
-        (code != 0).then_some((reason, why))
-    };
-    let conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
-    let mut unscheduled = conditions.filter(|it| it["reason"] == "Unschedulable");
-    let unscheduled =
-        unscheduled.find_map(|it| Some(("Failed", one_line(it["message"].as_str()?))));
-    containers(pod).find_map(of_container).or(unscheduled)
 }
 
 /// Bytes as a quantity of at most five digits, rounded up.
@@ -160,7 +105,12 @@ pub fn schedule_status(
     let finished = state.finished_of(schedule);
     let mut status = before.clone();
     let completed = finished.iter().find(|(_, it)| it.phase == BackupPhase::Completed);
-    if let Some((backup, last)) = completed {
+    let cluster = state.cluster(&schedule.spec.backup.cluster);
+    let is_outdated =
+        completed.zip(cluster).is_some_and(|((it, _), cluster)| it.is_outdated(cluster));
+    if is_outdated {
+        status = LedgerBackupScheduleStatus::default();
+    } else if let Some((backup, last)) = completed {
         status.last_completed = Some(backup.name_any());
         status.last_completed_at.clone_from(&last.finished_at);
         (status.height, status.verified_height) = (last.height, last.verified_height);
@@ -169,7 +119,7 @@ pub fn schedule_status(
     let failed = failed.and_then(|(backup, it)| Some((backup.name_any(), it.conditions.first()?)));
     let spec = &schedule.spec;
     let since = status.last_completed_at.as_ref().or(schedule.metadata.creation_timestamp.as_ref());
-    let cause = match (state.cluster(&spec.backup.cluster), refusal, failed) {
+    let cause = match (cluster, refusal, failed) {
         (None, _, _) => cluster_missing(&spec.backup.cluster),
         (_, Some(why), _) => ("ApplyRefused", format!("its CronJob is refused: {}", one_line(why))),
         (Some(cluster), _, _) if spec.suspend || cluster.spec.suspend => {
@@ -179,6 +129,10 @@ pub fn schedule_status(
             let reason = if reason == "VerificationFailed" { "Unverified" } else { "BackupFailed" };
             (reason, format!("{name}: {message}"))
         }
+        _ if is_outdated => (
+            "BackupOutdated",
+            "the last backup is of a history that this cluster does not continue".to_owned(),
+        ),
         _ if since.is_some_and(|since| state.has_passed(&spec.stale_after, since.0)) => {
             ("Stale", format!("no backup has completed within staleAfter, {}", spec.stale_after))
         }
@@ -197,7 +151,7 @@ pub fn schedule_status(
 }
 
 /// The transition time only changes with the status.
-fn condition(
+pub(super) fn condition(
     state: &NamespaceBackups,
     (metadata, before): (&ObjectMeta, &[Condition]),
     (name, holds): (&str, bool),

@@ -8,7 +8,7 @@ use kube::{CustomResource, KubeSchema, core::Rule};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Retention, rules, schemas};
+use super::{BlockchainCluster, Retention, rules, schemas};
 
 /// What is backed up, and where to.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -60,6 +60,36 @@ pub struct LedgerBackupSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,
+    /// A PodTemplateSpec that is merged over that of its pod: labels, annotations, nodeSelector, tolerations
+    /// and so on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schemas::pod_overrides")]
+    pub pod_overrides: Option<serde_json::Value>,
+}
+
+impl LedgerBackup {
+    /// Whether it is of a history that the cluster is not known to continue: another chain, or blocks that a
+    /// later restore may have left out.
+    #[must_use]
+    pub fn is_outdated(&self, cluster: &BlockchainCluster) -> bool {
+        let Some(status) = &self.status else { return false };
+        let is_earlier = status.finished_at < cluster.metadata.creation_timestamp;
+        let leaves_out = |restore: &RestoreSpec| {
+            !restore.from.is_same(&self.spec.to)
+                || restore.to_height.is_some() && restore.to_height < status.height
+                || restore.to_time.is_some() && restore.to_time < status.finished_at
+        };
+        cluster.has_other_chain(status.chain_id.as_deref())
+            || is_earlier && cluster.spec.bootstrap.restore.as_ref().is_some_and(leaves_out)
+    }
+}
+
+impl BlockchainCluster {
+    /// Whether both chain ids are known, and differ.
+    pub(crate) fn has_other_chain(&self, chain: Option<&str>) -> bool {
+        let own = self.status.as_ref().and_then(|status| status.chain_id.as_deref());
+        own.zip(chain).is_some_and(|(own, other)| own != other)
+    }
 }
 
 /// A bucket or a volume with the backup of one ledger.
@@ -84,6 +114,24 @@ pub struct BackupPlace {
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub claim_name: Option<String>,
+    /// The certificate authority of the server or the proxy, which is trusted beside the public ones. None
+    /// by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_config_map: Option<CaConfigMap>,
+}
+
+/// Certificates in PEM, in a ConfigMap of the same namespace.
+#[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CaConfigMap {
+    /// The name of the ConfigMap.
+    #[schemars(length(min = 1, max = 253))]
+    #[x_kube(validation = rules::object_name())]
+    pub name: String,
+    /// The key with the certificates. ca.crt by default.
+    #[serde(default = "ca_key")]
+    #[schemars(length(min = 1, max = 253))]
+    #[x_kube(validation = rules::data_key())]
+    pub key: String,
 }
 
 impl BackupPlace {
@@ -232,7 +280,7 @@ pub struct LedgerBackupScheduleStatus {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = one_target())]
 pub struct RestoreSpec {
-    /// Where the backup is. A volume must be readable by the pods of all validators.
+    /// Where the backup is. Only the first validator mounts a claim, and the others copy from it.
     pub from: BackupPlace,
     /// The last block to restore. All by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -241,13 +289,23 @@ pub struct RestoreSpec {
     /// Restores the blocks up to this time, such as 2026-12-20T18:00:00Z. All by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to_time: Option<Time>,
+    /// The ServiceAccount of the validators' pods until the chain is restored, for the workload identity of
+    /// a cloud. Their own by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::object_name())]
+    pub service_account_name: Option<String>,
+}
+
+fn ca_key() -> String {
+    "ca.crt".into()
 }
 
 fn yes() -> bool {
     true
 }
 
-fn utc() -> String {
+pub(super) fn utc() -> String {
     "UTC".into()
 }
 
@@ -260,7 +318,7 @@ fn a_day_and_more() -> String {
 }
 
 /// Names of Jobs begin with the name, and have at most 63 characters.
-fn name_within(most: u8) -> Rule {
+pub(super) fn name_within(most: u8) -> Rule {
     Rule::new(format!("self.metadata.name.size() <= {most}")).message(&*format!(
         "metadata.name has at most {most} characters, because names of Jobs begin with it"
     ))
@@ -287,13 +345,13 @@ fn bucket_url() -> Rule {
     )
 }
 
-fn cron() -> Rule {
+pub(super) fn cron() -> Rule {
     Rule::new("self.matches('^ *(@[a-z]+( .*)?|[^ ]+( +[^ ]+){4}) *$')").message(
         "a schedule has five fields, without seconds: minute, hour, day of the month, month, day of the week; for example \"17 * * * *\"",
     )
 }
 
-fn period() -> Rule {
+pub(super) fn period() -> Rule {
     Rule::new("self.matches('^[1-9][0-9]{0,5}[mhd]$')")
         .message("a period is a number with m, h or d, for example \"36h\" or \"30d\"")
 }

@@ -6,7 +6,7 @@ use kube::CustomResourceExt;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
-use super::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule};
+use super::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerRestoreRehearsal};
 
 /// Annotation of the CRD: the result of [`schema_hash`] for it.
 pub const ANNOTATION_SCHEMA: &str = "cairndb.io/schema-hash";
@@ -24,8 +24,14 @@ pub fn crd() -> Value {
 
 /// All CRDs, that of [`BlockchainCluster`] first.
 #[must_use]
-pub fn crds() -> [Value; 3] {
-    [BlockchainCluster::crd(), LedgerBackup::crd(), LedgerBackupSchedule::crd()].map(finished)
+pub fn crds() -> [Value; 4] {
+    [
+        BlockchainCluster::crd(),
+        LedgerBackup::crd(),
+        LedgerBackupSchedule::crd(),
+        LedgerRestoreRehearsal::crd(),
+    ]
+    .map(finished)
 }
 
 /// The hash of this version's schema. An installed CRD with another value in the annotation

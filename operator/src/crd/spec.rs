@@ -146,8 +146,8 @@ pub struct BlockchainClusterSpec {
     #[schemars(length(max = 64))]
     pub restarted_at: Option<String>,
 
-    /// An HTTP proxy for the validators' requests to an OpenID provider and a trace collector. The
-    /// mesh and TiKV never use it. None by default.
+    /// An HTTP proxy for the validators' requests to an OpenID provider and a trace collector, and for
+    /// buckets with backups. The mesh, TiKV and the metadata services of clouds never use it. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy: Option<ProxySpec>,
 

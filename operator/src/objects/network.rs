@@ -42,6 +42,7 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     ];
     policies
         .into_iter()
+        .chain(restore(checked).map(|policy| ("restore", policy)))
         .map(|(purpose, mut policy)| {
             policy["podSelector"] = json!({ "matchLabels": checked.name.selector() });
             let name = format!("{}-{purpose}", checked.name.name);
@@ -114,12 +115,28 @@ fn admin(checked: &Checked) -> Value {
     })
 }
 
-/// Connections from the validators to other servers: DNS, and what the spec configures.
-fn outside(checked: &Checked) -> Value {
+/// While a claim is restored, the validators copy the blocks from the one that mounts it.
+fn restore(checked: &Checked) -> Option<Value> {
+    checked.restore.as_ref()?.from.claim_name.as_ref()?;
+    let ours = json!([{ "podSelector": { "matchLabels": checked.name.selector() } }]);
+    Some(json!({
+        "policyTypes": ["Ingress", "Egress"],
+        "ingress": [{ "from": ours, "ports": tcp([PORT_ADMIN]) }],
+        "egress": [{ "to": ours, "ports": tcp([PORT_ADMIN]) }],
+    }))
+}
+
+/// The egress rule for DNS.
+pub(crate) fn dns_rule() -> Value {
     let dns = PORTS_DNS.iter().flat_map(|port| {
         ["UDP", "TCP"].map(|protocol| json!({ "protocol": protocol, "port": port }))
     });
-    let mut egress = vec![json!({ "ports": dns.collect::<Vec<_>>() })];
+    json!({ "ports": dns.collect::<Vec<_>>() })
+}
+
+/// Connections from the validators to other servers: DNS, and what the spec configures.
+fn outside(checked: &Checked) -> Value {
+    let mut egress = vec![dns_rule()];
     let remaining = &checked.order_change.remaining_pd_endpoints;
     let endpoints = checked.spec.tikv.as_ref().map_or(remaining, |tikv| &tikv.pd_endpoints);
     if !endpoints.is_empty() {

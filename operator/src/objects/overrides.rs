@@ -56,7 +56,7 @@ fn put_back(template: &mut Value, base: &Value, list: &str, name: &str, exactly:
 
 /// Merges `over` into `base`: objects by field, lists of named elements by name, tolerations as the
 /// union of both; anything else is replaced. Null removes a field.
-pub(super) fn merge(base: &mut Value, over: &Value) {
+pub(crate) fn merge(base: &mut Value, over: &Value) {
     match (base, over) {
         (Value::Object(base), Value::Object(over)) => {
             for (key, value) in over {

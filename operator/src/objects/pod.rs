@@ -4,15 +4,15 @@
 use k8s_openapi::api::core::v1::Toleration;
 use serde_json::{Value, json};
 
-use super::{backup_container, config::cairn_toml, overrides, signer, unless_empty};
+use super::{config::cairn_toml, overrides, signer, unless_empty};
 use crate::{
     check::{Checked, PodDefaults},
-    crd::{AntiAffinity, ApiTlsSpec, ImageSpec, ProxySpec, PullPolicy, RestoreSpec, ValidatorSpec},
+    crd::{AntiAffinity, ApiTlsSpec, ImageSpec, ProxySpec, PullPolicy, ValidatorSpec},
     manifest::short_hash,
     names::{
         ANNOTATION_CONFIG, ANNOTATION_DEFAULT_REQUESTS, ANNOTATION_RESTARTED, CONFIG_KEY,
-        CONTAINER, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH, RESTORE_CONTAINER,
-        VOLUME_MEMBER_KEY, VOLUME_TIKV_TLS,
+        CONTAINER, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH, VOLUME_MEMBER_KEY,
+        VOLUME_TIKV_TLS,
     },
 };
 
@@ -85,12 +85,8 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
         let requests = json!({ "cpu": "100m", "memory": "256Mi" });
         base["spec"]["containers"][0]["resources"] = json!({ "requests": requests });
     }
-    let backup = checked.restore.as_ref().and_then(|it| backup_container::volume(&it.from));
-    base["spec"]["volumes"] = volumes.into_iter().map(|it| it.volume).chain(backup).collect();
-    if let Some(restore) = &checked.restore {
-        let container = restore_container(restore, &base["spec"]["containers"][0]);
-        base["spec"]["initContainers"] = json!([container]);
-    }
+    base["spec"]["volumes"] = volumes.into_iter().map(|it| it.volume).collect();
+    super::restore::add(checked, validator, &mut base);
     if let Some(spec) = &validator.member_key_signer {
         signer::add(&mut base["spec"], spec);
     }
@@ -133,21 +129,6 @@ pub(super) fn container_security() -> Value {
         "capabilities": { "drop": ["ALL"] },
         "seccompProfile": { "type": "RuntimeDefault" },
     })
-}
-
-/// Fills an empty volume from the backup, with the image and resources of the validator's container.
-fn restore_container(restore: &RestoreSpec, validator: &Value) -> Value {
-    let place = backup_container::argument(&restore.from);
-    let arguments = [RESTORE_CONTAINER, place, "--data", mounts::DATA, "--unless-exists"];
-    let mut arguments = Vec::from(arguments.map(str::to_owned));
-    arguments.extend(restore.to_height.map(|height| format!("--to-height={height}")));
-    arguments.extend(restore.to_time.as_ref().map(|time| format!("--to-time={}", time.0)));
-    let data = json!({ "name": "data", "mountPath": mounts::DATA });
-    let mut container = backup_container::container(&restore.from, &arguments, Some(data));
-    for field in ["image", "imagePullPolicy", "resources", "env"] {
-        container[field] = validator[field].clone();
-    }
-    container
 }
 
 /// The spec's tolerations, and those for nodes without contact to the control plane. A validator's

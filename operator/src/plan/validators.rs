@@ -56,6 +56,7 @@ pub(super) fn stateful_sets(input: &PlanInput<'_>) -> Vec<PlanStep> {
     for validator in input.changeable() {
         let (desired, live) = input.stateful_set(validator);
         match live {
+            None if waits_for_backup(input, validator) => {}
             Some(live) if is_going(live) => {}
             Some(live) if !anytime && !holds_this_template(desired, live) => {
                 steps.extend(starts_or_stops(desired, live).map(PlanStep::Apply));
@@ -78,6 +79,12 @@ pub(super) fn restarts_for_new_keys(input: &PlanInput<'_>) -> Vec<PlanStep> {
     };
     let names = input.changeable().map(|validator| &validator.name);
     names.filter(is_due).filter_map(|name| restart(input, name)).collect()
+}
+
+/// Whether the validator from which this one copies a backup does not run yet.
+fn waits_for_backup(input: &PlanInput<'_>, validator: &ValidatorSpec) -> bool {
+    let source = objects::restores_through(input.checked, validator);
+    source.is_some_and(|source| input.health(source).report().is_none())
 }
 
 /// Validators whose file of desired members may be old. Without the annotation, their kubelets would

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::kubectl::Kubectl;
 use crate::{
-    crd::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule},
+    crd::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerRestoreRehearsal},
     observe::cache::cluster_name,
 };
 
@@ -19,6 +19,8 @@ pub struct Details {
     pub volumes: BTreeMap<String, String>,
     /// The ledger's backups.
     pub backups: Vec<LedgerBackup>,
+    /// The ledger's rehearsals.
+    pub rehearsals: Vec<LedgerRestoreRehearsal>,
     /// The ledger's schedules. `None` if they cannot be read.
     pub schedules: Option<Vec<LedgerBackupSchedule>>,
 }
@@ -45,11 +47,15 @@ impl Details {
         let claims = kubectl.list("persistentvolumeclaims").unwrap_or_default();
         let mut backups: Vec<LedgerBackup> = kubectl.list("ledgerbackups").unwrap_or_default();
         backups.retain(|backup| backup.spec.cluster == name.name);
+        let mut rehearsals: Vec<LedgerRestoreRehearsal> =
+            kubectl.list("ledgerrestorerehearsals").unwrap_or_default();
+        rehearsals.retain(|rehearsal| rehearsal.spec.cluster == name.name);
         let schedules = schedules_of(kubectl, &name.name).ok();
         Self {
             heights,
             volumes: claims.into_iter().filter_map(volume).collect(),
             backups,
+            rehearsals,
             schedules,
         }
     }

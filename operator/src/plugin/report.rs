@@ -20,6 +20,7 @@ const FILES: &[(&str, &[&str])] = &[
             "--output=yaml",
         ],
     ),
+    ("rehearsals.yaml", &["get", "ledgerrestorerehearsals", "--output=yaml"]),
     ("backups.yaml", &["get", "ledgerbackups,ledgerbackupschedules", "--output=yaml"]),
     ("pods.yaml", &["get", "pods", "--output=yaml"]),
     ("pods.txt", &["describe", "pods"]),

@@ -75,7 +75,8 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
             &format!("{secret}, until {}", expiry.0.strftime("%Y-%m-%d %H:%M UTC")),
         );
     }
-    line("backup", &last_backup(details, now));
+    line("backup", &last_backup(cluster, details, now));
+    line("rehearsal", &last_rehearsal(details, now).unwrap_or_default());
     // A condition that needs attention repeats what is wrong with a validator.
     let said: String = conditions(cluster)
         .filter(|it| needs_attention(it))
@@ -86,23 +87,45 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
     text
 }
 
-fn last_backup(details: &Details, now: Timestamp) -> String {
-    let all = details.backups.iter().filter_map(|backup| backup.status.as_ref());
+fn last_backup(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> String {
+    let (outdated, current): (Vec<_>, Vec<_>) =
+        details.backups.iter().partition(|it| it.is_outdated(cluster));
+    let all = current.iter().filter_map(|backup| backup.status.as_ref());
     let completed = all.filter(|status| status.phase == BackupPhase::Completed);
     let last = completed
         .filter_map(|it| Some((it.finished_at.as_ref()?.0, it.height?, it.verified_height?)))
         .max();
-    match (last, details.schedules.as_deref()) {
+    let text = match (last, details.schedules.as_deref()) {
         (Some((at, height, verified)), _) => {
             format!(
                 "{} ago, up to block {height}, verified up to {verified}",
                 age(now.duration_since(at))
             )
         }
+        (None, _) if !outdated.is_empty() => {
+            "none since this cluster was created; earlier ones are of another history".to_owned()
+        }
         (None, Some([])) => "none, and no LedgerBackupSchedule".to_owned(),
         (None, Some(_)) => "none yet".to_owned(),
         (None, None) => String::new(),
+    };
+    let ended = current.iter().filter_map(|backup| Some((backup, backup.status.as_ref()?)));
+    match ended.max_by_key(|(_, status)| status.finished_at.clone()) {
+        Some((backup, status)) if status.phase == BackupPhase::Failed => {
+            format!("{text}; the newest, {}, FAILED", backup.name_any())
+        }
+        _ => text,
     }
+}
+
+fn last_rehearsal(details: &Details, now: Timestamp) -> Option<String> {
+    let runs = details.rehearsals.iter().filter_map(|it| it.status.as_ref()?.last.as_ref());
+    let last = runs.max_by_key(|run| run.finished_at.clone())?;
+    let ago = age(now.duration_since(last.finished_at.as_ref()?.0));
+    Some(match last.error {
+        Some(_) => format!("{ago} ago, FAILED"),
+        None => format!("{ago} ago, {} blocks in {} s", last.height?, last.duration_seconds?),
+    })
 }
 
 fn members(members: &[MemberStatus], details: &Details, said: &str) -> String {
@@ -150,7 +173,15 @@ fn attention(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> 
         let subject = format!("Backups of {}", schedule.name_any());
         (ready.status != "True" && ready.reason != "Suspended").then_some((subject, ready))
     });
-    for (subject, condition) in of_ledger.map(|it| (it.type_.clone(), it)).chain(of_schedules) {
+    let of_rehearsals = details.rehearsals.iter().filter_map(|rehearsal| {
+        let ready = rehearsal.status.as_ref()?.conditions.first()?;
+        let is_fine = ["Suspended", "Pending", "Starting", "Running"].contains(&&*ready.reason);
+        (ready.status != "True" && !is_fine)
+            .then(|| (format!("Rehearsal {}", rehearsal.name_any()), ready))
+    });
+    for (subject, condition) in
+        of_ledger.map(|it| (it.type_.clone(), it)).chain(of_schedules).chain(of_rehearsals)
+    {
         if shown.contains(&condition.message.as_str()) {
             continue;
         }

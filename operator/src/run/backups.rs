@@ -2,6 +2,8 @@
 //! [`crate::backup`] plans, and publishes the statuses. It runs beside the controller of clusters, and
 //! neither waits for the other.
 
+mod binding;
+
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt, stream};
@@ -19,7 +21,8 @@ use tracing::{info, warn};
 use super::Settings;
 use crate::{
     backup::{
-        BackupKind, BackupWrite, Change, NamespaceBackups, backup_status, plan, schedule_status,
+        BackupKind, BackupWrite, Change, NamespaceBackups, RefusedWrites, backup_status, plan,
+        rehearsal_status, schedule_status,
     },
     clock,
     events::EventPublisher,
@@ -34,7 +37,7 @@ const CRD_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Reasons of conditions that have no Event, and those whose Event is no warning.
 const WITHOUT_EVENTS: &[&str] = &["Pending", "Starting", "Running", "Scheduled"];
-const NORMAL: &[&str] = &["Completed", "Current", "Suspended"];
+const NORMAL: &[&str] = &["Completed", "Current", "Restored", "Suspended"];
 
 /// Reconciles backups and schedules while this process leads.
 pub(super) struct BackupController {
@@ -43,14 +46,22 @@ pub(super) struct BackupController {
     metrics: Arc<Metrics>,
     settings: Settings,
     events: EventPublisher,
-    /// The namespaces that have backups, with the reason of each schedule's condition.
-    namespaces: BTreeMap<String, Vec<String>>,
+    /// The namespaces that have backups, with the reason of each condition Ready.
+    namespaces: BTreeMap<String, Reasons>,
+}
+
+/// The reasons of the condition Ready in one namespace.
+#[derive(Default)]
+struct Reasons {
+    schedules: Vec<String>,
+    rehearsals: Vec<String>,
 }
 
 impl Drop for BackupController {
     /// Only the leader knows the schedules.
     fn drop(&mut self) {
         self.metrics.backup_schedules.reset();
+        self.metrics.restore_rehearsals.reset();
     }
 }
 
@@ -71,10 +82,18 @@ impl BackupController {
             [] => vec![None],
             namespaces => namespaces.iter().cloned().map(Some).collect(),
         };
-        self.wait_for_crds(scopes[0].as_deref()).await;
+        self.wait_for_crds(&scopes).await;
+        // A binding may have its finalizer still, and no backup whose change starts a pass.
+        self.namespaces.extend(scopes.iter().flatten().map(|it| (it.clone(), Reasons::default())));
         let mut watches = Vec::new();
         for scope in &scopes {
-            for kind in [BackupKind::Backup, BackupKind::Schedule, BackupKind::Job] {
+            for kind in [
+                BackupKind::Backup,
+                BackupKind::Schedule,
+                BackupKind::Rehearsal,
+                BackupKind::Job,
+                BackupKind::NetworkPolicy,
+            ] {
                 let config =
                     watcher::Config { label_selector: selector(kind), ..Default::default() };
                 let watch = watcher(self.api(kind, scope.as_deref()), config);
@@ -108,9 +127,13 @@ impl BackupController {
         }
     }
 
-    async fn wait_for_crds(&self, scope: Option<&str>) {
-        let (api, mut is_logged) = (self.api(BackupKind::Schedule, scope), false);
-        while let Err(error) = api.list(&ListParams::default().limit(1)).await {
+    /// One scope suffices, because the namespace of another may have been deleted. In a namespace that is
+    /// being deleted, only backups can still be listed.
+    async fn wait_for_crds(&self, scopes: &[Option<String>]) {
+        let mut is_logged = false;
+        for scope in scopes.iter().cycle() {
+            let api = self.api(BackupKind::Backup, scope.as_deref());
+            let Err(error) = api.list(&ListParams::default().limit(1)).await else { return };
             if !std::mem::replace(&mut is_logged, true) {
                 warn!(%error, "backups are not managed: upgrade the charts cairn-crds and cairn-operator");
             }
@@ -130,22 +153,36 @@ impl BackupController {
             }
         }
         self.metrics.backup_schedules.reset();
-        for reason in self.namespaces.values().flatten() {
-            self.metrics.backup_schedules.with_label_values(&[reason]).inc();
+        self.metrics.restore_rehearsals.reset();
+        for Reasons { schedules, rehearsals } in self.namespaces.values() {
+            for reason in schedules {
+                self.metrics.backup_schedules.with_label_values(&[reason]).inc();
+            }
+            for reason in rehearsals {
+                self.metrics.restore_rehearsals.with_label_values(&[reason]).inc();
+            }
         }
     }
 
-    /// Returns the reasons of the schedules, or `None` if the namespace has nothing to reconcile.
-    async fn pass(&self, namespace: &str) -> Result<Option<Vec<String>>, kube::Error> {
+    /// Returns `None` if the namespace has nothing to reconcile.
+    async fn pass(&self, namespace: &str) -> Result<Option<Reasons>, kube::Error> {
+        if self.hold_binding(namespace).await? {
+            return Ok(None);
+        }
         let Some(state) = self.observe(namespace).await? else { return Ok(None) };
         let mut refused = self.carry_out(namespace, plan(&state, false)).await;
         // The files of a backup outlive its namespace.
         if refused.values().any(|why| why.contains("because it is being terminated")) {
             refused = self.carry_out(namespace, plan(&state, true)).await;
         }
+        Ok(Some(self.report(&state, &refused).await))
+    }
+
+    /// Publishes the statuses that have changed.
+    async fn report(&self, state: &NamespaceBackups, refused: &RefusedWrites) -> Reasons {
         let refusal = |kind, name| refused.get(&(kind, name)).map(String::as_str);
         for backup in &state.backups {
-            let status = backup_status(&state, backup, refusal(BackupKind::Job, backup.name_any()));
+            let status = backup_status(state, backup, refusal(BackupKind::Job, backup.name_any()));
             let before = backup.status.clone().unwrap_or_default();
             if status != before {
                 let conditions = (&*before.conditions, &*status.conditions);
@@ -153,25 +190,46 @@ impl BackupController {
                     .await;
             }
         }
-        let mut reasons = Vec::new();
+        let mut reasons = Reasons::default();
         for schedule in &state.schedules {
             let why = refusal(BackupKind::CronJob, schedule.name_any());
-            let status = schedule_status(&state, schedule, why);
+            let status = schedule_status(state, schedule, why);
             let before = schedule.status.clone().unwrap_or_default();
             if status != before {
                 let (about, conditions) =
                     (schedule.object_ref(&()), (&*before.conditions, &*status.conditions));
                 self.publish(BackupKind::Schedule, about, json!(status), conditions).await;
             }
-            reasons.extend(status.conditions.into_iter().map(|condition| condition.reason));
+            reasons
+                .schedules
+                .extend(status.conditions.into_iter().map(|condition| condition.reason));
         }
-        Ok(Some(reasons))
+        for rehearsal in &state.rehearsals {
+            let status = rehearsal_status(state, rehearsal, refused);
+            let before = rehearsal.status.clone().unwrap_or_default();
+            if status != before {
+                let conditions = (&*before.conditions, &*status.conditions);
+                self.publish(
+                    BackupKind::Rehearsal,
+                    rehearsal.object_ref(&()),
+                    json!(status),
+                    conditions,
+                )
+                .await;
+            }
+            reasons.rehearsals.extend(status.conditions.into_iter().map(|it| it.reason));
+        }
+        reasons
     }
 
     async fn observe(&self, namespace: &str) -> Result<Option<NamespaceBackups>, kube::Error> {
         let backups = self.list(BackupKind::Backup, namespace).await?;
         let schedules = self.list(BackupKind::Schedule, namespace).await?;
-        if backups.is_empty() && schedules.is_empty() {
+        // Backups continue with the CRDs and the roles of an earlier version.
+        let rehearsals =
+            if_available(self.list(BackupKind::Rehearsal, namespace).await)?.unwrap_or_default();
+        let policies = self.list(BackupKind::NetworkPolicy, namespace).await?;
+        if [&backups, &schedules, &rehearsals, &policies].iter().all(|list| list.is_empty()) {
             return Ok(None);
         }
         let mut clusters = self.cache.clusters();
@@ -181,6 +239,8 @@ impl BackupController {
             clusters,
             backups: decoded(backups),
             schedules: decoded(schedules),
+            rehearsals: decoded(rehearsals),
+            policies,
             cron_jobs: self.list(BackupKind::CronJob, namespace).await?,
             // Before the pods, so that the pods of a finished Job have their results.
             jobs: self.list(BackupKind::Job, namespace).await?,
@@ -195,12 +255,7 @@ impl BackupController {
         Ok(list.items.iter().map(|object| json!(object)).collect())
     }
 
-    /// Returns why writes failed, by the kind and name of their objects.
-    async fn carry_out(
-        &self,
-        namespace: &str,
-        writes: Vec<BackupWrite>,
-    ) -> BTreeMap<(BackupKind, String), String> {
+    async fn carry_out(&self, namespace: &str, writes: Vec<BackupWrite>) -> RefusedWrites {
         let mut refused = BTreeMap::new();
         for write in writes {
             let (kind, name) = (write.kind.names().2, write.name.clone());
@@ -272,6 +327,14 @@ impl BackupController {
     }
 }
 
+/// `None` for what does not exist, or may not be read.
+fn if_available<T>(result: Result<T, kube::Error>) -> Result<Option<T>, kube::Error> {
+    match result {
+        Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 fn resource(kind: BackupKind) -> ApiResource {
     let (group, version, kind) = kind.names();
     ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind))
@@ -279,7 +342,7 @@ fn resource(kind: BackupKind) -> ApiResource {
 
 /// Selects Cairn's objects among those of Kubernetes' own kinds.
 fn selector(kind: BackupKind) -> Option<String> {
-    let is_ours = matches!(kind, BackupKind::Backup | BackupKind::Schedule);
+    let is_ours = matches!(kind, BackupKind::Backup | BackupKind::Schedule | BackupKind::Rehearsal);
     (!is_ours).then(|| format!("app.kubernetes.io/name={BACKUP_APPLICATION}"))
 }
 

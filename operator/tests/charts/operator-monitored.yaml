@@ -81,10 +81,10 @@ rules:
     resources: [ledgerbackups]
     verbs: [list, watch, create, patch, delete]
   - apiGroups: [cairndb.io]
-    resources: [ledgerbackupschedules]
+    resources: [ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [list, watch]
   - apiGroups: [cairndb.io]
-    resources: [ledgerbackups/status, ledgerbackupschedules/status]
+    resources: [ledgerbackups/status, ledgerbackupschedules/status, ledgerrestorerehearsals/status]
     verbs: [patch]
   - apiGroups: [batch]
     resources: [jobs]
@@ -148,7 +148,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
 # Source: cairn-operator/templates/rbac.yaml
@@ -167,7 +167,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch]
 ---
 # Source: cairn-operator/templates/rbac.yaml
@@ -501,6 +501,17 @@ spec:
         summary: "The backups of {{ $value }} BlockchainClusters are not proven to restore"
         description: "Reported by the operator in {{ $labels.namespace }}: the last verification failed, or there never was one. kubectl get ledgerbackupschedules --all-namespaces lists them."
         runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnBackupUnverified.md"
+    - alert: CairnRestoreRehearsalFailed
+      expr: |-
+        sum by (namespace) (max by (namespace, reason) (cairn_operator_restore_rehearsals{
+          reason!~"Restored|Scheduled|Suspended|Pending|Starting|Running"})) > 0
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $value }} rehearsals of a restore have failed or are overdue"
+        description: "Reported by the operator in {{ $labels.namespace }}: a real restore may fail, too. kubectl get ledgerrestorerehearsals --all-namespaces lists them."
+        runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnRestoreRehearsalFailed.md"
 ---
 # Source: cairn-operator/templates/servicemonitor.yaml
 apiVersion: monitoring.coreos.com/v1

@@ -35,6 +35,30 @@ rules:
     verbs: [get]
 ---
 # Source: cairn-operator/templates/rbac.yaml
+# A namespace that is deleted loses its Roles at once. The operator keeps its binding to this role with a
+# finalizer, until it has removed the finalizers of the backups there.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-cairn-operator-charts-finalizers
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: cairn-operator-0.1.0
+rules:
+  - apiGroups: [cairndb.io]
+    resources: [ledgerbackups]
+    verbs: [list, watch, patch]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    resourceNames: [demo-cairn-operator-finalizers]
+    verbs: [get, patch]
+---
+# Source: cairn-operator/templates/rbac.yaml
 # Aggregates to the default roles admin, edit and view.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -52,7 +76,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
 # Source: cairn-operator/templates/rbac.yaml
@@ -71,7 +95,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch]
 ---
 # Source: cairn-operator/templates/rbac.yaml
@@ -140,10 +164,10 @@ rules:
     resources: [ledgerbackups]
     verbs: [list, watch, create, patch, delete]
   - apiGroups: [cairndb.io]
-    resources: [ledgerbackupschedules]
+    resources: [ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [list, watch]
   - apiGroups: [cairndb.io]
-    resources: [ledgerbackups/status, ledgerbackupschedules/status]
+    resources: [ledgerbackups/status, ledgerbackupschedules/status, ledgerrestorerehearsals/status]
     verbs: [patch]
   - apiGroups: [batch]
     resources: [jobs]
@@ -215,10 +239,10 @@ rules:
     resources: [ledgerbackups]
     verbs: [list, watch, create, patch, delete]
   - apiGroups: [cairndb.io]
-    resources: [ledgerbackupschedules]
+    resources: [ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [list, watch]
   - apiGroups: [cairndb.io]
-    resources: [ledgerbackups/status, ledgerbackupschedules/status]
+    resources: [ledgerbackups/status, ledgerbackupschedules/status, ledgerrestorerehearsals/status]
     verbs: [patch]
   - apiGroups: [batch]
     resources: [jobs]
@@ -285,6 +309,23 @@ subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
+  name: demo-cairn-operator-finalizers
+  namespace: team-a
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: cairn-operator-0.1.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-finalizers}
+subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
+---
+# Source: cairn-operator/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
   name: demo-cairn-operator
   namespace: team-a
   labels:
@@ -296,6 +337,23 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     helm.sh/chart: cairn-operator-0.1.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator}
+subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
+---
+# Source: cairn-operator/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: demo-cairn-operator-finalizers
+  namespace: team-b
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: cairn-operator-0.1.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-finalizers}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
 # Source: cairn-operator/templates/rbac.yaml

@@ -75,10 +75,10 @@ rules:
     resources: [ledgerbackups]
     verbs: [list, watch, create, patch, delete]
   - apiGroups: [cairndb.io]
-    resources: [ledgerbackupschedules]
+    resources: [ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [list, watch]
   - apiGroups: [cairndb.io]
-    resources: [ledgerbackups/status, ledgerbackupschedules/status]
+    resources: [ledgerbackups/status, ledgerbackupschedules/status, ledgerrestorerehearsals/status]
     verbs: [patch]
   - apiGroups: [batch]
     resources: [jobs]
@@ -145,7 +145,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
 # Source: cairn-operator/templates/rbac.yaml
@@ -167,7 +167,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch]
 ---
 # Source: cairn-operator/templates/rbac.yaml

@@ -18,7 +18,8 @@ struct Objects<'a>(&'a Client, &'a str);
 impl Objects<'_> {
     fn api(&self, kind: &str) -> Api<DynamicObject> {
         let (group, version) = match kind {
-            "Pod" => ("", "v1"),
+            "Pod" | "PersistentVolumeClaim" => ("", "v1"),
+            "RoleBinding" => ("rbac.authorization.k8s.io", "v1"),
             "Job" | "CronJob" => ("batch", "v1"),
             _ => ("cairndb.io", "v1alpha1"),
         };
@@ -88,14 +89,14 @@ impl Objects<'_> {
     async fn back_up(&self, cluster: &str, name: &str, height: u64) {
         let spec = json!({ "cluster": cluster, "to": { "url": "s3://own/place" }, "deletionPolicy": "Delete" });
         self.create("LedgerBackup", name, json!({ "spec": spec })).await.unwrap();
-        self.end(name, 0, &result(height)).await;
+        self.end(name, 0, &result(height, Some("c0ffee"))).await;
         self.reason("LedgerBackup", name, "Completed").await;
     }
 }
 
 /// What `cairn backup` writes with `--result`.
-fn result(height: u64) -> String {
-    json!({ "height": height, "verified": height, "bytes": 30 << 20, "chain_id": "c0ffee" })
+fn result(height: u64, chain: Option<&str>) -> String {
+    json!({ "height": height, "verified": height, "bytes": 30 << 20, "chain_id": chain })
         .to_string()
 }
 
@@ -104,16 +105,39 @@ pub(crate) async fn exercise(client: &Client, namespace: &str, cluster: &str) {
     let objects = Objects(client, namespace);
     a_schedule_keeps_its_newest_backups(&objects, cluster).await;
     a_deleted_backup_takes_its_own_blocks_with_it(&objects, cluster).await;
+    a_rehearsal_keeps_its_result_and_frees_its_volume(&objects, cluster).await;
+}
+
+async fn a_rehearsal_keeps_its_result_and_frees_its_volume(objects: &Objects<'_>, cluster: &str) {
+    let (kind, name) = ("LedgerRestoreRehearsal", "drill");
+    let spec = json!({ "cluster": cluster, "from": { "url": "s3://a/b" } });
+    objects.create(kind, name, json!({ "spec": spec })).await.unwrap();
+    objects.end("drill-rehearsal-1", 0, r#"{"height": 20, "seconds": 4.5}"#).await;
+    objects.wait("Job", "drill-rehearsal-1", Value::is_null).await;
+    objects.wait(kind, name, |it| it["status"]["last"]["durationSeconds"] == 5).await;
+    until("the volume is deleted", async || {
+        let claims = objects.api("PersistentVolumeClaim").list(&ListParams::default()).await;
+        let claims = json!(claims.unwrap().items).to_string();
+        if claims.contains("drill-rehearsal") { Err(claims) } else { Ok(()) }
+    })
+    .await;
+
+    objects.patch(kind, name, json!({ "schedule": NEVER })).await;
+    objects.trigger("drill-rehearsal", "drill-second").await;
+    objects.end("drill-second", 1, "7.gz is missing").await;
+    let status = objects.reason(kind, name, "RehearsalFailed").await;
+    assert_eq!(status["last"]["error"], "7.gz is missing");
+    objects.patch(kind, name, json!({ "schedule": null })).await;
+    objects.wait("CronJob", "drill-rehearsal", |it| it["spec"]["suspend"] == true).await;
 }
 
 async fn a_schedule_keeps_its_newest_backups(objects: &Objects<'_>, cluster: &str) {
     let (kind, name) = ("LedgerBackupSchedule", "nightly");
-    let backup =
-        json!({ "cluster": cluster, "to": { "url": "s3://a/b" }, "serviceAccountName": "theirs" });
+    let backup = json!({ "cluster": cluster, "to": { "url": "s3://a/b" }, "serviceAccountName": "theirs", "podOverrides": { "spec": { "nodeSelector": { "pool": "theirs" } } } });
     let spec = json!({ "schedule": NEVER, "backup": backup, "keep": { "count": 1 } });
     objects.create(kind, name, json!({ "spec": spec })).await.unwrap();
     objects.reason(kind, name, "Scheduled").await;
-    let change = json!({ "timeZone": "Europe/Berlin", "backup": { "serviceAccountName": null } });
+    let change = json!({ "timeZone": "Europe/Berlin", "backup": { "serviceAccountName": null, "podOverrides": null } });
     objects.patch(kind, name, change).await;
     let changed =
         objects.wait("CronJob", name, |it| it["spec"]["timeZone"] == "Europe/Berlin").await;
@@ -121,7 +145,7 @@ async fn a_schedule_keeps_its_newest_backups(objects: &Objects<'_>, cluster: &st
 
     for (job, height) in [("nightly-1", 10), ("nightly-2", 20)] {
         objects.trigger(name, job).await;
-        objects.end(job, 0, &result(height)).await;
+        objects.end(job, 0, &result(height, None)).await;
         objects.wait(kind, name, |it| it["status"]["verifiedHeight"] == height).await;
     }
     let status = objects.reason("LedgerBackup", "nightly-2", "Completed").await;
@@ -189,4 +213,43 @@ async fn mistakes_in_backups_are_named() {
     objects.patch(kind, name, json!({ "staleAfter": "2d" })).await;
     let status = objects.reason(kind, name, "ApplyRefused").await;
     assert!(status.to_string().contains("Europe/Atlantis"), "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_namespace_with_the_roles_of_the_operator_can_be_deleted() {
+    let (home, watched) =
+        (Environment::new("backup-home").await, Environment::new("backup-roles").await);
+    let (servers, own, namespace) = (home.servers, &*home.namespace, &*watched.namespace);
+    let (chart, values) =
+        (crate::charts::folder("cairn-operator"), format!("--set=watchNamespaces={{{namespace}}}"));
+    let render = [
+        "template",
+        "cairn-operator",
+        &chart,
+        "-n",
+        own,
+        &values,
+        "--kube-version=1.33.0",
+        "--show-only=templates/rbac.yaml",
+    ];
+    servers.kubectl_with(&["apply", "-f", "-"], &servers.helm(&render).unwrap()).unwrap();
+    servers.kubectl(&["-n", own, "create", "serviceaccount", "cairn-operator"]).unwrap();
+    let line = format!(
+        "run --namespace={namespace} --lease-namespace={own} --default-image=cairn:1 --listen=127.0.0.1:0"
+    );
+    let arguments: Vec<_> = line.split(' ').map(str::to_owned).collect();
+    let kubeconfig = servers.kubeconfig_of_account(own, "cairn-operator");
+    let _operator = servers.run(env!("CARGO_BIN_EXE_cairn-operator"), &arguments, &kubeconfig);
+
+    let objects = Objects(&watched.client, namespace);
+    let spec =
+        json!({ "cluster": "demo", "to": { "url": "s3://a/b" }, "deletionPolicy": "Delete" });
+    objects.create("LedgerBackup", "last", json!({ "spec": spec })).await.unwrap();
+    objects.wait("LedgerBackup", "last", |it| it["metadata"]["finalizers"].is_array()).await;
+    // The worst order in which Kubernetes can empty the namespace.
+    for kinds in ["roles,rolebindings", "ledgerbackups"] {
+        servers.kubectl(&["-n", namespace, "delete", kinds, "--all", "--wait=false"]).unwrap();
+    }
+    objects.wait("LedgerBackup", "last", Value::is_null).await;
+    objects.wait("RoleBinding", "cairn-operator-finalizers", Value::is_null).await;
 }

@@ -5,20 +5,24 @@ use std::sync::Arc;
 use cairn_operator::{
     backup::{BackupKind, Change, NamespaceBackups, plan, schedule_status},
     crd::{LedgerBackup, LedgerBackupSchedule},
+    plugin::{details::Details, status::screen},
 };
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::simulation::Simulation;
 
-fn state(backups: Vec<LedgerBackup>, schedules: Vec<LedgerBackupSchedule>) -> NamespaceBackups {
+pub(crate) fn state(
+    backups: Vec<LedgerBackup>,
+    schedules: Vec<LedgerBackupSchedule>,
+) -> NamespaceBackups {
     let mut simulation = Simulation::new(json!({ "validators": [{ "name": "alice" }] }));
     simulation.settle(|_, _| {}).expect("it settles");
     let clusters = vec![Arc::new(simulation.cluster)];
     NamespaceBackups { now: ago(0), clusters, backups, schedules, ..NamespaceBackups::default() }
 }
 
-fn ago(hours: i64) -> Timestamp {
+pub(crate) fn ago(hours: i64) -> Timestamp {
     Timestamp::from_second(1_800_000_000).expect("a time") - SignedDuration::from_hours(hours)
 }
 
@@ -139,6 +143,7 @@ fn a_schedule_says_when_a_restore_is_not_proven() {
 
 #[test]
 fn a_job_whose_pod_does_not_start_is_given_up() {
+    let injected = json!({ "name": "istio-init", "state": { "terminated": { "exitCode": 0 } } });
     let waiting = json!({ "waiting": { "reason": "CreateContainerConfigError" } });
     #[rustfmt::skip]
     let table = [
@@ -149,7 +154,7 @@ fn a_job_whose_pod_does_not_start_is_given_up() {
     ];
     for (hours, container, expected, why) in table {
         let metadata = json!({ "name": "it", "uid": "1", "creationTimestamp": ago(hours).to_string(), "ownerReferences": [{ "uid": "1" }] });
-        let pod = |state| json!({ "metadata": metadata, "status": { "initContainerStatuses": [{ "state": state }] } });
+        let pod = |state| json!({ "metadata": metadata, "status": { "initContainerStatuses": [injected, { "name": "create", "state": state }] } });
         let (jobs, pods) =
             (vec![json!({ "metadata": metadata })], Vec::from_iter(container.map(pod)));
         let writes = plan(
@@ -157,5 +162,35 @@ fn a_job_whose_pod_does_not_start_is_given_up() {
             false,
         );
         assert_eq!(writes.len(), usize::from(expected), "{why}: {writes:?}");
+    }
+}
+
+#[test]
+fn a_backup_of_blocks_that_a_restore_left_out_does_not_count() {
+    let from = json!({ "url": "s3://a/b" });
+    #[rustfmt::skip]
+    let table = [
+        (3, json!({ "from": from }),                               true),
+        (3, json!({ "from": from, "toHeight": 472 }),              true),
+        (3, json!({ "from": from, "toHeight": 471 }),              false),
+        (3, json!({ "from": from, "toTime": ago(4).to_string() }), false),
+        (3, json!({ "from": { "url": "s3://a/older" } }),          false),
+        (1, json!({ "from": from, "toHeight": 9 }),                true),
+    ];
+    for (hours, restore, counts) in table {
+        let mut state = state(vec![backup("a", Some(472), hours)], vec![]);
+        let cluster = Arc::make_mut(&mut state.clusters[0]);
+        cluster.metadata.creation_timestamp = Some(ago(2).into());
+        cluster.spec.bootstrap.restore =
+            serde_json::from_value(restore.clone()).expect("a restore");
+        let status = schedule_status(&state, &schedule(&json!({})), None);
+        let expected = if counts { ("Current", Some(472)) } else { ("BackupOutdated", None) };
+        assert_eq!((&*status.conditions[0].reason, status.verified_height), expected, "{restore}");
+
+        state.backups.push(backup("b", None, 0));
+        let details = Details { backups: state.backups, ..Details::default() };
+        let shown = screen(&state.clusters[0], &details, ago(0));
+        assert_eq!(shown.contains("verified up to 472"), counts, "{shown}");
+        assert!(shown.contains("the newest, b, FAILED"), "{shown}");
     }
 }

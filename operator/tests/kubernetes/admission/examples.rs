@@ -21,8 +21,8 @@ fn every_example_is_accepted_without_unknown_fields() {
         let apply = ["-n", &namespace, "apply", "--server-side", "--validate=strict", "-f", file];
         let answer = servers.kubectl(&apply);
         assert!(answer.is_ok(), "{file}: {answer:?}");
-        let listed = servers.kubectl(&["-n", &namespace, "get", "bcc", "-o", "name"]).unwrap();
-        assert!(listed.starts_with("blockchaincluster.cairndb.io/"), "{file}: {listed}");
+        let listed = servers.kubectl(&["-n", &namespace, "get", "cairn", "-o", "name"]).unwrap();
+        assert!(listed.contains(".cairndb.io/"), "{file}: {listed}");
         taken.push(stem);
     }
     println!("taken: {taken:?}");

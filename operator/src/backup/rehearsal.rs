@@ -1,0 +1,167 @@
+//! The Jobs of `LedgerRestoreRehearsal`s.
+//!
+//! The pod of a rehearsal cannot act as the ledger: it has no key, listens on no port, and has none of the
+//! labels by which Services and policies select validators and backups.
+
+mod status;
+
+use kube::ResourceExt;
+use serde_json::{Value, json};
+
+pub use self::status::rehearsal_status;
+use super::{
+    BackupKind, BackupWrite, Change, NamespaceBackups,
+    jobs::{self, Timetable},
+    named,
+    network::rehearsal_policy,
+    plan::create_or_patch,
+    pod::{JobPod, RESULT},
+    progress::JobProgress,
+};
+use crate::{
+    crd::{BackupPhase, BlockchainCluster, LedgerRestoreRehearsal, RehearsalRun},
+    names::LABEL_REHEARSAL,
+    objects::backup_container,
+    observe::cache::cluster_name,
+};
+
+const SCRATCH_MOUNT: &str = "/scratch";
+/// How long a failed Job stays for its logs. The volume stays as long as the pod.
+const FAILED_KEPT_SECONDS: u32 = 3600;
+
+pub(super) fn writes(
+    state: &NamespaceBackups,
+    rehearsal: &LedgerRestoreRehearsal,
+) -> Vec<BackupWrite> {
+    let mut writes: Vec<_> =
+        jobs_of(state, rehearsal).filter_map(|job| clean_up(state, rehearsal, job)).collect();
+    let is_isolated = |cluster: &&BlockchainCluster| {
+        !cluster.spec.network_policy.enabled
+            || named(&state.policies, &rehearsal_policy(cluster)).is_some()
+    };
+    if let Some(cluster) = state.cluster(&rehearsal.spec.cluster).filter(is_isolated) {
+        writes.extend(single_job(state, rehearsal, cluster));
+        writes.extend(cron_job(state, rehearsal, cluster));
+    }
+    writes
+}
+
+pub(super) fn last_run(rehearsal: &LedgerRestoreRehearsal) -> Option<&RehearsalRun> {
+    rehearsal.status.as_ref()?.last.as_ref()
+}
+
+fn cron_job_name(rehearsal: &LedgerRestoreRehearsal) -> String {
+    format!("{}-rehearsal", rehearsal.name_any())
+}
+
+/// The Job for the present spec of a rehearsal without a schedule.
+fn single_job_name(rehearsal: &LedgerRestoreRehearsal) -> Option<String> {
+    let generation = rehearsal.metadata.generation.unwrap_or(1);
+    rehearsal.spec.schedule.is_none().then(|| format!("{}-{generation}", cron_job_name(rehearsal)))
+}
+
+fn is_own(rehearsal: &LedgerRestoreRehearsal, object: &Value) -> bool {
+    object["metadata"]["labels"][LABEL_REHEARSAL] == rehearsal.uid().unwrap_or_default()
+}
+
+fn jobs_of<'a>(
+    state: &'a NamespaceBackups,
+    rehearsal: &'a LedgerRestoreRehearsal,
+) -> impl Iterator<Item = &'a Value> {
+    state.jobs.iter().filter(|job| is_own(rehearsal, job))
+}
+
+fn single_job(
+    state: &NamespaceBackups,
+    rehearsal: &LedgerRestoreRehearsal,
+    cluster: &BlockchainCluster,
+) -> Option<BackupWrite> {
+    let name = single_job_name(rehearsal)?;
+    let has_run = last_run(rehearsal).is_some_and(|run| run.job == name);
+    if has_run || rehearsal.spec.suspend || state.job(&name).is_some() {
+        return None;
+    }
+    let mut job = job(state, rehearsal, cluster);
+    job["metadata"]["name"] = name.as_str().into();
+    job["metadata"]["ownerReferences"] = json!([jobs::owner(rehearsal)]);
+    Some(BackupWrite { kind: BackupKind::Job, name, change: Change::Create(job) })
+}
+
+fn cron_job(
+    state: &NamespaceBackups,
+    rehearsal: &LedgerRestoreRehearsal,
+    cluster: &BlockchainCluster,
+) -> Option<BackupWrite> {
+    let (name, spec) = (cron_job_name(rehearsal), &rehearsal.spec);
+    // The CronJob of a schedule that was removed stays, suspended.
+    let live = named(&state.cron_jobs, &name).filter(|it| is_own(rehearsal, it));
+    let timetable = Timetable {
+        schedule: spec.schedule.as_deref().or_else(|| live?["spec"]["schedule"].as_str())?,
+        time_zone: &spec.time_zone,
+        suspend: spec.suspend || spec.schedule.is_none(),
+    };
+    let cron_job = timetable.cron_job(&name, rehearsal, &job(state, rehearsal, cluster));
+    create_or_patch(BackupKind::CronJob, &state.cron_jobs, jobs::with_hash(cluster, cron_job))
+}
+
+fn job(
+    state: &NamespaceBackups,
+    rehearsal: &LedgerRestoreRehearsal,
+    cluster: &BlockchainCluster,
+) -> Value {
+    let (spec, status) = (&rehearsal.spec, cluster.status.clone().unwrap_or_default());
+    let first = cluster.spec.validators.first().cloned().unwrap_or_default();
+    let storage =
+        spec.storage.as_ref().or(first.storage.as_ref()).unwrap_or(&cluster.spec.storage.data);
+    let claim = json!({
+        "accessModes": [storage.access_mode],
+        "resources": { "requests": { "storage": storage.size } },
+        "storageClassName": storage.storage_class_name,
+    });
+    let mut labels = cluster_name(cluster).rehearsal_selector();
+    labels.insert(LABEL_REHEARSAL.into(), rehearsal.uid().unwrap_or_default());
+    let pod = JobPod {
+        cluster: &spec.cluster,
+        labels,
+        place: &spec.from,
+        image: spec.image.as_deref().or(status.image.as_deref()),
+        account: spec.service_account_name.as_deref(),
+        resources: spec
+            .resources
+            .as_ref()
+            .or(first.resources.as_ref())
+            .or(cluster.spec.resources.as_ref()),
+        overrides: spec.pod_overrides.as_ref(),
+        volume: Some(
+            json!({ "name": "scratch", "ephemeral": { "volumeClaimTemplate": { "spec": claim } } }),
+        ),
+    };
+    let (place, chain) =
+        (backup_container::argument(&spec.from), status.chain_id.as_deref().unwrap_or_default());
+    let arguments = ["rehearse", place, "--chain", chain, "--scratch", SCRATCH_MOUNT, RESULT];
+    let mount = json!({ "name": "scratch", "mountPath": SCRATCH_MOUNT });
+    pod.job(
+        state,
+        vec![backup_container::container(&spec.from, &arguments.map(str::to_owned), Some(mount))],
+    )
+}
+
+/// Lets Kubernetes delete a Job with its volume, once the status does not need it any more.
+fn clean_up(
+    state: &NamespaceBackups,
+    rehearsal: &LedgerRestoreRehearsal,
+    job: &Value,
+) -> Option<BackupWrite> {
+    let (last, progress) = (last_run(rehearsal)?, JobProgress::of(state, job, &[]));
+    let is_obsolete = match single_job_name(rehearsal) {
+        Some(current) => progress.name != current,
+        None => progress.finished_at < last.finished_at,
+    };
+    let is_unneeded = progress.has_ended() && (is_obsolete || last.job == progress.name);
+    if !is_unneeded || !job["spec"]["ttlSecondsAfterFinished"].is_null() {
+        return None;
+    }
+    let seconds = if progress.phase == BackupPhase::Failed { FAILED_KEPT_SECONDS } else { 0 };
+    let change = Change::Patch(json!({ "spec": { "ttlSecondsAfterFinished": seconds } }));
+    Some(BackupWrite { kind: BackupKind::Job, name: progress.name, change })
+}

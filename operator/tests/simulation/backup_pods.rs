@@ -1,0 +1,202 @@
+//! The pods and policies of backups, restores and rehearsals on platforms with proxies, meshes and identities.
+
+use std::sync::Arc;
+
+use cairn_operator::{
+    backup::{
+        BackupKind, Change, NamespaceBackups, RefusedWrites, backup_status, plan, rehearsal_status,
+    },
+    crd::{BackupPhase, LedgerBackup},
+    manifest::Kind,
+};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::{
+    backups::{ago, state},
+    simulation::Simulation,
+};
+
+fn parsed<T: DeserializeOwned>(value: Value) -> T {
+    serde_json::from_value(value).expect("it has the fields")
+}
+
+fn object<T: DeserializeOwned>(kind: &str, mut spec: Value) -> T {
+    spec["cluster"] = "demo".into();
+    let metadata = json!({ "name": "it", "uid": "1", "creationTimestamp": ago(1).to_string() });
+    parsed(
+        json!({ "apiVersion": "cairndb.io/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec }),
+    )
+}
+
+/// The object of this kind that the plan creates, or null.
+fn created(state: &NamespaceBackups, kind: BackupKind) -> Value {
+    match plan(state, false).into_iter().find(|write| write.kind == kind).map(|it| it.change) {
+        Some(Change::Create(object)) => object,
+        _ => Value::Null,
+    }
+}
+
+fn variable<'a>(container: &'a Value, name: &str) -> &'a str {
+    let mut all = container["env"].as_array().into_iter().flatten();
+    all.find(|it| it["name"] == name).and_then(|it| it["value"].as_str()).expect(name)
+}
+
+/// Adds a Job whose pod has ended its command so many hours ago, while a sidecar runs on.
+fn add_job(state: &mut NamespaceBackups, mut job: Value, hours: i64, (code, message): (u8, &str)) {
+    let (uid, at) = (job["metadata"]["name"].clone(), ago(hours).to_string());
+    let name = &job["spec"]["template"]["spec"]["containers"][0]["name"];
+    state.pods.push(json!({
+        "metadata": { "creationTimestamp": at, "ownerReferences": [{ "uid": uid }] },
+        "status": { "containerStatuses": [
+            { "name": "istio-proxy", "state": { "running": {} } },
+            { "name": name, "state": { "terminated": { "exitCode": code, "message": message, "finishedAt": at } } },
+        ]},
+    }));
+    job["metadata"]["uid"] = uid;
+    state.jobs.push(job);
+}
+
+#[test]
+fn the_pod_of_a_backup_fits_its_platform() {
+    let spec = json!({
+        "to": { "url": "s3://a/b", "caConfigMap": { "name": "company" } },
+        "podOverrides": { "spec": { "nodeSelector": { "pool": "batch" } } },
+    });
+    let mut state = state(vec![object("LedgerBackup", spec)], vec![]);
+    Arc::make_mut(&mut state.clusters[0]).spec.proxy =
+        parsed(json!({ "url": "http://proxy.example:3128" }));
+    let pod = &created(&state, BackupKind::Job)["spec"]["template"];
+    for container in [&pod["spec"]["initContainers"][0], &pod["spec"]["containers"][0]] {
+        let direct: Vec<_> = variable(container, "NO_PROXY").split(',').collect();
+        for host in ["169.254.169.254", "169.254.170.23", "metadata.google.internal"] {
+            assert!(direct.contains(&host), "{direct:?}");
+        }
+        let folder = variable(container, "SSL_CERT_FILE").trim_end_matches("/ca.crt");
+        assert!(container["volumeMounts"].to_string().contains(folder), "{container}");
+    }
+    assert_eq!(pod["spec"]["volumes"][0]["configMap"]["name"], "company");
+    assert_eq!(pod["spec"]["nodeSelector"]["pool"], "batch");
+    assert_eq!(pod["metadata"]["annotations"]["sidecar.istio.io/nativeSidecar"], "true");
+    let policy = &created(&state, BackupKind::NetworkPolicy)["spec"];
+    assert_eq!(policy["podSelector"]["matchLabels"], pod["metadata"]["labels"]);
+    assert_eq!(policy["egress"][2], json!({ "ports": [{ "protocol": "TCP" }] }));
+}
+
+#[test]
+fn a_job_that_only_a_sidecar_keeps_running_is_ended_after_its_result_is_recorded() {
+    for (code, phase) in [(0, BackupPhase::Completed), (1, BackupPhase::Failed)] {
+        let backup: LedgerBackup = object("LedgerBackup", json!({ "to": { "url": "s3://a/b" } }));
+        let mut state = state(vec![backup.clone()], vec![]);
+        let job = created(&state, BackupKind::Job);
+        add_job(&mut state, job, 1, (code, "{}"));
+        let is_ended = |state: &_| plan(state, false).iter().any(|it| it.kind == BackupKind::Job);
+        assert!(!is_ended(&state));
+        let status = backup_status(&state, &backup, None);
+        assert_eq!(status.phase, phase);
+        state.backups[0].status = Some(status);
+        assert!(is_ended(&state));
+    }
+}
+
+fn restoring(restore: &Value) -> Simulation {
+    let validators = json!([{ "name": "bob" }, { "name": "alice" }]);
+    let mut simulation =
+        Simulation::new(json!({ "validators": validators, "bootstrap": { "restore": restore } }));
+    simulation.pass(usize::MAX);
+    simulation
+}
+
+fn template_of(simulation: &Simulation, validator: &str) -> Value {
+    let set = simulation.objects.get(&(Kind::StatefulSet, format!("demo-{validator}")));
+    json!(set)["spec"]["template"].take()
+}
+
+#[test]
+fn validators_have_the_identity_of_the_backup_only_during_the_restore() {
+    let from = json!({ "url": "az://a/b", "caConfigMap": { "name": "company" } });
+    let mut simulation = restoring(&json!({ "from": from, "serviceAccountName": "backups" }));
+    let pod = template_of(&simulation, "alice");
+    assert_eq!(pod["spec"]["serviceAccountName"], "backups");
+    assert_eq!(pod["metadata"]["labels"]["azure.workload.identity/use"], "true");
+    assert!(variable(&pod["spec"]["initContainers"][0], "SSL_CERT_FILE").ends_with("ca.crt"));
+    simulation.cluster.status.as_mut().expect("it has one").restored = true;
+    simulation.pass(usize::MAX);
+    assert_eq!(template_of(&simulation, "alice")["spec"]["serviceAccountName"], "demo-alice");
+}
+
+#[test]
+fn only_the_first_validator_mounts_the_claim_of_a_backup() {
+    let mut simulation = restoring(&json!({ "from": { "claimName": "the-backup" } }));
+    assert!(template_of(&simulation, "bob").to_string().contains("the-backup"));
+    assert!(template_of(&simulation, "alice").is_null(), "alice waits for bob");
+    simulation.settle(|_, _| {});
+    let other = template_of(&simulation, "alice").to_string();
+    assert!(other.contains("demo-bob:9986") && !other.contains("the-backup"), "{other}");
+}
+
+/// A namespace with a weekly rehearsal and its policy, and the template of its Jobs.
+fn rehearsing() -> (NamespaceBackups, Value) {
+    let mut state = state(vec![], vec![]);
+    let alice = &mut Arc::make_mut(&mut state.clusters[0]).spec.validators[0];
+    alice.member_key_secret = parsed(json!({ "name": "members", "key": "alice" }));
+    let spec = json!({ "from": { "url": "s3://a/b" }, "schedule": "@weekly" });
+    state.rehearsals.push(object("LedgerRestoreRehearsal", spec));
+    assert!(created(&state, BackupKind::CronJob).is_null(), "the policy comes first");
+    state.policies.push(created(&state, BackupKind::NetworkPolicy));
+    let job = created(&state, BackupKind::CronJob)["spec"]["jobTemplate"].take();
+    (state, job)
+}
+
+#[test]
+fn a_rehearsal_neither_reaches_the_ledger_nor_looks_like_it() {
+    let (state, job) = rehearsing();
+    let (pod, policy) = (&job["spec"]["template"], &state.policies[0]["spec"]);
+    for forbidden in ["cairndb.io/cluster", "cairndb.io/backup-of", "members", "claimName"] {
+        assert!(!pod.to_string().contains(forbidden), "{forbidden}: {pod}");
+    }
+    for (label, value) in policy["podSelector"]["matchLabels"].as_object().expect("labels") {
+        assert_eq!(&pod["metadata"]["labels"][label], value);
+    }
+    let allows = |port: u64| {
+        let rules = policy["egress"].as_array().expect("rules").iter();
+        rules.flat_map(|rule| rule["ports"].as_array().expect("ports")).any(|it| {
+            let first = it["port"].as_u64().expect("a port");
+            (first..=it["endPort"].as_u64().unwrap_or(first)).contains(&port)
+        })
+    };
+    assert!([443, 9000, 10_000].into_iter().all(allows) && !(9984..=9987).any(allows));
+}
+
+#[test]
+fn a_rehearsal_says_whether_a_restore_would_work() {
+    let good = (0, r#"{"height": 7, "seconds": 1.2}"#);
+    let foreign = (0, r#"{"chain_id": "00"}"#);
+    #[rustfmt::skip]
+    let table = [
+        (vec![],                             true,  "Scheduled: "),
+        (vec![(2, (1, "gone")), (1, good)],  true,  "Restored: 7 blocks were restored in 2 s"),
+        (vec![(2, good), (1, (1, "gone"))],  true,  "RehearsalFailed: run-1: gone"),
+        (vec![(1, (2, "try --help"))],       true,  "RehearsalFailed: run-1: its image is too old"),
+        (vec![(200, good)],                  true,  "Overdue: "),
+        (vec![(1, foreign)],                 true,  "BackupOutdated: "),
+        (vec![(1, good)],                    false, "MemberKeysOnVolumes: "),
+    ];
+    for (runs, has_keys, expected) in table {
+        let (mut state, mut job) = rehearsing();
+        Arc::make_mut(&mut state.clusters[0]).spec.validators[0]
+            .member_key_secret
+            .take_if(|_| !has_keys);
+        for (hours, end) in runs {
+            job["metadata"]["name"] = format!("run-{hours}").into();
+            add_job(&mut state, job.clone(), hours, end);
+        }
+        let status = rehearsal_status(&state, &state.rehearsals[0], &RefusedWrites::new());
+        let found = format!("{}: {}", status.conditions[0].reason, status.conditions[0].message);
+        assert!(found.starts_with(expected), "{found}");
+        state.rehearsals[0].status = Some(status.clone());
+        state.jobs.pop();
+        let later = rehearsal_status(&state, &state.rehearsals[0], &RefusedWrites::new());
+        assert_eq!(later, status, "the result outlives its Job");
+    }
+}
