@@ -1,6 +1,7 @@
 //! The signer file: TOML with the public key, and the command or socket that signs with the private one.
 
 use std::{
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -11,6 +12,7 @@ use cairn_ledger::{ids::PublicKey, signature};
 use serde::Deserialize;
 
 const FILE_BYTES_MAX: u64 = 64 * 1024;
+const ROOT: u32 = 0;
 
 /// Less than the time for which validators wait for each other in a recovery.
 const TIMEOUT_SECONDS: u64 = 10;
@@ -24,6 +26,8 @@ pub(crate) struct Settings {
     pub(crate) public_key: PublicKey,
     pub(crate) transport: Transport,
     pub(crate) timeout: Duration,
+    /// Another user who owns the file or its directory, and so chooses the command.
+    pub(crate) foreign_owner: Option<u32>,
 }
 
 #[derive(Debug)]
@@ -42,7 +46,7 @@ struct Fields {
 }
 
 /// `None` if the file is no signer file. The reader of key files then says what is wrong with it.
-pub(crate) fn read(path: &Path) -> Result<Option<Settings>, String> {
+pub(crate) fn read(path: &Path, user: u32) -> Result<Option<Settings>, String> {
     // A pipe can be read only once.
     let may_be_one = path.metadata().is_ok_and(|it| it.is_file() && it.len() <= FILE_BYTES_MAX);
     let sets_field = |line: &str| {
@@ -52,7 +56,11 @@ pub(crate) fn read(path: &Path) -> Result<Option<Settings>, String> {
     let text = may_be_one.then(|| text::read(path).ok()).flatten();
     let Some(text) = text.filter(|it| it.lines().any(sets_field)) else { return Ok(None) };
     let path = std::path::absolute(path).map_err(|error| error.to_string())?;
-    parse(&text, path.parent().unwrap_or(&path)).map(Some)
+    let directory = path.parent().unwrap_or(&path);
+    let owner = |it: &Path| it.metadata().map(|it| it.uid()).map_err(|error| error.to_string());
+    let owners = [owner(&path)?, owner(directory)?];
+    let foreign_owner = owners.into_iter().find(|it| ![ROOT, user].contains(it));
+    Ok(Some(Settings { foreign_owner, ..parse(&text, directory)? }))
 }
 
 /// Relative paths begin at `directory`. No error quotes a value, which may contain a PIN.
@@ -83,7 +91,12 @@ pub(crate) fn parse(text: &str, directory: &Path) -> Result<Settings, String> {
     if !public_key.fits_transactions() {
         return Err(format!("{public_key} is too short for transactions: generate another key"));
     }
-    Ok(Settings { public_key, transport, timeout: Duration::from_secs(seconds) })
+    Ok(Settings {
+        public_key,
+        transport,
+        timeout: Duration::from_secs(seconds),
+        foreign_owner: None,
+    })
 }
 
 fn decode_key(text: &str) -> Option<PublicKey> {

@@ -52,7 +52,7 @@ impl MemberKey {
         path: &Path,
         read_key: fn(&Path) -> Result<SigningKey, Failure>,
     ) -> Result<Self, Failure> {
-        match file::read(path) {
+        match file::read(path, rustix::process::geteuid().as_raw()) {
             Ok(Some(settings)) => Ok(Self::External(Arc::new(Signer::new(settings)))),
             Ok(None) => Ok(Self::Local(Arc::new(read_key(path)?))),
             Err(why) => Err(Failure::new(

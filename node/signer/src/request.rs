@@ -38,6 +38,11 @@ pub enum SignerError {
     /// The command cannot be run, or the socket fails.
     #[error("the signer of the member key cannot be reached: {0}")]
     Unreachable(String),
+    /// This other user could choose a program that runs with the rights of this process.
+    #[error(
+        "the signer file or its directory belongs to the user {0}, so its command is not run: run cairn as that user"
+    )]
+    ForeignFile(u32),
     /// It has not answered within this time.
     #[error("the signer of the member key did not answer within {} s", .0.as_secs())]
     Timeout(Duration),
@@ -75,7 +80,7 @@ impl SignerError {
 
     /// Whether it may pass without a change of the configuration.
     pub fn is_transient(&self) -> bool {
-        !matches!(self, Self::WrongKey(_) | Self::NotDeterministic)
+        !matches!(self, Self::ForeignFile(_) | Self::WrongKey(_) | Self::NotDeterministic)
     }
 }
 
@@ -95,6 +100,9 @@ impl From<SignerError> for String {
 pub(crate) fn ask(settings: &Settings, message: &[u8]) -> Result<[u8; 64], SignerError> {
     let answer = match &settings.transport {
         Transport::Command { program, arguments, directory } => {
+            if let Some(owner) = settings.foreign_owner {
+                return Err(SignerError::ForeignFile(owner));
+            }
             let mut command = Command::new(program);
             command.args(arguments).current_dir(directory).process_group(0);
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -2,7 +2,10 @@
 
 use std::{
     io::{Read, Write},
-    os::unix::net::UnixListener,
+    os::unix::{
+        fs::{MetadataExt, chown},
+        net::UnixListener,
+    },
     path::PathBuf,
     time::Duration,
 };
@@ -133,4 +136,20 @@ fn signer_files_are_checked_without_quoting_their_values() {
         let why = parse(key, rest).unwrap_err();
         assert!(why.contains(expected) && !why.contains("PIN"), "{rest}: {why}");
     }
+}
+
+#[test]
+fn the_command_in_a_file_of_another_user_is_not_run() {
+    let name = format!("cairn-signer-{}", hex::encode(clock::random::<8>()));
+    let path = std::env::temp_dir().join(name);
+    let text = format!("public_key = '{}'\ncommand = ['true']", key().public());
+    std::fs::write(&path, text).unwrap();
+    if rustix::process::geteuid().is_root() {
+        chown(&path, Some(1), None).unwrap();
+    }
+    let owner = path.metadata().unwrap().uid();
+    let ask_as = |user| request::ask(&file::read(&path, user).unwrap().unwrap(), b"m");
+    assert_eq!(ask_as(0), Err(SignerError::ForeignFile(owner)));
+    assert_eq!(ask_as(owner), Err(SignerError::Malformed(0)));
+    std::fs::remove_file(&path).unwrap();
 }
