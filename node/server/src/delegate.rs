@@ -2,7 +2,7 @@
 //!
 //! The signer certifies a delegate key, which is kept on the volume: the validator runs and restarts
 //! without its signer until the delegation expires. Each renewal certifies a new key, so a copy of the
-//! volume loses its access by itself. The renewal also shows that the signer works.
+//! volume cannot connect after that. The renewal also shows that the signer works.
 
 use std::{
     fs::{self, Permissions},
