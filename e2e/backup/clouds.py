@@ -205,6 +205,14 @@ class Clouds(unittest.TestCase):
             self.ask(place, AZURE_STORAGE_CONNECTION_STRING=connection),
         )
 
+    def test_an_account_in_the_url_is_not_replaced_by_that_of_az(self) -> None:
+        # AZURE_STORAGE_ENDPOINT keeps the requests on this machine.
+        place = "abfss://bucket@own.dfs.core.windows.net/ledger"
+        other = "AccountName=other;AccountKey=a2V5cw=="
+        self.assertIn(
+            "of-the-pod", self.ask(place, AZURE_STORAGE_CONNECTION_STRING=other)
+        )
+
     def test_an_external_account_of_google_needs_a_token(self) -> None:
         (self.home / "account").write_text('{"type": "external_account"}')
         place, file = (

@@ -33,7 +33,7 @@ impl Cloud {
     }
 
     /// The settings of the client.
-    pub(super) fn settings(self) -> Result<Variables, Error> {
+    pub(super) fn settings(self, place: &url::Url) -> Result<Variables, Error> {
         let all = env::vars_os().filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         });
@@ -48,7 +48,10 @@ impl Cloud {
                 &["GOOGLE_", "GCE_"]
             }
             Self::Azure => {
-                azure::complete(&mut settings);
+                // `CONTAINER@ACCOUNT.…` names its account, and the variables of `az` may be another's.
+                if place.username().is_empty() {
+                    azure::complete(&mut settings);
+                }
                 &["AZURE_"]
             }
         };

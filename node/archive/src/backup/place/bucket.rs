@@ -48,7 +48,7 @@ impl Bucket {
         let cloud = Cloud::of_scheme(parsed.scheme());
         let cloud = cloud.ok_or_else(|| crate::Error::UnknownScheme(url.to_owned()))?;
         let (_, prefix) = ObjectStoreScheme::parse(&parsed).map_err(|it| fail(it.to_string()))?;
-        let settings = cloud.settings()?;
+        let settings = cloud.settings(&parsed)?;
         let store = client::build(cloud, url, &settings).map_err(|error| fail(reason(&error)))?;
         Ok(Self {
             url: url.trim_end_matches('/').to_owned(),
