@@ -15,6 +15,9 @@ data="" federation="" # set by start_federation
 port=${BASE_PORT:-29984}
 start_federation "$port"
 PATH="$(dirname "$cairn"):$PATH"
+# The caller's AWS_ENDPOINT_URL_S3 or proxy would take the requests, and a deletion, to another machine.
+unset "${!AWS_@}" HTTP_PROXY http_proxy ALL_PROXY all_proxy
+export AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null
 export AWS_ACCESS_KEY_ID=key AWS_SECRET_ACCESS_KEY=secret AWS_ENDPOINT_URL="http://127.0.0.1:$((port + 90))"
 mkdir -p "$data/s3/backups" "$data/versions"
 "$versitygw" --access key --secret secret --port "127.0.0.1:$((port + 90))" posix --versioning-dir "$data/versions" "$data/s3" >"$data/s3.log" 2>&1 &
