@@ -171,6 +171,7 @@ fn a_rehearsal_neither_reaches_the_ledger_nor_looks_like_it() {
 #[test]
 fn a_rehearsal_says_whether_a_restore_would_work() {
     let good = (0, r#"{"height": 7, "seconds": 1.2}"#);
+    let empty = (0, r#"{"height": 0, "seconds": 0.1}"#);
     let foreign = (0, r#"{"chain_id": "00"}"#);
     #[rustfmt::skip]
     let table = [
@@ -179,6 +180,7 @@ fn a_rehearsal_says_whether_a_restore_would_work() {
         (vec![(2, good), (1, (1, "gone"))],  true,  "RehearsalFailed: run-1: gone"),
         (vec![(1, (2, "try --help"))],       true,  "RehearsalFailed: run-1: its image is too old"),
         (vec![(200, good)],                  true,  "Overdue: "),
+        (vec![(1, empty)],                   true,  "BackupOutdated: the backup has no block"),
         (vec![(1, foreign)],                 true,  "BackupOutdated: "),
         (vec![(1, good)],                    false, "MemberKeysOnVolumes: "),
     ];

@@ -83,6 +83,9 @@ fn verdict(cluster: &BlockchainCluster, run: &RehearsalRun) -> Cause {
     if let Some(error) = &run.error {
         return ("RehearsalFailed", format!("{}: {error}", run.job));
     }
+    if run.height == Some(0) {
+        return ("BackupOutdated", "the backup has no block, so nothing was restored".to_owned());
+    }
     let restored = match run.height.zip(run.duration_seconds) {
         Some((height, seconds)) => format!("{height} blocks were restored in {seconds} s"),
         None => "the backup was restored by a pod that is gone with its figures".to_owned(),
