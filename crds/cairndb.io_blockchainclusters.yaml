@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 870f92c3ae55ac68defebaa7ff9eb0c2
+    cairndb.io/schema-hash: ceec820acc79bb0601ade87c3edb64b3
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -2009,6 +2009,8 @@ spec:
               message: "accessMode is immutable for validators that exist: their volumes keep it; only new validators can have another mode"
               rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? v.storage.accessMode : self.storage.data.accessMode) == (has(o.storage) ? o.storage.accessMode : oldSelf.storage.data.accessMode)))"
           status:
+            default:
+              observedGeneration: -1
             description: The state of the cluster, as the operator observed it.
             properties:
               certificates:
@@ -2157,7 +2159,9 @@ spec:
                   vote 2 of 3".
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status describes.
+                description: >-
+                  The generation of the spec that this status describes; -1 until the operator
+                  has seen the object.
                 format: int64
                 type: integer
               operation:
