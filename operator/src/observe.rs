@@ -90,7 +90,9 @@ pub struct NodeReport {
     /// Names of the validators whose votes it has received lately, its own included. Older versions do not
     /// report it.
     pub voting_validators: Option<BTreeSet<String>>,
-    /// How many of them may be lost, the strongest first, before no quorum is left; -1 without a quorum. Older
+    /// Those of them to which it has no connection: other validators relay their votes.
+    pub relayed_validators: BTreeSet<String>,
+    /// How many voters may be lost, the strongest first, before no quorum is left; -1 without a quorum. Older
     /// versions do not report it.
     pub quorum_margin: Option<i64>,
     /// The voting power of each validator of the next block. Older versions do not report it.
@@ -128,7 +130,12 @@ impl NodeReport {
     fn of(status: NodeStatus, identity: &NodeIdentity) -> Self {
         // A validator that votes lists itself, unless its version reports no votes.
         let reports_votes = !status.voting_validators.is_empty();
+        let mut relayed_validators = BTreeSet::from_iter(status.voting_validators.iter().cloned());
+        relayed_validators.retain(|name| {
+            !status.peers.is_empty() && *name != status.validator && !status.peers.contains(name)
+        });
         Self {
+            relayed_validators,
             phase: status.phase.to_string(),
             consensus_key: identity.consensus_key.to_string(),
             member_key: identity.member_key.to_string(),

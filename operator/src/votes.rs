@@ -71,6 +71,11 @@ impl<'a> Votes<'a> {
         }
     }
 
+    /// Whether a validator that decides receives the votes of this one only through others.
+    pub(crate) fn is_relayed(&self, validator: &str) -> bool {
+        self.deciding.iter().any(|report| report.relayed_validators.contains(validator))
+    }
+
     /// A vote only counts if all validators that decide receive it.
     fn reported_by_others(&self, validator: &str) -> Vote {
         let lists: Vec<_> = self.lists().collect();

@@ -201,6 +201,13 @@ mod tests {
         assert!(report_of("{}", json!({})).unwrap_err().contains("missing field"));
     }
 
+    #[test]
+    fn a_voter_without_a_connection_is_relayed() {
+        let changes = json!({"peers": ["b"], "voting_validators": ["validator-0", "b", "c"]});
+        let report = report_of(NEWEST, changes).unwrap();
+        assert_eq!(Vec::from_iter(report.relayed_validators), ["c"]);
+    }
+
     #[tokio::test]
     async fn a_probe_uses_one_connection_and_closes_it() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

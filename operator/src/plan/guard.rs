@@ -75,7 +75,9 @@ pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWa
 fn by_hand(input: &PlanInput<'_>, power: &Power, target: &str) -> Option<String> {
     let (votes, pod) = (Votes::of(input.observed), input.checked.name.pod(target));
     let elsewhere = power.iter().map(|(name, _)| name).filter(|name| !input.runs_here(name));
-    let missing: Vec<_> = elsewhere.filter(|name| votes.vote(name, false) != Vote::Cast).collect();
+    let missing: Vec<_> = elsewhere
+        .filter(|name| votes.vote(name, false) != Vote::Cast || votes.is_relayed(name))
+        .collect();
     (!missing.is_empty() && power.held_by(target) > 0).then(|| {
         format!(
             "; if this update corrects the address of {}, set update.strategy to OnDelete, and delete the pod {pod}",
@@ -160,6 +162,8 @@ fn votes_without(input: &PlanInput<'_>, power: &Power, target: &str) -> u64 {
     for (name, held) in power.iter().filter(|(name, _)| *name != target) {
         if !input.runs_here(name) {
             match votes.vote(name, false) {
+                // The target may be the only relay.
+                Vote::Cast if votes.is_relayed(name) => {}
                 Vote::Cast => reported += held,
                 Vote::Unknown => assumed += held,
                 Vote::Missing => {}

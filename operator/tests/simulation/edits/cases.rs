@@ -211,3 +211,14 @@ fn volumes_lost_in_two_organisations_lead_to_the_recovery() {
     world.after(&[("a2", LoseVolume), ("b2", LoseVolume)]);
     assert_eq!(lead_to_ready(&mut world), ["kubectl cairn recover"]);
 }
+
+#[test]
+fn an_update_does_not_count_on_relayed_votes() {
+    let mut world = found("a1 a2 b1 b2", OnVolume);
+    world.edit("a1", RestartAll);
+    let reports = world.owner("a").simulation.reports.as_mut().unwrap();
+    let of_a2 = reports.get_mut("a2").unwrap().as_mut().unwrap();
+    of_a2.relayed_validators = ["b1", "b2"].map(String::from).into();
+    world.owner("a").run_operator();
+    world.says("a", "Progressing", "a1 waits: without it 1 of 4");
+}
