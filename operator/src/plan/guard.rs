@@ -40,6 +40,7 @@ pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWa
     }
     let Some(power) = &input.checked.power else { return Ok(()) };
     if health.is_ready()
+        && !lacks_only_remote_votes(input, power, target)
         && let Some((other, why)) = others(input, power, target)
             .find_map(|other| why_not_settled(input, other).map(|why| (other, why)))
     {
@@ -68,6 +69,14 @@ pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWa
     );
     let message = message + &by_hand(input, power, target).unwrap_or_default();
     Err(MustWait { reason: "QuorumAtRisk", message })
+}
+
+/// Whether there is no quorum although the other validators here are in order. Waiting for them cannot help.
+fn lacks_only_remote_votes(input: &PlanInput<'_>, power: &Power, target: &str) -> bool {
+    let mut here = others(input, power, target).map(|other| input.health(other));
+    !Votes::of(input.observed).see_quorum()
+        && power.iter().any(|(name, _)| !input.runs_here(name))
+        && here.all(|it| it.is_ready() && !it.certainly_does_not_vote())
 }
 
 /// The way out if votes from elsewhere are missing: the operator cannot tell a validator that is down from one

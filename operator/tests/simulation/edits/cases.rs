@@ -1,5 +1,7 @@
 //! Common edits, and what an administrator sees of each.
 
+use cairn_operator::crd::UpdateStrategy;
+
 use super::{
     remedies::lead_to_ready,
     world::{
@@ -221,4 +223,15 @@ fn an_update_does_not_count_on_relayed_votes() {
     of_a2.relayed_validators = ["b1", "b2"].map(String::from).into();
     world.owner("a").run_operator();
     world.says("a", "Progressing", "a1 waits: without it 1 of 4");
+}
+
+#[test]
+fn addresses_that_took_the_quorum_can_be_corrected() {
+    let mut world = found("a1 a2 b1 b2", OnVolume);
+    let before = world.specs();
+    world.owner("a").edit().update.strategy = UpdateStrategy::OnDelete;
+    world.after(&[("b1", MistypeAddress), ("b2", MistypeAddress)]);
+    world.after(&[("a1", DeletePod), ("a2", DeletePod)]).put_back(before);
+    world.after(&[]).says("a", "Progressing", "corrects the address of b1 or b2");
+    assert_eq!(lead_to_ready(&mut world).len(), 1);
 }
