@@ -13,7 +13,7 @@ use crate::{
 /// How well a validator serves clients, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fitness {
-    /// It is not elected yet, or was voted out.
+    /// It or its member key is not elected yet, or it was voted out.
     NoMember,
     /// It sees no quorum, or its disk is full.
     ReadsOnly,
@@ -63,6 +63,7 @@ fn fitness(input: &PlanInput<'_>, power: &Power, validator: &str) -> Fitness {
         && input.checked.membership.removing.iter().any(|name| name == validator);
     match (writes, leaves) {
         _ if power.held_by(validator) == 0 => Fitness::NoMember,
+        _ if input.checked.membership.new_keys.contains_key(validator) => Fitness::NoMember,
         (false, _) => Fitness::ReadsOnly,
         (true, true) => Fitness::Leaving,
         (true, false) => Fitness::Writes,

@@ -10,6 +10,7 @@ use super::{
         World,
     },
 };
+use crate::serving::selected;
 
 const FOUR: &str = "a1 a2 a3 a4";
 const TWO_ORGANISATIONS: &str = "a1 a2 a3 b1 b2";
@@ -136,8 +137,10 @@ fn a_new_member_key_waits_for_the_other_organisation() {
     world.after(&[("a3", Key(NewSecret))]).says("a", "KeysAvailable", "False KeyNotElected");
     let key = world.chain.processes["a3"].member_key;
     world.says("b", MEMBERSHIP, &format!("memberKey {key}"));
+    assert_eq!(selected(&world.owner("a").simulation), "a1 a2");
     world.agree();
     world.is_ready_after_restarts(&["a3"]);
+    assert_eq!(selected(&world.owner("a").simulation), "a1 a2 a3");
 }
 
 #[test]
