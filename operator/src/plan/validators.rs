@@ -99,18 +99,20 @@ pub(super) fn annotations_for_members(input: &PlanInput<'_>) -> Vec<PlanStep> {
         return vec![];
     }
     let value = hash(&desired.value["data"]);
-    let is_old = |validator: &&ValidatorSpec| {
-        let health = input.health(&validator.name);
+    let is_old = |validator: &&String| {
+        let health = input.health(validator);
         let annotations = health.pod.and_then(|pod| pod.metadata.annotations.as_ref());
         let held = annotations.and_then(|annotations| annotations.get(ANNOTATION_MEMBERS));
         health.runs() && !health.is_terminating() && held != Some(&value)
     };
-    let annotate = |validator: &ValidatorSpec| PlanStep::AnnotatePod {
-        pod: input.checked.name.pod(&validator.name),
+    let annotate = |validator: &String| PlanStep::AnnotatePod {
+        pod: input.checked.name.pod(validator),
         annotation: ANNOTATION_MEMBERS,
         value: value.clone(),
     };
-    input.changeable().filter(is_old).map(annotate).collect()
+    // Elections may need the votes of those that leave.
+    let listed = input.changeable().map(|validator| &validator.name);
+    listed.chain(&input.checked.membership.left_out).filter(is_old).map(annotate).collect()
 }
 
 /// The StatefulSet with its present template and the new number of replicas, if that has changed.

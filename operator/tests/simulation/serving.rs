@@ -157,3 +157,16 @@ fn the_status_has_the_address_that_an_election_would_record() {
     let alice = &simulation.cluster.status.unwrap().members[0];
     assert_eq!(alice.endpoint.as_deref(), Some("demo-alice.ledgers.svc:9987"));
 }
+
+#[test]
+fn a_validator_that_leaves_gets_the_desired_members_at_once() {
+    let mut simulation = settled();
+    let hash = |simulation: &Simulation| {
+        simulation.pods["dave"]["metadata"]["annotations"]["cairndb.io/members"].clone()
+    };
+    let before = hash(&simulation);
+    simulation.cluster.spec.validators.pop();
+    simulation.pass(usize::MAX);
+    simulation.pass(usize::MAX);
+    assert_ne!(hash(&simulation), before);
+}
