@@ -165,6 +165,9 @@ pub struct NodeStatus {
     /// Whether the chain has retired the consensus key of this process. Its next start makes a new one.
     #[serde(default)]
     pub consensus_key_retired: bool,
+    /// Whether no validator of the next block has the member key of this process.
+    #[serde(default)]
+    pub member_key_unelected: bool,
     /// The protocol of the next block; 0 until the chain is open.
     #[serde(default)]
     pub protocol: u16,

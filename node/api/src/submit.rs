@@ -94,7 +94,8 @@ fn lacks_quorum(status: &NodeStatus) -> bool {
 /// Whether it is no validator, as after it was voted out. The log takes nothing from it.
 fn is_excluded(status: &NodeStatus) -> bool {
     let NodeStatus { voting_power, validator, .. } = status;
-    !voting_power.is_empty() && !voting_power.contains_key(validator)
+    status.member_key_unelected
+        || (!voting_power.is_empty() && !voting_power.contains_key(validator))
 }
 
 /// Returns once a condition has held for this time.

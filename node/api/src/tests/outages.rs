@@ -50,6 +50,14 @@ async fn a_node_that_was_voted_out_does_not_keep_its_clients_waiting() {
     assert_eq!(reply.json()["code"], "NOT_A_VALIDATOR");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_node_with_an_unelected_member_key_takes_no_transaction() {
+    let world = World::new();
+    world.status.send_modify(|status| status.member_key_unelected = true);
+    let reply = world.post("/api/v2/transactions", text(&asset("a"))).await;
+    assert_eq!(reply.json()["code"], "NOT_A_VALIDATOR", "{}", reply.text);
+}
+
 /// The official drivers give up after 20 s, and the JavaScript one fails for good afterwards.
 #[tokio::test(start_paused = true)]
 async fn api_v1_answers_before_its_drivers_give_up() {

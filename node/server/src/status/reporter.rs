@@ -311,6 +311,7 @@ impl StatusReporter {
             voting_power: self.voting_power(),
             members: MemberEntry::all(self.history.tip().record()),
             consensus_key_retired: self.consensus_key_retired,
+            member_key_unelected: self.role.index().is_none(),
             protocol: self.history.protocol(),
             joining: self.joining(),
             elections: self.elections(),
