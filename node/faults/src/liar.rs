@@ -18,7 +18,7 @@ use anyhow::Context;
 use bytes::Bytes;
 use cairn_base::clock;
 use cairn_ledger::{genesis::Genesis, ids::Position, signature::SigningKey};
-use cairn_mesh::{Channel, Contact, Mesh, MeshConfig, Peer, Service, SharedCredential};
+use cairn_mesh::{Channel, Contact, Mesh, MeshConfig, Peer, Service};
 use cairn_metrics::Counter;
 use cairn_order::{
     Lead, Order,
@@ -85,7 +85,7 @@ impl Liar {
             me,
             is_guest: false,
             has_fixed_indexes: !genesis.rules().changes_validators(),
-            credential: SharedCredential::of(&member_key),
+            member_key,
             incarnation: u64::from_be_bytes(clock::random()),
         });
         let config = RaftConfig {

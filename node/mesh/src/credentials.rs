@@ -70,6 +70,12 @@ impl SharedCredential {
     }
 }
 
+impl From<SigningKey> for SharedCredential {
+    fn from(member: SigningKey) -> Self {
+        Self::of(&member)
+    }
+}
+
 impl ResolvesServerCert for SharedCredential {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(self.certified())

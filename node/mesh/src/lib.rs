@@ -56,6 +56,7 @@ use bytes::Bytes;
 use cairn_ledger::{
     genesis::Validator,
     ids::{ChainId, PublicKey},
+    signature::SigningKey,
 };
 use tokio::sync::{broadcast, watch};
 
@@ -145,7 +146,7 @@ impl Contact {
 }
 
 /// What a mesh needs.
-pub struct MeshConfig {
+pub struct MeshConfig<Key = SigningKey> {
     /// The chain.
     pub chain: ChainId,
     /// The validators in their order, and then this member, if it is none of them. The same list on
@@ -157,8 +158,8 @@ pub struct MeshConfig {
     pub is_guest: bool,
     /// Whether the validators never change, so that an index means the same on all sides.
     pub has_fixed_indexes: bool,
-    /// This member's key, or its delegate.
-    pub credential: SharedCredential,
+    /// This member's key, or a [`SharedCredential`] with its delegate.
+    pub member_key: Key,
     /// Random for each start of the process.
     pub incarnation: u64,
 }
@@ -227,8 +228,8 @@ impl Mesh {
     /// A mesh that connects nothing before [`Mesh::start`].
     ///
     /// # Panics
-    /// When `credential` is not that of the peer `me`.
-    pub fn new(config: MeshConfig) -> Arc<Self> {
+    /// When `member_key` is not that of the peer `me`.
+    pub fn new(config: MeshConfig<impl Into<SharedCredential>>) -> Arc<Self> {
         let MeshConfig { chain, peers, me, is_guest, has_fixed_indexes, .. } = config;
         let members = Members {
             chain,
@@ -239,7 +240,7 @@ impl Mesh {
         };
         let addresses = (0..).zip(peers).map(|(index, peer)| (index, peer.address));
         let addresses = addresses.filter(|(_, address)| !address.is_empty()).collect();
-        Self::among(members, me, config.credential, addresses, config.incarnation)
+        Self::among(members, me, config.member_key.into(), addresses, config.incarnation)
     }
 
     fn among(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_ledger::ids::{BlockId, Height};
-use cairn_mesh::{Channel, Contact, Mesh, MeshConfig, Peer, Service, SharedCredential};
+use cairn_mesh::{Channel, Contact, Mesh, MeshConfig, Peer, Service};
 use cairn_node::chain::{
     message::{Message, Status},
     reports::Report,
@@ -56,9 +56,7 @@ fn lie(federation: &Federation) -> tokio::runtime::Runtime {
         me: 3,
         is_guest: false,
         has_fixed_indexes: false,
-        credential: SharedCredential::of(
-            &cairn_node::keys::read(&own.directory.join("member.key")).unwrap(),
-        ),
+        member_key: cairn_node::keys::read(&own.directory.join("member.key")).unwrap(),
         incarnation: 7,
     };
     let port = own.mesh;

@@ -99,7 +99,7 @@ impl MeshOpener {
             me: peers.me,
             is_guest,
             has_fixed_indexes: !history.rules().changes_validators() && !is_guest,
-            credential: node.credential.clone(),
+            member_key: node.credential.clone(),
             incarnation: self.incarnation,
         });
         mesh.admit(guests(&history.tip()));
