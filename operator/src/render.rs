@@ -103,7 +103,8 @@ pub fn render(
     genesis: Option<Genesis>,
     image: &str,
 ) -> Result<String, String> {
-    let checked = Checked::assumed(cluster, genesis, image);
+    let has_default_requests = genesis.is_none();
+    let checked = Checked { has_default_requests, ..Checked::assumed(cluster, genesis, image) };
     let mut text = String::new();
     for mut manifest in manifests(&checked) {
         // Garbage collection would delete an object whose owner does not exist.

@@ -51,6 +51,15 @@ pub(super) fn rehearsal_policy(cluster: &BlockchainCluster) -> String {
     format!("{}-rehearsal-jobs", cluster.name_any())
 }
 
+/// The proxy of a service mesh holds its pod back until it has reached its control plane.
+fn mesh_rule() -> Value {
+    let namespaces = ["istio-system", "linkerd"].map(|name| {
+        json!({ "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": name } } })
+    });
+    let ports = [15012, 8080, 8086, 8090].map(|port| json!({ "protocol": "TCP", "port": port }));
+    json!({ "to": namespaces, "ports": ports })
+}
+
 struct JobPolicy<'a> {
     name: String,
     pods: BTreeMap<String, String>,
@@ -71,9 +80,12 @@ impl JobPolicy<'_> {
             });
         }
         let has_bucket = self.places.iter().any(|place| place.url.is_some());
-        let to_bucket = has_bucket.then(|| json!({ "ports": self.bucket_ports }));
-        let egress: Vec<_> =
-            [Some(dns_rule()), self.to_validators, to_bucket].into_iter().flatten().collect();
+        let to_outside =
+            if has_bucket { json!({ "ports": self.bucket_ports }) } else { mesh_rule() };
+        let egress: Vec<_> = [Some(dns_rule()), self.to_validators, Some(to_outside)]
+            .into_iter()
+            .flatten()
+            .collect();
         // The controller of clusters deletes the objects that it controls and does not know.
         let mut owner = jobs::owner(cluster);
         owner["controller"] = false.into();

@@ -27,7 +27,7 @@ impl Checked {
             uid: cluster.uid().unwrap_or_default(),
             generation: cluster.metadata.generation.unwrap_or_default(),
             spec: cluster.spec.clone(),
-            has_default_requests: genesis.is_none(),
+            has_default_requests: false,
             founded: genesis.is_some(),
             protocol: genesis.as_ref().map(Genesis::protocol),
             restore: cluster.spec.bootstrap.restore.clone(),

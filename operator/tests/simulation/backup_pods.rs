@@ -84,6 +84,15 @@ fn the_pod_of_a_backup_fits_its_platform() {
 }
 
 #[test]
+fn a_job_with_a_claim_reaches_the_control_plane_of_a_mesh() {
+    let backup = object("LedgerBackup", json!({ "to": { "claimName": "backups" } }));
+    let state =
+        NamespaceBackups { backups: vec![backup], rehearsals: Vec::new(), ..rehearsing().0 };
+    let rule = &created(&state, BackupKind::NetworkPolicy)["spec"]["egress"][2];
+    assert!(rule["to"].to_string().contains("istio-system") && rule["ports"][0]["port"] == 15012);
+}
+
+#[test]
 fn a_job_that_only_a_sidecar_keeps_running_is_ended_after_its_result_is_recorded() {
     for (code, phase) in [(0, BackupPhase::Completed), (1, BackupPhase::Failed)] {
         let backup: LedgerBackup = object("LedgerBackup", json!({ "to": { "url": "s3://a/b" } }));
