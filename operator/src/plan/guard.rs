@@ -73,10 +73,16 @@ pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWa
 
 /// Whether there is no quorum although the other validators here are in order. Waiting for them cannot help.
 fn lacks_only_remote_votes(input: &PlanInput<'_>, power: &Power, target: &str) -> bool {
-    let mut here = others(input, power, target).map(|other| input.health(other));
+    // `voting` does not tell: a validator that started without a quorum signs nothing yet.
+    let has_its_key = |name: &str| {
+        input.health(name).report().is_some_and(|report| {
+            let registered = report.members.get(name);
+            registered.is_none_or(|it| it.consensus_key.to_string() == report.consensus_key)
+        })
+    };
     !Votes::of(input.observed).see_quorum()
         && power.iter().any(|(name, _)| !input.runs_here(name))
-        && here.all(|it| it.is_ready() && !it.certainly_does_not_vote())
+        && others(input, power, target).all(|other| input.is_working(other) && has_its_key(other))
 }
 
 /// The way out if votes from elsewhere are missing: the operator cannot tell a validator that is down from one

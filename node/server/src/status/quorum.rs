@@ -17,6 +17,16 @@ pub(super) fn others_may_decide(set: &ValidatorSet, reachable: &[Peer]) -> bool 
     is_quorum(total - power_of(set, reachable), total)
 }
 
+/// Adds validators whose votes are relayed, as far as a quorum needs them. They are no margin, because the
+/// validator that stops next may be their only relay.
+pub(super) fn complete(set: &ValidatorSet, voting: &mut Vec<Peer>, relayed: &[Peer]) {
+    for peer in relayed {
+        if !is_quorum(power_of(set, voting), set.total_power()) {
+            voting.push(*peer);
+        }
+    }
+}
+
 /// What a validator sees.
 pub(super) struct QuorumView<'s> {
     pub(super) set: &'s ValidatorSet,
@@ -113,6 +123,13 @@ pub(super) mod tests {
             power: *power,
         });
         Arc::clone(Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap().set())
+    }
+
+    #[test]
+    fn relayed_votes_complete_a_quorum_and_give_no_margin() {
+        let mut voting = vec![0, 1];
+        complete(&set(&[1; 4]), &mut voting, &[2, 3]);
+        assert_eq!(voting, [0, 1, 2]);
     }
 
     #[test]

@@ -255,9 +255,10 @@ impl StatusReporter {
             true => not_voting_because.is_none(),
             false => self.reports.peer_votes(*peer),
         };
+        let mut voting: Vec<Peer> = reachable.iter().copied().filter(votes).collect();
         let mut relayed = self.reports.relayed_voters(LATELY);
         relayed.retain(|peer| !reachable.contains(peer));
-        let voting: Vec<Peer> = reachable.iter().copied().filter(votes).chain(relayed).collect();
+        quorum::complete(&self.set, &mut voting, &relayed);
         let set = Arc::clone(&self.set);
         let no_leader_because =
             log::no_leader_because(&set, &reachable, &lead).filter(|_| !self.order.is_absent());
