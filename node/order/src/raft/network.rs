@@ -174,7 +174,7 @@ fn decode_append_answer(bytes: &[u8]) -> Result<AppendEntriesResponse<u64>, Deco
     let mut reader = Reader::new("raft answer", bytes);
     let answer = match reader.u8()? {
         0 => AppendEntriesResponse::Success,
-        1 => AppendEntriesResponse::PartialSuccess(read_optional(&mut reader)?),
+        // No member takes a part of the entries, and openraft would believe any position in such an answer.
         2 => AppendEntriesResponse::Conflict,
         3 => AppendEntriesResponse::HigherVote(read_vote(&mut reader)?),
         _ => return Err(reader.malformed()),

@@ -10,6 +10,10 @@ use super::{
     types::{NUMBER_MAX, SnapshotMeta, Types, Vote},
 };
 
+/// A snapshot may end so many entries after a member's log and blocks. No log could continue one that ends near
+/// the greatest index.
+const INDEX_JUMP_MAX: u64 = 1 << 36;
+
 /// Rejects entries that no log can have, and limits the commit to the entries that the request vouches for.
 pub(super) fn append(
     request: &mut AppendEntriesRequest<Types>,
@@ -30,10 +34,18 @@ pub(super) fn append(
     Ok(())
 }
 
-/// Rejects a snapshot that changes the members, or that no log can continue.
-pub(super) fn snapshot(meta: &SnapshotMeta, leader: &Vote, validators: u16) -> Result<(), String> {
+/// Rejects a snapshot that changes the members, or that no log can continue. `known` is the last position
+/// of this member.
+pub(super) fn snapshot(
+    meta: &SnapshotMeta,
+    leader: &Vote,
+    known: u64,
+    validators: u16,
+) -> Result<(), String> {
     let is_impossible = meta.last_log_id.is_some_and(|id| {
-        id.leader_id > leader.leader_id || id.index.max(id.leader_id.node_id) > NUMBER_MAX
+        id.leader_id > leader.leader_id
+            || id.leader_id.node_id > NUMBER_MAX
+            || id.index > known.saturating_add(INDEX_JUMP_MAX).min(NUMBER_MAX)
     });
     if is_impossible {
         return Err("the snapshot ends at an impossible entry".to_owned());

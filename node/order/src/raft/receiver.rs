@@ -164,7 +164,8 @@ impl Service for Receiver {
             }
             Request::Snapshot(vote, snapshot) => {
                 vouch(from, &vote, current)?;
-                plausible::snapshot(&snapshot.meta, &vote, self.validators)?;
+                let known = member.machine.applied().max(member.machine.in_blocks());
+                plausible::snapshot(&snapshot.meta, &vote, known, self.validators)?;
                 may_follow(member, from)?;
                 divergence::check(member, &vote, snapshot.meta.last_log_id.into_iter())?;
                 let vote = after_blocks::install(member, vote, *snapshot).await?;

@@ -39,12 +39,15 @@ async fn impossible_requests_are_declined() {
         last_membership: StoredMembership::new(Some(beyond_the_end()), alone),
         snapshot_id: String::new(),
     };
-    let snapshot = Box::new(Snapshot { meta, snapshot: Box::new(Pointer) });
+    let last = SnapshotMeta { last_log_id: Some(log_id(99, 1, NUMBER_MAX)), ..meta.clone() };
+    let [snapshot, last] =
+        [meta, last].map(|meta| Box::new(Snapshot { meta, snapshot: Box::new(Pointer) }));
     let service = cluster.router.services.lock()[&0].clone();
     for (request, why) in [
         (Request::Append(commits), "a later entry has an earlier term"),
         (Request::Append(takes_over), "the members of the log are not the validators"),
         (Request::Snapshot(sound.vote, snapshot), "the members of the log are not the validators"),
+        (Request::Snapshot(sound.vote, last), "the snapshot ends at an impossible entry"),
     ] {
         assert_eq!(service.answer(LIAR, request.encode(&CHAIN)).await, Err(why.to_owned()));
     }
