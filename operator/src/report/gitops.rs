@@ -7,12 +7,11 @@ use super::{
 };
 
 /// Reasons that waiting does not end, besides those of refusals. Flux gives up at `Stalled`, so a missing node,
-/// Secret or vote is not among them.
+/// Secret or vote is not among them, nor a refused election, which the next block may allow.
 const NEEDS_A_PERSON: &[&str] = &[
     "ApplyRefused",
     "ConfigRejected",
     "ElectionMissing",
-    "ElectionRefused",
     "FormatTooNew",
     "GenesisMismatch",
     "KeyMismatch",
