@@ -29,8 +29,6 @@ LABEL org.opencontainers.image.title="Cairn" \
       org.opencontainers.image.created="$CREATED"
 COPY --from=build /images/cairn.files/ /
 ENV PATH=/usr/local/bin
-ENV MALLOC_MMAP_THRESHOLD_=1048576
-ENV MALLOC_TRIM_THRESHOLD_=2097152
 WORKDIR /
 USER 65532:65532
 ENTRYPOINT ["/usr/local/bin/cairn"]

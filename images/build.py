@@ -134,7 +134,6 @@ def build(asked, name, image, common):
         f"--add=/usr/share/sbom/{name}.cdx.json={listed}",
         f"--add=/usr/share/doc/{name}/LICENSE={ROOT}/LICENSE",
         *(f"--add={path}={path}" for path in image.get("files", [])),
-        *(f"--env={variable}" for variable in image.get("env", [])),
     ]
     label_flags = [] if asked.folder else labels(common, image, asked.version, revision, created)
     subprocess.run(

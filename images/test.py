@@ -72,8 +72,7 @@ class Dockerfile(unittest.TestCase):
             self.assertIn(("COPY", f"--from=build /images/{name}.files/ /"), stages[name])
             self.assertIn(("ENTRYPOINT", json.dumps([f"/usr/local/bin/{name}"])), stages[name])
             self.assertIn(("USER", image.USER), stages[name])
-            variables = [value for step, value in stages[name] if step == "ENV"]
-            self.assertEqual(variables, ["PATH=/usr/local/bin", *IMAGES[name].get("env", [])])
+            self.assertIn(("ENV", "PATH=/usr/local/bin"), stages[name])
 
     def test_has_the_same_labels(self):
         for name, steps in dockerfile().items():

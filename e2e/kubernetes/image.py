@@ -5,7 +5,6 @@
 
   --at PATH          path of the program in the image (default /usr/local/bin/ and its name)
   --add PATH=FILE    a further file, readable by all; can be repeated
-  --env KEY=VALUE    an environment variable; can be repeated
   --label KEY=VALUE  a label, which is also an annotation of the manifest; can be repeated
   --folder           writes the image's files into the folder OUT instead, for a Dockerfile
 
@@ -104,7 +103,7 @@ def contents(program, at, added):
     }
 
 
-def archive(reference, files, at, labels, variables=()):
+def archive(reference, files, at, labels):
     """The OCI archive, its compressed and its unpacked size in bytes, and its digest."""
     blobs = {}
 
@@ -125,7 +124,7 @@ def archive(reference, files, at, labels, variables=()):
         "config": {
             "User": USER,
             "WorkingDir": "/",
-            "Env": ["PATH=" + os.path.dirname(at), *variables],
+            "Env": ["PATH=" + os.path.dirname(at)],
             "Entrypoint": [at],
             **({"Labels": labels} if labels else {}),
         },
@@ -159,7 +158,6 @@ def main():
     parser = argparse.ArgumentParser(usage=__doc__, add_help=False)
     parser.add_argument("--at")
     parser.add_argument("--add", type=pair, action="append", default=[])
-    parser.add_argument("--env", action="append", default=[])
     parser.add_argument("--label", type=pair, action="append", default=[])
     parser.add_argument("--folder", action="store_true")
     parser.add_argument("reference")
@@ -173,7 +171,7 @@ def main():
         with tarfile.open(fileobj=io.BytesIO(layer(files))) as tar:
             tar.extractall(asked.out, filter="tar")
         return
-    whole, fetched, unpacked, digest = archive(asked.reference, files, at, dict(sorted(asked.label)), asked.env)
+    whole, fetched, unpacked, digest = archive(asked.reference, files, at, dict(sorted(asked.label)))
     with open(asked.out, "wb") as file:
         file.write(whole)
     print(f"{asked.reference}: {fetched / 2**20:.1f} MiB to fetch, {unpacked / 2**20:.1f} MiB unpacked; {digest}")
