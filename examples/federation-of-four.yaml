@@ -10,4 +10,4 @@ spec:
     data: {size: 1Gi}
     retention: {whenDeleted: Delete} # deletes the volumes with the object; the default is Retain
   resources:
-    requests: {cpu: 100m, memory: 256Mi}
+    requests: {cpu: 100m, memory: 384Mi}

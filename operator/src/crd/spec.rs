@@ -108,7 +108,7 @@ pub struct BlockchainClusterSpec {
     pub availability: AvailabilitySpec,
 
     /// CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is created without them
-    /// requests 100m and 256Mi by default; {} requests nothing.
+    /// requests 100m and 384Mi by default; {} requests nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,

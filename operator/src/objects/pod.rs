@@ -82,7 +82,7 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
     if checked.has_default_requests && !sets_resources(checked, validator) {
         base["metadata"]["annotations"][ANNOTATION_DEFAULT_REQUESTS] = "true".into();
         // From docs/guides/sizing.md. Other values would restart the validators that have these.
-        let requests = json!({ "cpu": "100m", "memory": "256Mi" });
+        let requests = json!({ "cpu": "100m", "memory": "384Mi" });
         base["spec"]["containers"][0]["resources"] = json!({ "requests": requests });
     }
     base["spec"]["volumes"] = volumes.into_iter().map(|it| it.volume).collect();

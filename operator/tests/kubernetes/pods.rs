@@ -18,7 +18,7 @@ async fn only_a_new_ledger_gets_default_requests() {
     let _operator = environment.operator();
     let resources = |pod: &Value| pod["spec"]["containers"][0]["resources"].clone();
     let new = settled_pod(&environment, "new", four()).await;
-    assert_eq!(resources(&new), json!({"requests": {"cpu": "100m", "memory": "256Mi"}}));
+    assert_eq!(resources(&new), json!({"requests": {"cpu": "100m", "memory": "384Mi"}}));
     let without = settled_pod(&environment, "old", four_with("resources", json!({}))).await;
     assert_eq!(resources(&without), json!({}));
     assert_eq!(resources(&settled_pod(&environment, "old", four()).await), json!({}));
