@@ -36,7 +36,7 @@ pub(crate) struct Definition {
     /// What happens, in one line.
     pub(crate) title: &'static str,
     /// Whether it must run alone, because it breaks nodes or the operator, which all scenarios
-    /// need.
+    /// need, or because its validators fill two cores.
     pub(crate) alone: bool,
     pub(crate) run: fn(&mut Scenario) -> anyhow::Result<()>,
 }
@@ -72,12 +72,6 @@ pub(crate) const ALL: &[Definition] = &[
         title: "validators join, leave and are replaced by edits of the spec; one that lost its volume votes again by itself",
         alone: false,
         run: members::run,
-    },
-    Definition {
-        name: "successors",
-        title: "a founder returns with new keys, a member key is rotated, all founders are replaced, and empty volumes still join",
-        alone: false,
-        run: successors::run,
     },
     Definition {
         name: "organisations",
@@ -150,6 +144,12 @@ pub(crate) const ALL: &[Definition] = &[
         title: "a Prometheus in a pod reads what the charts' monitors name",
         alone: false,
         run: prometheus::run,
+    },
+    Definition {
+        name: "successors",
+        title: "a founder returns with new keys, a member key is rotated, all founders are replaced, and empty volumes still join",
+        alone: true,
+        run: successors::run,
     },
     Definition {
         name: "drain",
