@@ -60,6 +60,9 @@ pub(crate) fn read(path: &Path, user: u32) -> Result<Option<Settings>, String> {
     let owner = |it: &Path| it.metadata().map(|it| it.uid()).map_err(|error| error.to_string());
     let owners = [owner(&path)?, owner(directory)?];
     let foreign_owner = owners.into_iter().find(|it| ![ROOT, user].contains(it));
+    if path.metadata().is_ok_and(|it| it.mode() & 0o002 != 0) {
+        return Err("every user may write this signer file: run chmod o-w on it".to_owned());
+    }
     Ok(Some(Settings { foreign_owner, ..parse(&text, directory)? }))
 }
 

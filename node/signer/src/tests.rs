@@ -3,7 +3,7 @@
 use std::{
     io::{Read, Write},
     os::unix::{
-        fs::{MetadataExt, chown},
+        fs::{MetadataExt, PermissionsExt, chown},
         net::UnixListener,
     },
     path::PathBuf,
@@ -151,5 +151,7 @@ fn the_command_in_a_file_of_another_user_is_not_run() {
     let ask_as = |user| request::ask(&file::read(&path, user).unwrap().unwrap(), b"m");
     assert_eq!(ask_as(0), Err(SignerError::ForeignFile(owner)));
     assert_eq!(ask_as(owner), Err(SignerError::Malformed(0)));
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o666)).unwrap();
+    assert!(file::read(&path, owner).is_err(), "any user could have written it");
     std::fs::remove_file(&path).unwrap();
 }
