@@ -111,12 +111,12 @@ fn job(
 ) -> Value {
     let (spec, status) = (&rehearsal.spec, cluster.status.clone().unwrap_or_default());
     let first = cluster.spec.validators.first().cloned().unwrap_or_default();
-    let storage =
-        spec.storage.as_ref().or(first.storage.as_ref()).unwrap_or(&cluster.spec.storage.data);
+    let storage = first.storage.as_ref().unwrap_or(&cluster.spec.storage.data);
+    let own = spec.storage.clone().unwrap_or_default();
     let claim = json!({
         "accessModes": [storage.access_mode],
-        "resources": { "requests": { "storage": storage.size } },
-        "storageClassName": storage.storage_class_name,
+        "resources": { "requests": { "storage": own.size.as_ref().unwrap_or(&storage.size) } },
+        "storageClassName": own.storage_class_name.as_ref().or(storage.storage_class_name.as_ref()),
     });
     let mut labels = cluster_name(cluster).rehearsal_selector();
     labels.insert(LABEL_REHEARSAL.into(), rehearsal.uid().unwrap_or_default());

@@ -2,13 +2,14 @@
 
 use k8s_openapi::{
     api::core::v1::ResourceRequirements,
+    apimachinery::pkg::api::resource::Quantity,
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
 };
 use kube::{CustomResource, KubeSchema, core::Rule};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    BackupPlace, VolumeSpec,
+    BackupPlace,
     backup::{cron, name_within, period, utc},
     rules, schemas,
 };
@@ -62,7 +63,7 @@ pub struct LedgerRestoreRehearsalSpec {
     pub stale_after: String,
     /// The temporary volume. Size and class of the first validator's volume by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub storage: Option<VolumeSpec>,
+    pub storage: Option<RehearsalVolume>,
     /// The image that restores, such as registry.example/cairn:2. That of the cluster by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
@@ -136,4 +137,20 @@ fn subject_stays() -> Rule {
          : self.spec.from.claimName == oldSelf.spec.from.claimName)",
     )
     .message("spec.cluster and the place in spec.from are immutable: create another LedgerRestoreRehearsal")
+}
+
+/// The temporary volume of a rehearsal.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RehearsalVolume {
+    /// Size, such as 20Gi. That of the first validator's volume by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schemas::quantity")]
+    #[x_kube(validation = rules::volume_size())]
+    pub size: Option<Quantity>,
+    /// StorageClass. That of the first validator's volume by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::class_name())]
+    pub storage_class_name: Option<String>,
 }

@@ -87,7 +87,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("ClusterMissing",       "create the BlockchainCluster, or name another one"),
     ("BackupFailed",         "correct what the message names, then: kubectl cairn backup LEDGER"),
     ("BackupOutdated",       "back up again; after a restore to an earlier block, to a new place"),
-    ("RehearsalFailed",      "correct what the message names: a real restore would fail, too"),
+    ("RehearsalFailed",      "correct what the message names: a real restore would fail, too; then create the rehearsal anew"),
     ("MemberKeysOnVolumes",  "give each validator a memberKeySecret, and keep a copy of it"),
     ("Overdue",              "kubectl get jobs,cronjobs --selector cairndb.io/rehearsal-of=LEDGER says what it waits for"),
     ("Stale",                "kubectl get ledgerbackups --output wide says what the last ones wait for"),

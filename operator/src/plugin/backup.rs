@@ -58,7 +58,7 @@ fn like_the_schedule(kubectl: &Kubectl, ledger: &str, backup: &mut Value) -> Res
     let Some(schedule) = first.filter(is_usual) else {
         let count = schedules.len();
         return Err(format!(
-            "{ledger} has {count} LedgerBackupSchedules: name the place with --to"
+            "{ledger} has {count} LedgerBackupSchedules: name the place with --to, or apply a LedgerBackup for a claim"
         ));
     };
     backup["metadata"]["labels"][LABEL_SCHEDULE] = schedule.name_any().into();

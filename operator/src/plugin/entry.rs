@@ -62,7 +62,7 @@ fn entry(
         endpoint.ok_or_else(|| format!("the load balancer of {name} has no address yet"))?;
     if endpoint == local {
         eprintln!(
-            "Warning: {local} is reached only inside this Kubernetes cluster; spec.validators[].endpoint names another address"
+            "Warning: {local} is reached only inside this Kubernetes cluster; for members elsewhere, set spec.validators[].endpoint"
         );
     }
     let (name, admin_domain) = (name.clone(), domain.to_owned());

@@ -158,6 +158,15 @@ fn rehearsing() -> (NamespaceBackups, Value) {
 }
 
 #[test]
+fn a_rehearsal_with_another_class_has_the_size_of_the_ledger() {
+    let (mut state, _) = rehearsing();
+    Arc::make_mut(&mut state.clusters[0]).spec.storage.data.size = parsed(json!("200Gi"));
+    state.rehearsals[0].spec.storage = parsed(json!({ "storageClassName": "cheap" }));
+    let cron_job = created(&state, BackupKind::CronJob).to_string();
+    assert!(cron_job.contains("200Gi") && cron_job.contains("cheap"), "{cron_job}");
+}
+
+#[test]
 fn a_rehearsal_neither_reaches_the_ledger_nor_looks_like_it() {
     let (state, job) = rehearsing();
     let (pod, policy) = (&job["spec"]["template"], &state.policies[0]["spec"]);
