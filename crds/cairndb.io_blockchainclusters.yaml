@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: ceec820acc79bb0601ade87c3edb64b3
+    cairndb.io/schema-hash: 52f334f43809b599fd0726257c43170a
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1358,7 +1358,7 @@ spec:
               resources:
                 description: >-
                   CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is
-                  created without them requests 100m and 256Mi by default; {} requests nothing.
+                  created without them requests 100m and 384Mi by default; {} requests nothing.
                 properties:
                   limits:
                     additionalProperties:

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: c219acf199ee3eeaac02d89c77a46fc7
+    cairndb.io/schema-hash: 6d8d4a5bd5e79bbf045ae8f69024c2ce
   name: ledgerrestorerehearsals.cairndb.io
 spec:
   group: cairndb.io
@@ -263,18 +263,8 @@ spec:
               storage:
                 description: The temporary volume. Size and class of the first validator's volume by default.
                 properties:
-                  accessMode:
-                    default: ReadWriteOnce
-                    description: >-
-                      ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting
-                      the volume if the class supports it. ReadWriteOnce by default. Cannot be changed.
-                    enum:
-                    - ReadWriteOnce
-                    - ReadWriteOncePod
-                    type: string
                   size:
-                    default: 20Gi
-                    description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                    description: Size, such as 20Gi. That of the first validator's volume by default.
                     maxLength: 24
                     type: string
                     x-kubernetes-validations:
@@ -283,9 +273,7 @@ spec:
                         "20Gi"
                       rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                   storageClassName:
-                    description: >-
-                      StorageClass. The default class of the Kubernetes cluster by default. Cannot be
-                      changed.
+                    description: StorageClass. That of the first validator's volume by default.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
