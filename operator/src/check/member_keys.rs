@@ -38,12 +38,17 @@ pub(super) fn hold_changes(checked: &mut Checked, observed: &Observed) {
             // The present key needs the present signer, which the spec may no longer describe.
             if template.is_some_and(has_signer) {
                 checked.barred.insert(name.clone(), held);
-            } else {
+            } else if !is_unanswered(observed) {
                 checked.skipped.push(held);
             }
             checked.spec.validators[at].member_key_secret = present;
         }
     }
+}
+
+/// Whether validators were asked and none has answered. The next pass may know more, so this is no refusal.
+fn is_unanswered(observed: &Observed) -> bool {
+    !observed.nodes.is_empty() && observed.nodes.values().all(Result::is_err)
 }
 
 /// Why a validator must not restart with the key that the spec names.

@@ -53,7 +53,7 @@ pub(super) fn available(input: &ReportInput<'_>) -> Finding {
         return says(False, "ValidatorsNotReady", "blocks are decided, but no pod is ready");
     }
     let why = why_no_quorum(input);
-    if !is_quorum_of(input, |name| may_vote(input, name)) {
+    if !is_quorum_of(input, |name| may_vote(input, name) || has_registered_keys(input, name)) {
         return says(False, "NoQuorum", &(why + &remedy(input).unwrap_or_default()));
     }
     // The quorum may lack the lost keys of several organisations, of which each knows only its own.
@@ -63,7 +63,7 @@ pub(super) fn available(input: &ReportInput<'_>) -> Finding {
     });
     let why = why + &remedy(input).filter(|_| has_lost_key).unwrap_or_default();
     let finding = says(False, "NoQuorum", &why);
-    let may_connect = reports(input).any(|(_, report)| !report.quorum);
+    let may_connect = reports(input).any(|(_, report)| !report.quorum || !report.voting);
     if may_connect { once_it_lasts(input, finding) } else { finding }
 }
 
@@ -122,6 +122,18 @@ fn may_vote(input: &ReportInput<'_>, validator: &str) -> bool {
     !is_local(input, validator) || (votes && !health.is_terminating())
 }
 
+/// Whether a validator runs with the keys that the chain knows. In each new epoch it reports that it does not
+/// vote, until a quorum has said what it signed last.
+fn has_registered_keys(input: &ReportInput<'_>, validator: &str) -> bool {
+    let health = Health::of(input.observed, validator);
+    health.report().filter(|_| !health.is_terminating()).is_some_and(|report| {
+        report.members.get(validator).is_some_and(|it| {
+            it.consensus_key.to_string() == report.consensus_key
+                && it.member_key.to_string() == report.member_key
+        })
+    })
+}
+
 /// Whether no validator answers, or those that run and do not answer are a quorum.
 fn may_decide_unasked(input: &ReportInput<'_>) -> bool {
     let nodes = &input.observed.nodes;
@@ -150,12 +162,23 @@ fn why_no_quorum(input: &ReportInput<'_>) -> String {
 fn remedy(input: &ReportInput<'_>) -> Option<String> {
     let Outcome::Planned { checked, plan, .. } = input.outcome else { return None };
     let (name, fenced) = (&checked.name.name, &checked.spec.fenced_validators);
+    let new_keys = &checked.membership.new_keys;
+    let rotating = new_keys.iter().find(|(name, _)| is_local(input, name)).filter(|_| {
+        is_quorum_of(input, |it| {
+            may_vote(input, it) || has_registered_keys(input, it) || new_keys.contains_key(it)
+        })
+    });
     if matches!(plan.progress, Progress::Updating { pauses_writes: true, .. } | Progress::Suspended)
         || checked.restore.is_some()
     {
         None
     } else if !fenced.is_empty() {
         Some(format!("; spec.fencedValidators stops {}", fenced.join(", ")))
+    } else if let Some((validator, keys)) = rotating {
+        Some(format!(
+            "; give {validator} the member key {} again: the others have no quorum to elect its new one",
+            keys.replaces
+        ))
     } else if checked.has_fixed_validators() {
         Some("; a chain of protocol 1 has no recovery, and needs their volumes".into())
     } else {

@@ -78,6 +78,10 @@ pub(super) fn unelected_keys(input: &ReportInput<'_>) -> Option<String> {
     let checked = input.checked()?;
     let sentences = checked.spec.validators.iter().map(|it| &it.name).filter_map(|name| {
         let NewKeys { member_key, replaces, .. } = checked.membership.new_keys.get(name)?;
+        let mut members = input.observed.nodes.values().flatten().flat_map(|it| &it.members);
+        if let Some((owner, _)) = members.find(|(other, it)| *other != name && it.member_key.to_string() == *member_key) {
+            return Some(format!("{name} has the member key of {owner}, which cannot be elected: give {name} the member key {replaces} again"));
+        }
         Some(format!(
             "{name} votes again when a quorum of the others has elected its member key {member_key}; to cancel that, give {name} the member key {replaces} again, and delete its pod if only the content of the Secret changes"
         ))

@@ -238,3 +238,13 @@ fn addresses_that_took_the_quorum_can_be_corrected() {
     world.after(&[]).says("a", "Progressing", "corrects the address of b1 or b2");
     assert_eq!(lead_to_ready(&mut world).len(), 1);
 }
+
+#[test]
+fn validators_that_begin_an_epoch_have_not_lost_the_quorum() {
+    let mut world = found(FOUR, NewSecret);
+    for report in world.owner("a").simulation.reports.as_mut().unwrap().values_mut().flatten() {
+        (report.voting, report.quorum) = (false, false);
+    }
+    world.owner("a").run_operator();
+    world.says("a", "Available", "Unknown Connecting");
+}
