@@ -44,9 +44,11 @@ impl Federation {
         labels: &Value,
     ) -> anyhow::Result<()> {
         let volume = scenario.object("pv", &kept.0)?;
-        let free = json!({ "spec": { "claimRef": null } }).to_string();
-        scenario.kubectl(&["patch", "pv", &kept.0, "--type=merge", "--patch", &free])?;
         let name = self.claim(validator);
+        // Without a reference, a new claim of any namespace could take the volume.
+        let reference = json!({ "name": name, "uid": null, "resourceVersion": null });
+        let reserve = json!({ "spec": { "claimRef": reference } }).to_string();
+        scenario.kubectl(&["patch", "pv", &kept.0, "--type=merge", "--patch", &reserve])?;
         let claim = json!({
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",
