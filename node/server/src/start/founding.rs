@@ -266,7 +266,7 @@ pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Fail
             return Err(Failure::new(
                 ExitCode::Key,
                 format!(
-                    "the key file {} is missing, and chain {} is founded: a lost key is not made again; restore the file or its volume, or register a new validator",
+                    "the key file {} is missing, and chain {} is founded: a lost key is not made again; restore the volume or that file, or register a new validator",
                     key.display(),
                     genesis.chain()
                 ),

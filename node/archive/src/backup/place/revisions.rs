@@ -8,7 +8,7 @@ use object_store::{Error, Result as StoreResult};
 use super::{
     FileVersion,
     bucket::Bucket,
-    refusal::{is_denied, is_retained},
+    refusal::{code, is_denied, is_retained},
 };
 use crate::backup::{MANIFEST, Notice};
 
@@ -47,6 +47,8 @@ fn newest(bucket: &Bucket) -> StoreResult<u64> {
     let number = |name: &String| name.rsplit('/').next()?.strip_suffix(".json")?.parse().ok();
     match bucket.list(FOLDER) {
         Ok(files) => Ok(files.keys().filter_map(number).max().unwrap_or(0)),
+        // Some servers answer so for a prefix without files.
+        Err(error) if code(&error).as_deref() == Some("NoSuchKey") => Ok(0),
         // Credentials that may not list suffice for a place without revisions.
         Err(unlisted) if is_denied(&unlisted) => match bucket.size(&name(1)) {
             Ok(None) | Err(Error::PermissionDenied { .. }) => Ok(0),
