@@ -424,6 +424,10 @@ spec:
     - expression: >-
         oldObject == null || oldObject.spec.suspend || object.spec.suspend || has(oldObject.spec.api.tls) == has(object.spec.api.tls)
       message: "MixedProtocols: until all validators are updated, some serve HTTP and some HTTPS; to switch all at once, change api.tls together with suspend: true"
+    - expression: >-
+        oldObject == null || oldObject.spec.validators.all(old, !has(old.memberKeySecret) ||
+        object.spec.validators.all(v, v.name != old.name || has(v.memberKeySecret)))
+      message: "MemberKeySecretDropped: a validator had a memberKeySecret and has none now; a merge patch replaces the whole list, so repeat the field"
 ---
 # Source: cairn-operator/templates/admission-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1

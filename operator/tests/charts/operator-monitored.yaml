@@ -509,7 +509,7 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: "{{ $value }} rehearsals of a restore have failed or are overdue"
+        summary: "The restore rehearsals of {{ $value }} BlockchainClusters have failed or are overdue"
         description: "Reported by the operator in {{ $labels.namespace }}: a real restore may fail, too. kubectl get ledgerrestorerehearsals --all-namespaces lists them."
         runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnRestoreRehearsalFailed.md"
 ---
