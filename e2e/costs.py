@@ -24,6 +24,8 @@ HEAD = """\
 """
 TRANSACTIONS = 2000
 TOLERANCE = 0.1
+# What a class may add to the instructions of a CREATE and a TRANSFER together, as a share of one plain transaction.
+CLASS_SHARE_MAX = 0.15
 
 
 def build():
@@ -41,12 +43,12 @@ def allocations(program):
     return {step: float(count) for step, count in map(str.split, lines)}
 
 
-def instructions(program):
+def instructions(program, *arguments):
     """Instructions of each step including its calls: in callgrind's file, the line after `calls=` has the cost of the calls."""
     with tempfile.TemporaryDirectory() as folder:
         out = os.path.join(folder, "callgrind")
         command = ["valgrind", "--quiet", "--tool=callgrind", "--compress-strings=no", f"--callgrind-out-file={out}", program]
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([*command, *arguments], check=True, stdout=subprocess.DEVNULL)
         with open(out, encoding="utf-8") as file:
             calls = re.findall(r"^cfn=costs::step_(\w+)\ncalls=.*\n\S+ (\d+)$", file.read(), re.MULTILINE)
     counts = {}
@@ -85,7 +87,9 @@ def main():
             print(f"{step:<8} {now:>10.1f} {what:<12} {'were' if is_off else 'as'} {was:.1f}{' before' if is_off else ''}")
     if off:
         print("a transaction costs more or less than in docs/internals/bench/costs.txt: correct that, or store the new counts with e2e/costs.py --write")
-    return int(off)
+    share = 2 * (sum(instructions(program, "class").values()) / sum(work.values()) - 1)
+    print(f"a class adds {share:.1%} of a transaction to a CREATE and a TRANSFER together; {CLASS_SHARE_MAX:.0%} are allowed")
+    return int(off or share > CLASS_SHARE_MAX)
 
 
 if __name__ == "__main__":

@@ -163,6 +163,9 @@ codes! {
         StoreUnavailable = "STORE_UNAVAILABLE", 503,
             "The store of this validator does not respond: TiKV is away, an index is being checked or rebuilt, or the validator joined from a snapshot and lacks earlier blocks",
             "Retry after `Retry-After`, or ask another validator";
+        IndexBehind = "INDEX_BEHIND", 503,
+            "This validator is still reading blocks into its index of accounts",
+            "Retry after `Retry-After`; `height` and `wanted_height` show the progress";
         StreamsFull = "STREAMS_FULL", 503,
             "The maximum number of streams is open",
             "Retry after `Retry-After`, or connect to another validator";
@@ -245,6 +248,81 @@ codes! {
         FulfillmentFormat = "FULFILLMENT_FORMAT", 400,
             "A fulfillment cannot be decoded",
             "Sign the transaction again; a driver or `cairn` writes the correct encoding";
+        BodyDuplicate = "BODY_DUPLICATE", 409,
+            "The same body is committed with other signatures, and so under another id",
+            "Use the transaction that the message names";
+        ClassAdministrator = "CLASS_ADMINISTRATOR", 400,
+            "Too few administrators of the class have signed its next version",
+            "Sign with the keys that the current version names";
+        ClassExists = "CLASS_EXISTS", 409,
+            "Another class has this name",
+            "Choose another name, or declare the next version";
+        ClassIssuer = "CLASS_ISSUER", 400,
+            "No signer is an issuer of the class",
+            "Sign with the key of an issuer, or ask the administrators of the class";
+        ClassMaker = "CLASS_MAKER", 400,
+            "The policy of the federation lets no signer make classes",
+            "Sign with a key that the policy names";
+        ClassMismatch = "CLASS_MISMATCH", 400,
+            "The unique fields or the asset are not those of the class",
+            "Correct the field that the message names";
+        ClassRequired = "CLASS_REQUIRED", 400,
+            "The policy of the federation allows only assets of classes",
+            "Name a class";
+        ClassSchema = "CLASS_SCHEMA", 400,
+            "Data or metadata do not fit the schema of the class",
+            "Correct the field that the message names";
+        ClassUnique = "CLASS_UNIQUE", 409,
+            "Another asset of the class has this value in a unique field",
+            "Use the asset that the message names";
+        ClassUnknown = "CLASS_UNKNOWN", 400,
+            "The chain has no class of this name",
+            "`cairn class list` shows the classes";
+        ClassVersion = "CLASS_VERSION", 409,
+            "The version is not the current one of the class, or in a declaration the next one",
+            "Read the class again, and sign anew";
+        EscrowExpired = "ESCROW_EXPIRED", 409,
+            "The receiver spends an output in escrow after its deadline",
+            "Ask the sender, who can spend it now";
+        EscrowLocked = "ESCROW_LOCKED", 409,
+            "The sender spends an output in escrow before its deadline",
+            "Wait for the deadline, or sign together with the receiver";
+        Expired = "EXPIRED", 409,
+            "A block has reached the deadline of the transaction, which was not committed before",
+            "Sign a new one; `?certify=true` gives a receipt of the expiry";
+        GroupConflict = "GROUP_CONFLICT", 400,
+            "Two members of a group have the same input, unique value or idempotency key",
+            "Build the group anew";
+        GroupIncomplete = "GROUP_INCOMPLETE", 400,
+            "A member of a group came without the others, or the hash is not that of all members",
+            "Send all members in one batch, in their order; the group can be committed until its deadline";
+        GroupRefused = "GROUP_REFUSED", 409,
+            "Another member of the group is refused",
+            "See the refusal of the member that the message names";
+        NotTransferable = "NOT_TRANSFERABLE", 400,
+            "The asset is a statement or a declaration",
+            "Revoke the statement, or declare the next version";
+        OutputRetired = "OUTPUT_RETIRED", 409,
+            "An input refers to shares that were retired",
+            "Spend another output";
+        ParentNotRetired = "PARENT_NOT_RETIRED", 400,
+            "No member of the group retires shares of a parent",
+            "Add a TRANSFER that retires them";
+        PolicyNumber = "POLICY_NUMBER", 409,
+            "The number is not that of the next policy",
+            "Read the policy in force, and vote anew";
+        PolicyQuorum = "POLICY_QUORUM", 409,
+            "A policy is declared without the votes of more than two thirds of the power",
+            "Wait for the votes of the other members";
+        PolicyVoter = "POLICY_VOTER", 400,
+            "The signer of a vote for a policy is no member, or has voted for it",
+            "Vote once, with the member key of a validator";
+        SubjectUnknown = "SUBJECT_UNKNOWN", 400,
+            "A statement is about an asset that is not committed",
+            "Check the id, or wait until the asset is committed";
+        SupplyFixed = "SUPPLY_FIXED", 400,
+            "The class does not allow a further issue of the asset",
+            "Create a new asset";
         IdempotencyKeyUsed = "IDEMPOTENCY_KEY_USED", 409,
             "A transaction with the same payer and idempotency key is committed",
             "Send no further one: `GET /api/v2/idempotency-keys/{payer}/{key}` returns it";

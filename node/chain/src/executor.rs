@@ -141,6 +141,15 @@ impl Executed {
     }
 }
 
+/// The block that is executed.
+#[derive(Clone, Copy)]
+enum Subject<'a> {
+    /// This validator builds it.
+    Own { now_ms: u64 },
+    /// It has a header already.
+    Given(&'a Header),
+}
+
 /// Executes blocks on the tip of a store.
 pub struct Executor {
     store: Arc<dyn Store>,
@@ -253,7 +262,7 @@ impl Executor {
         }
         let to = to.expect("limits let at least one entry fit in a block");
         let (tip, _) = self.store.tip();
-        let executed = self.execute(candidates, None)?;
+        let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let executed_here = (&*executed.candidates, &executed.execution);
         let link = executed.link.clone();
         let header = block::seal_with(link, (&tip, to), executed_here, proposer.peer(), now_ms);
@@ -271,7 +280,7 @@ impl Executor {
     ) -> Result<Header, StoreError> {
         let (tip, _) = self.store.tip();
         let to = Position(tip.order.0.saturating_add(ordered));
-        let executed = self.execute(candidates.clone(), None)?;
+        let executed = self.execute(candidates.clone(), Subject::Own { now_ms })?;
         let executed_here = (&*executed.candidates, &executed.execution);
         let link = executed.link.clone().map(|link| FederationLink { extension, ..link });
         let header = block::seal_with(link, (&tip, to), executed_here, proposer.peer(), now_ms);
@@ -334,7 +343,7 @@ impl Executor {
             return Ok(Verdict::Valid);
         }
         if let Some(candidates) = self.slice(header) {
-            let executed = self.execute(candidates, Some(header))?;
+            let executed = self.execute(candidates, Subject::Given(header))?;
             if self.check(header, &executed).is_ok() {
                 self.keep(id, executed);
                 return Ok(Verdict::Valid);
@@ -345,7 +354,7 @@ impl Executor {
         let Some(body) = self.journaled.get(&id).or_else(fetched) else {
             return Ok(Verdict::Missing);
         };
-        let executed = self.execute(candidates(&body.clone(), |_| None), Some(header))?;
+        let executed = self.execute(candidates(&body.clone(), |_| None), Subject::Given(header))?;
         match self.check(header, &executed) {
             Ok(()) => {
                 if self.federation.rules().has_direct_path() {
@@ -381,16 +390,18 @@ impl Executor {
             .then(|| inside.flat_map(|entry| entry.candidates.iter().cloned()).collect())
     }
 
-    /// `header` is `None` for a block that this validator builds.
     fn execute(
         &self,
         candidates: Vec<Candidate>,
-        header: Option<&Header>,
+        subject: Subject<'_>,
     ) -> Result<Executed, StoreError> {
-        let execution = self.run(&candidates)?;
+        let (Subject::Own { now_ms } | Subject::Given(&Header { time_ms: now_ms, .. })) = subject;
+        let execution = self.run(&candidates, now_ms)?;
         let height = self.store.tip().0.height.next();
-        let (federation, link) = match header {
-            Some(header) if self.federation.is_kept_by(header) => (self.federation.clone(), None),
+        let (federation, link) = match subject {
+            Subject::Given(header) if self.federation.is_kept_by(header) => {
+                (self.federation.clone(), None)
+            }
             _ => self
                 .federation
                 .after(height, execution::committed(&candidates, &execution.outcomes)),
@@ -398,10 +409,10 @@ impl Executor {
         Ok(Executed { candidates, execution, federation, link })
     }
 
-    fn run(&self, candidates: &[Candidate]) -> Result<Execution, StoreError> {
-        let view = self.store.view(&execution::reads_of(candidates, &self.electorate))?;
-        let state = self.store.tip().1;
-        Ok(execution::execute(view, &state, &self.electorate, candidates))
+    fn run(&self, candidates: &[Candidate], now_ms: u64) -> Result<Execution, StoreError> {
+        let (tip, state) = self.store.tip();
+        let read = |reads: &_| self.store.view(reads);
+        execution::execute_at(read, &state, &self.electorate, tip.next_time(now_ms), candidates)
     }
 
     fn keep(&mut self, id: BlockId, executed: Executed) {
@@ -484,7 +495,7 @@ impl Executor {
             .map_err(|fault| diverged(fault.to_string()))?;
         let executed = match is_recovery(header) {
             true => self.execute_recovery(&synced.body).map_err(diverged)?,
-            false => self.execute(candidates(&synced.body, known), Some(header))?,
+            false => self.execute(candidates(&synced.body, known), Subject::Given(header))?,
         };
         executed.matches(header).map_err(|fault| diverged(fault.to_string()))?;
         self.store_block(header.clone(), synced.certificate.clone(), executed)

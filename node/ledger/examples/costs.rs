@@ -1,22 +1,26 @@
 //! Measures the cost of validation: runs a thousand CREATEs and a thousand TRANSFERs through each
-//! step and prints the number of allocations per transaction.
+//! step and prints the number of allocations per transaction. With the argument `class` the assets have a
+//! class with a schema and a unique field.
 //!
 //! Each step is a function that is not inlined, so that a profiler can attribute instructions to
 //! it: `e2e/costs.py` does that.
 
-use std::{collections::BTreeMap, hint::black_box, sync::Arc};
+use std::{collections::BTreeMap, convert::Infallible, hint::black_box, sync::Arc};
 
 use allocation_counter::measure;
 use cairn_ledger::{
     block::{Tip, seal},
+    class::Class,
     election::Electorate,
-    execution::{Candidate, Execution, execute, reads_of, row_of},
+    execution::{Candidate, Execution, execute_at, reads_of},
     genesis::{Genesis, Validator},
     ids::{OutputReference, Position},
     json::Strictness,
-    rules::{OutputState, View},
+    protocol::Protocol,
+    rules::{OutputState, Reads, View},
     signature::SigningKey,
     state::StateHash,
+    terms::{Declares, Terms},
     transaction::{
         Admitted, Parsed, admit,
         build::{self, BuildError, Share, Spend},
@@ -45,11 +49,16 @@ fn step_verify(parsed: Vec<Parsed>) -> Vec<Admitted> {
 #[inline(never)]
 fn step_execute(
     view: View,
-    state: &StateHash,
+    state: &State,
     electorate: &Electorate,
     block: &[Candidate],
 ) -> Execution {
-    execute(view, state, electorate, block)
+    // The first read is the store's work, and was done before.
+    let mut first = Some(view);
+    let read =
+        |reads: &Reads| Ok::<_, Infallible>(first.take().unwrap_or_else(|| state.view(reads)));
+    let Ok(execution) = execute_at(read, &state.hash, electorate, 1, block);
+    execution
 }
 
 #[inline(never)]
@@ -70,14 +79,44 @@ impl Allocations {
     }
 }
 
-/// Runs all steps for one block. `made` is the previous block, `state` the state after it. Every
-/// transaction must be committed.
+/// What the blocks so far have added. No output is read after it was spent.
+#[derive(Default)]
+struct State {
+    rows: View,
+    hash: StateHash,
+}
+
+impl State {
+    fn view(&self, reads: &Reads) -> View {
+        let View { transactions, outputs } = &self.rows;
+        let output = |at| outputs.get(at).cloned().unwrap_or(OutputState::Unknown);
+        View {
+            transactions: reads
+                .transactions
+                .iter()
+                .map(|id| (*id, transactions.contains_key(id)))
+                .collect(),
+            outputs: reads.outputs.iter().map(|at| (*at, output(at))).collect(),
+        }
+    }
+
+    fn add(&mut self, Execution { changes, .. }: Execution) {
+        let View { transactions, outputs } = &mut self.rows;
+        transactions.extend(changes.committed.into_iter().map(|(id, _)| (id, true)));
+        outputs
+            .extend(changes.created.into_iter().map(|(at, row)| (at, OutputState::Unspent(row))));
+        outputs.extend(changes.entries.into_iter().map(|(at, it)| (at, OutputState::Spent(it))));
+        self.hash = changes.state;
+    }
+}
+
+/// Runs all steps for one block. Every transaction must be committed.
 fn block(
     genesis: &Genesis,
-    (made, state): (&[Candidate], &StateHash),
+    state: &mut State,
     bodies: &[Arc<[u8]>],
     allocations: &mut Allocations,
-) -> (Vec<Candidate>, StateHash) {
+) -> Vec<Candidate> {
     let mut parsed = allocations.of("read", || step_read(bodies));
     let mut block = Vec::with_capacity(bodies.len());
     while !parsed.is_empty() {
@@ -87,22 +126,30 @@ fn block(
         block.extend(admitted.into_iter().map(|one| Candidate::Admitted(Arc::new(one))));
     }
     let electorate = Electorate::of(genesis);
-    let reads = reads_of(&block, &electorate);
-    let mut view = View::default();
-    view.transactions.extend(reads.transactions.into_iter().map(|id| (id, false)));
-    for candidate in made {
-        let Candidate::Admitted(asset) = candidate else { unreachable!("all were admitted") };
-        view.transactions.insert(asset.id(), true);
-        let row = row_of(asset.id(), &asset.outputs()[0]);
-        let output = OutputReference { transaction: asset.id(), index: 0 };
-        view.outputs.insert(output, OutputState::Unspent(row));
-    }
+    let view = state.view(&reads_of(&block, &electorate));
     let execute = || step_execute(view, state, &electorate, &block);
     let execution = allocations.of("execute", execute);
     assert_eq!(execution.changes.committed.len(), block.len(), "valid transactions are committed");
     let tip = Tip::genesis(genesis.chain());
     allocations.of("seal", || step_seal(&tip, &block, &execution));
-    (block, execution.changes.state)
+    state.add(execution);
+    block
+}
+
+/// The declaration of a class, and the metadata of its assets.
+fn class(genesis: &Genesis, issuer: &SigningKey) -> Result<(Arc<[u8]>, String), BuildError> {
+    let (key, chain) = (issuer.public(), Some(genesis.chain()));
+    let text = serde_json::json!({"type": "string", "minLength": 1, "maxLength": PAYLOAD});
+    let data = serde_json::json!({
+        "name": "costs", "version": 1, "administrators": [key], "issuers": [key], "unique": ["serial"],
+        "data_schema": {
+            "properties": {"payload": text, "serial": text}, "required": ["payload"], "additionalProperties": false,
+        },
+    }).to_string();
+    let terms = Terms { chain, declares: Some(Declares::Class), ..Terms::default() };
+    let declaration = build::create(&data, &terms.add_to("null")?, &[Share::to(key, 1)], issuer)?;
+    let class = Some(Class::parse(data.as_bytes()).expect("the class is valid").reference());
+    Ok((declaration.into(), Terms { chain, class, ..Terms::default() }.add_to("null")?))
 }
 
 /// Pseudo-random hexadecimal digits, the same in every run.
@@ -125,16 +172,29 @@ fn main() -> Result<(), BuildError> {
         member_key: SigningKey::from_seed([4; 32]).public(),
         power: 1,
     };
-    let genesis = Genesis::new("costs".to_owned(), [0; 16], vec![founder]).expect("one is enough");
+    let genesis =
+        Genesis::of_protocol(Protocol::NEWEST.number(), "costs".to_owned(), [0; 16], vec![founder])
+            .expect("one is enough");
     let shares = |key: &SigningKey| [Share::to(key.public(), 1)];
+    let (mut state, mut allocations) = (State::default(), Allocations::default());
+    let class =
+        std::env::args().any(|it| it == "class").then(|| class(&genesis, &from)).transpose()?;
+    if let Some((declaration, _)) = &class {
+        block(&genesis, &mut state, std::slice::from_ref(declaration), &mut allocations);
+    }
     let create = |number| {
-        let data = format!(r#"{{"payload":"{}"}}"#, noise(number));
-        build::create(&data, "null", &shares(&from), &from).map(Arc::from)
+        let payload = noise(number);
+        // Both forms of the data have the same length.
+        let (data, metadata) = match &class {
+            Some((_, it)) => {
+                (format!(r#"{{"payload":"{}","serial":"{number:012}"}}"#, &payload[24..]), &**it)
+            }
+            None => (format!(r#"{{"payload":"{payload}"}}"#), "null"),
+        };
+        build::create(&data, metadata, &shares(&from), &from).map(Arc::from)
     };
     let creates = (0..TRANSACTIONS).map(create).collect::<Result<Vec<_>, _>>()?;
-    let mut allocations = Allocations::default();
-    let nothing = (&[][..], &StateHash::default());
-    let (made, state) = block(&genesis, nothing, &creates, &mut allocations);
+    let made = block(&genesis, &mut state, &creates, &mut allocations);
     let transfer = |(number, asset): (u64, &Candidate)| {
         let Candidate::Admitted(asset) = asset else { unreachable!("all were admitted") };
         let output = OutputReference { transaction: asset.id(), index: 0 };
@@ -143,7 +203,7 @@ fn main() -> Result<(), BuildError> {
         build::transfer(asset.id(), &note, &spend, &shares(&to), &[&from]).map(Arc::from)
     };
     let transfers = (0..).zip(&made).map(transfer).collect::<Result<Vec<_>, _>>()?;
-    block(&genesis, (&made, &state), &transfers, &mut allocations);
+    block(&genesis, &mut state, &transfers, &mut allocations);
     for (step, count) in allocations.0 {
         println!("{step} {:.1}", count as f64 / (2 * TRANSACTIONS) as f64);
     }

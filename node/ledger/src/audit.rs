@@ -6,6 +6,7 @@
 
 use std::{
     collections::{HashMap, HashSet},
+    convert::Infallible,
     sync::Arc,
 };
 
@@ -13,13 +14,14 @@ use crate::{
     block::{self, Block, BlockReference, HeaderFault, Tip},
     election::Electorate,
     encoding::DecodeError,
-    execution::{Candidate, candidates, committed, execute, reads_of},
+    execution::{Candidate, candidates, committed, execute_at},
     federation::FederationTip,
     genesis::Genesis,
     ids::{OutputReference, TransactionId},
     protocol::Protocol,
     rules::{OutputState, Reads, View},
     state::{Changes, StateHash},
+    transaction::Parsed,
     vote::CertificateError,
 };
 
@@ -128,10 +130,14 @@ impl Audit {
             .map_err(|error| AuditError::Certificate { height, error })?;
 
         let candidates = candidates(&block.body, |_| None);
-        let view = self.view(reads_of(&candidates, &self.electorate));
-        let execution = execute(view, &self.state, &self.electorate, &candidates);
+        let read = |reads: &Reads| Ok::<_, Infallible>(self.view(reads.clone()));
+        let Ok(execution) =
+            execute_at(read, &self.state, &self.electorate, header.time_ms, &candidates);
         // The header's root commits to the outcomes, so this compares the recorded outcomes too.
         block::matches(header, &candidates, &execution).map_err(fault)?;
+        if !self.conserves(committed(&candidates, &execution.outcomes), &execution.changes) {
+            return Err(fault(HeaderFault::Outcome("supply")));
+        }
         let committed = committed(&candidates, &execution.outcomes);
         let federation = self.federation.follow(header, committed);
         let federation = federation.ok_or(fault(HeaderFault::Outcome("federation")))?;
@@ -145,7 +151,7 @@ impl Audit {
         for (at, row) in &changes.created {
             self.outputs.insert(*at, OutputState::Unspent(row.clone()));
         }
-        for (at, spender) in changes.spent.iter().chain(&changes.used_keys) {
+        for (at, spender) in changes.spent.iter().chain(&changes.entries) {
             self.outputs.insert(*at, OutputState::Spent(*spender));
         }
         self.state = changes.state.clone();
@@ -153,6 +159,33 @@ impl Audit {
         self.electorate = federation.electorate();
         self.federation = federation;
         Ok((block, changes))
+    }
+
+    /// Whether the unspent shares of each asset change by what a block issues, less what it retires. So they
+    /// are always the issued amount less the retired one.
+    fn conserves<'a>(
+        &self,
+        committed: impl Iterator<Item = &'a Parsed>,
+        changes: &Changes,
+    ) -> bool {
+        let mut excess: HashMap<TransactionId, i128> = HashMap::new();
+        let mut add = |asset, amount: i128| *excess.entry(asset).or_default() += amount;
+        for transaction in committed {
+            let (asset, outputs) = (transaction.asset(), transaction.outputs());
+            if transaction.operation().makes_asset() {
+                outputs.iter().for_each(|output| add(asset, -i128::from(output.amount)));
+            }
+            if let Some(at) = transaction.retired() {
+                add(asset, outputs[at.index as usize].amount.into());
+            }
+        }
+        let mut made: HashMap<_, _> = changes.created.iter().map(|(at, row)| (at, row)).collect();
+        for (at, _) in changes.spent.iter().filter(|(at, _)| made.remove(at).is_none()) {
+            let Some(OutputState::Unspent(row)) = self.outputs.get(at) else { return false };
+            add(row.asset, -i128::from(row.amount));
+        }
+        made.values().for_each(|row| add(row.asset, row.amount.into()));
+        excess.values().all(|amount| *amount == 0)
     }
 
     fn view(&self, reads: Reads) -> View {
@@ -180,7 +213,10 @@ mod tests {
     use super::*;
     use crate::{
         block::{Body, seal},
-        execution::tests::{create, key, transfer},
+        execution::{
+            execute, reads_of,
+            tests::{create, key, transfer},
+        },
         genesis::tests::founders,
         ids::Position,
         signature::SigningKey,

@@ -406,6 +406,11 @@ pub struct Tip {
 }
 
 impl Tip {
+    /// The time of the next block, if its proposer's clock shows `now_ms`.
+    pub fn next_time(&self, now_ms: u64) -> u64 {
+        now_ms.max(self.time_ms.saturating_add(1))
+    }
+
     /// The tip of a chain without blocks.
     pub fn genesis(chain: ChainId) -> Self {
         Self {
@@ -464,7 +469,7 @@ pub fn seal_with(
         chain: tip.chain,
         height: tip.height.next(),
         parent: tip.block,
-        time_ms: time_ms.max(tip.time_ms.saturating_add(1)),
+        time_ms: tip.next_time(time_ms),
         proposer,
         order_from: tip.order,
         order_to,

@@ -79,7 +79,12 @@ impl Electorate {
         self.federation.as_ref().map_or(Protocol::V1, |federation| federation.rules())
     }
 
-    fn contains(&self, key: &PublicKey) -> bool {
+    /// The chain; `None` in protocol 1.
+    pub(crate) fn chain(&self) -> Option<crate::ids::ChainId> {
+        self.federation.as_ref().map(|federation| federation.set().chain())
+    }
+
+    pub(crate) fn contains(&self, key: &PublicKey) -> bool {
         self.voters.iter().any(|voter| voter.key == *key)
     }
 

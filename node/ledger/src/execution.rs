@@ -5,13 +5,13 @@ use std::{collections::HashSet, sync::Arc};
 
 use crate::{
     election::Electorate,
-    idempotency::IdempotencyKey,
     ids::{OutputReference, TransactionId},
     json::Strictness,
     refusal::{RecordedRefusal, Refusal},
-    rules::{self, OutputRow, OutputState, Reads, View},
+    registry::Registry,
+    rules::{self, Checker, OutputRow, OutputState, Reads, Time, View},
     state::{Changes, StateHash},
-    transaction::{Admitted, Output, Parsed, admit, claimed_id, parse_all},
+    transaction::{Admitted, Declaration, Output, Parsed, admit, claimed_id, group, parse_all},
 };
 
 /// The outcome of a transaction of a block.
@@ -74,8 +74,26 @@ fn check(new: &[Arc<[u8]>]) -> Vec<Candidate> {
     refused.into_iter().map(|refused| refused.unwrap_or_else(&mut next)).collect()
 }
 
-/// Executes transactions in order on `view`; each one sees the changes of those before it. `state`
-/// is the hash of the state that `view` was read from, `electorate` the validators.
+/// Executes the transactions of a block with the time `time_ms` in order; each one sees the changes of those
+/// before it. `read` returns rows of the state whose hash is `state`; `electorate` has the validators.
+///
+/// # Errors
+/// The first error of `read`.
+pub fn execute_at<E>(
+    mut read: impl FnMut(&Reads) -> Result<View, E>,
+    state: &StateHash,
+    electorate: &Electorate,
+    time_ms: u64,
+    transactions: &[Candidate],
+) -> Result<Execution, E> {
+    let (view, time) = (read(&reads_of(transactions, electorate))?, Time::of_block(time_ms));
+    Registry::with(read, |registry| {
+        run(view, state, Checker { electorate, registry, time }, transactions)
+    })
+}
+
+/// Does [`execute_at`] at the time 0, on a state without other entries of the registry than those of `view`.
+/// That is enough for protocols 1 and 2.
 ///
 /// # Panics
 /// When `view` lacks a row of [`reads_of`].
@@ -85,30 +103,48 @@ pub fn execute(
     electorate: &Electorate,
     transactions: &[Candidate],
 ) -> Execution {
+    let time = Time::of_block(0);
+    Registry::empty(|registry| {
+        run(view, state, Checker { electorate, registry, time }, transactions)
+    })
+}
+
+fn run(
+    view: View,
+    state: &StateHash,
+    mut checker: Checker<'_, '_>,
+    transactions: &[Candidate],
+) -> Execution {
     let mut block = BlockExecution {
         view,
         own_transactions: HashSet::new(),
         removed: Vec::new(),
+        outcomes: Vec::with_capacity(transactions.len()),
         changes: Changes::none(state.clone()),
     };
-    let outcomes = (0..)
-        .zip(transactions)
-        .map(|(index, candidate)| match candidate {
+    while let rest @ [next, ..] = &transactions[block.outcomes.len()..] {
+        if let Some(members) = group::leading(rest.iter().map_while(Candidate::admitted)) {
+            for (member, result) in members.iter().zip(checker.check_group(&block.view, &members)) {
+                block.decide(member, result);
+            }
+            continue;
+        }
+        match next {
             Candidate::Refused { bytes, refusal, .. } => {
-                Outcome::Refused(rules::refusal_of(bytes, refusal.clone(), electorate).record())
+                let refusal = rules::refusal_of(bytes, refusal.clone(), checker.electorate);
+                block.outcomes.push(Outcome::Refused(refusal.record()));
             }
             Candidate::Admitted(transaction) => {
-                match rules::check(&block.view, transaction, electorate) {
-                    Ok(()) => {
-                        block.commit(transaction, index);
-                        Outcome::Committed
-                    }
-                    Err(refusal) => Outcome::Refused(refusal.record()),
+                let result = checker.check(&block.view, transaction);
+                if let (Ok(()), Some(Declaration::Policy(_))) = (&result, transaction.declaration())
+                {
+                    checker.registry.forget_policy();
                 }
+                block.decide(transaction, result);
             }
-        })
-        .collect();
-    Execution { outcomes, changes: block.finish() }
+        }
+    }
+    block.finish()
 }
 
 /// The committed ones of executed transactions, in order.
@@ -148,11 +184,21 @@ struct BlockExecution {
     own_transactions: HashSet<TransactionId>,
     /// Rows of the parent state that the block spent; the state hash must remove them.
     removed: Vec<(OutputReference, OutputRow)>,
+    outcomes: Vec<Outcome>,
     changes: Changes,
 }
 
 impl BlockExecution {
-    fn commit(&mut self, transaction: &Admitted, index: u32) {
+    fn decide(&mut self, transaction: &Parsed, result: Result<(), Refusal>) {
+        match result {
+            Ok(()) => self.commit(transaction),
+            Err(refusal) => self.outcomes.push(Outcome::Refused(refusal.record())),
+        }
+    }
+
+    fn commit(&mut self, transaction: &Parsed) {
+        let index = u32::try_from(self.outcomes.len()).expect("limits keep blocks far below 2^32");
+        self.outcomes.push(Outcome::Committed);
         let id = transaction.id();
         self.view.transactions.insert(id, true);
         self.own_transactions.insert(id);
@@ -170,9 +216,9 @@ impl BlockExecution {
             }
             self.changes.spent.push((at, id));
         }
-        if let Some(row) = transaction.idempotency_key().map(IdempotencyKey::row) {
-            self.view.outputs.insert(row, OutputState::Spent(id));
-            self.changes.used_keys.push((row, id));
+        for (key, value) in transaction.entries() {
+            self.view.outputs.insert(*key, OutputState::Spent(*value));
+            self.changes.entries.push((*key, *value));
         }
         for (index, output) in (0..).zip(transaction.outputs()) {
             let at = OutputReference { transaction: id, index };
@@ -180,12 +226,16 @@ impl BlockExecution {
             self.view.outputs.insert(at, OutputState::Unspent(row.clone()));
             self.changes.created.push((at, row));
         }
+        if let Some(at) = transaction.retired().filter(|_| !planted!(RetiredStays)) {
+            self.view.outputs.insert(at, OutputState::Spent(id));
+            self.changes.spent.push((at, id));
+        }
     }
 
     /// Updates the state hash by the difference only. Outputs that the block both created and spent
     /// would cancel out, and hashing them twice is expensive.
-    fn finish(self) -> Changes {
-        let Self { view, own_transactions: _, removed, mut changes } = self;
+    fn finish(self) -> Execution {
+        let Self { view, own_transactions: _, removed, outcomes, mut changes } = self;
         for (at, row) in &removed {
             changes.state.remove(at, row);
         }
@@ -194,7 +244,7 @@ impl BlockExecution {
                 changes.state.add(at, row);
             }
         }
-        changes
+        Execution { outcomes, changes }
     }
 }
 
@@ -226,6 +276,14 @@ pub enum Candidate {
 }
 
 impl Candidate {
+    /// The transaction, if it is valid without regard to the state.
+    pub fn admitted(&self) -> Option<&Parsed> {
+        match self {
+            Self::Admitted(transaction) => Some(transaction),
+            Self::Refused { .. } => None,
+        }
+    }
+
     /// The bytes as they were ordered.
     pub fn bytes(&self) -> &Arc<[u8]> {
         match self {

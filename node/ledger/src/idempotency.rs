@@ -1,16 +1,17 @@
 //! Idempotency keys: the ledger commits at most one transaction for each payer and key.
 //!
-//! The state keeps a used key as a spent output that no transaction has created, so stores and
-//! snapshots hold it among the spenders. It is no part of the state's hash.
+//! The [registry](crate::registry) keeps the keys that were used.
 
 use sha2::{Digest, Sha256};
 
-use crate::ids::{Hash, OutputReference, PublicKey, TransactionId};
+use crate::{
+    ids::{Hash, OutputReference, PublicKey, TransactionId},
+    terms,
+    transaction::RESERVED,
+};
 
 /// Domain tag of a key's row. Ids of transactions are SHA3 hashes, so none equals that of a row.
 const ROW_TAG: &[u8] = b"cairn/idempotency/1";
-/// The index in a key's row. No transaction has so many outputs.
-const ROW_INDEX: u32 = u32::MAX;
 
 /// Names one payment of one payer, however often it is signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -31,12 +32,7 @@ impl IdempotencyKey {
     pub fn row(&self) -> OutputReference {
         let hash = Sha256::new_with_prefix(ROW_TAG).chain_update(self.payer.0);
         let transaction = TransactionId(hash.chain_update(self.hash.0).finalize().into());
-        OutputReference { transaction, index: ROW_INDEX }
-    }
-
-    /// Whether a row can be that of a key, and so be spent although no transaction created it.
-    pub fn is_row(at: &OutputReference) -> bool {
-        at.index == ROW_INDEX
+        OutputReference { transaction, index: crate::registry::HASHED }
     }
 
     /// Adds the key to metadata: JSON text that is `null` or an object with members.
@@ -51,7 +47,13 @@ impl IdempotencyKey {
         let request =
             request.map(|it| format!(r#","request":"{}""#, Hash(Sha256::digest(it).into())));
         let fields = format!(r#""key":"{hash}","payer":"{payer}"{}"#, request.unwrap_or_default());
-        let member = format!(r#""$cairn":{{"idempotency":{{{fields}}}}}"#);
+        let members = format!(r#"{{"idempotency":{{{fields}}}}}"#);
+        if metadata.contains(RESERVED)
+            && let Ok(merged) = terms::add_members(metadata, &members)
+        {
+            return merged;
+        }
+        let member = format!(r#""{RESERVED}":{members}"#);
         match metadata.trim_start().strip_prefix('{') {
             Some(members) => format!("{{{member},{members}"),
             None => format!("{{{member}}}"),

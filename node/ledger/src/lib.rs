@@ -18,7 +18,8 @@
 //!    code.
 //! 8. [`rules`] and [`election`]: validation against the state: which rows to read, double spends,
 //!    amounts, owners, and who may propose and vote in elections. [`idempotency`]: keys that name a
-//!    payment.
+//!    payment. [`terms`]: deadlines, groups, escrow and all else that a transaction can ask for;
+//!    [`class`] and [`policy`]: who may create what; [`registry`]: what the state keeps of these.
 //! 9. [`execution`] and [`state`]: the outcomes and state changes of a block, and the hash over all
 //!    unspent outputs.
 //! 10. [`encoding`] and [`merkle`]: the binary layouts and the Merkle tree that are signed and
@@ -36,28 +37,44 @@
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
 #![warn(clippy::wildcard_enum_match_arm)]
 
+/// Whether the simulation has broken this rule on purpose; always false in a program.
+macro_rules! planted {
+    ($plant:ident) => {{
+        #[cfg(feature = "planted-bugs")]
+        let is_planted = crate::federation::plants::Plant::$plant.is_planted();
+        #[cfg(not(feature = "planted-bugs"))]
+        let is_planted = false;
+        is_planted
+    }};
+}
+
 pub mod audit;
 pub mod block;
+pub mod class;
 pub mod condition;
 pub mod delegation;
 pub mod election;
 pub mod encoding;
 pub mod execution;
 pub mod federation;
+mod field;
 pub mod genesis;
 pub mod idempotency;
 pub mod ids;
 pub mod json;
 pub mod limits;
 pub mod merkle;
+pub mod policy;
 pub mod protocol;
 pub mod quorum;
 pub mod receipt;
 pub mod recovery;
 pub mod refusal;
+pub mod registry;
 pub mod rules;
 pub mod signature;
 pub mod state;
+pub mod terms;
 pub mod transaction;
 pub mod trust;
 pub mod upgrade;

@@ -22,6 +22,25 @@ pub const CONDITION_KEYS_MAX: usize = 32;
 /// BigchainDB 2.x).
 pub const AMOUNT_MAX: u64 = 9_000_000_000_000_000_000;
 
+/// Maximum number of transactions in a group.
+pub const GROUP_MEMBERS_MAX: usize = 16;
+
+/// Maximum size of the canonical `asset.data` of a class or a policy, in bytes. Reading it from the registry
+/// costs as much as the inputs of the largest transaction.
+pub const DECLARATION_BYTES_MAX: usize = 32 * INPUTS_MAX;
+
+/// Maximum number of issuers of a class, and of makers of classes in a policy. So many fit into a declaration.
+pub const CLASS_KEYS_MAX: usize = 128;
+
+/// Maximum number of unique fields of a class. Each value stays in the registry for ever.
+pub const UNIQUE_FIELDS_MAX: usize = 8;
+
+/// Maximum number of files that one transaction attaches.
+pub const FILES_MAX: usize = 16;
+
+/// Maximum length of the name of an attached file, in bytes, as in common file systems.
+pub const FILE_NAME_BYTES_MAX: usize = 255;
+
 /// Maximum number of transactions in a batch. A batch is the unit that is appended to the ordered
 /// log.
 pub const BATCH_TRANSACTIONS_MAX: usize = 1024;

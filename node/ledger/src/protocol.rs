@@ -88,6 +88,11 @@ impl Protocol {
         self >= Self::V3
     }
 
+    /// `metadata.$cairn` can have [terms](crate::terms), and classes and a policy limit who creates.
+    pub fn has_terms(self) -> bool {
+        self >= Self::V3
+    }
+
     /// Validators send their batches to each other, and no block depends on the ordered log.
     pub fn has_direct_path(self) -> bool {
         self >= Self::V3

@@ -1,5 +1,9 @@
 //! The reasons for which a transaction is refused. They are the same on every validator.
 
+mod rule;
+
+pub use rule::Rule;
+
 use crate::{
     ids::{ChainId, Height, PublicKey, TransactionId},
     json::{JsonError, truncated},
@@ -234,6 +238,19 @@ pub enum Refusal {
     /// This transaction is committed with the same payer and idempotency key.
     #[error("the payer has used this idempotency key in transaction `{0}`")]
     IdempotencyKeyUsed(TransactionId),
+    /// This transaction is committed with the same body and other signatures.
+    #[error("the same body is committed with other signatures, as transaction `{0}`")]
+    BodyDuplicate(TransactionId),
+    /// A field breaks a rule on the terms of a transaction.
+    #[error("`{field}` {why}")]
+    Rule {
+        /// The rule.
+        rule: Rule,
+        /// The path of the field, such as `asset.data.serial`.
+        field: String,
+        /// The rest of the sentence.
+        why: String,
+    },
 }
 
 /// The number and code of every refusal that a block may record. Numbers are never reused and codes
@@ -288,6 +305,32 @@ const CODES: &[(u16, &str)] = &[
     (47, "CHAIN_MISMATCH"),
     (48, "ELECTION_RATE"),
     (49, "IDEMPOTENCY_KEY_USED"),
+    (50, "BODY_DUPLICATE"),
+    (51, "CHAIN_MISMATCH"),
+    (52, "EXPIRED"),
+    (53, "CLASS_UNKNOWN"),
+    (54, "CLASS_VERSION"),
+    (55, "CLASS_EXISTS"),
+    (56, "CLASS_ISSUER"),
+    (57, "CLASS_ADMINISTRATOR"),
+    (58, "CLASS_SCHEMA"),
+    (59, "CLASS_UNIQUE"),
+    (60, "CLASS_MISMATCH"),
+    (61, "CLASS_REQUIRED"),
+    (62, "CLASS_MAKER"),
+    (63, "SUPPLY_FIXED"),
+    (64, "OUTPUT_RETIRED"),
+    (65, "NOT_TRANSFERABLE"),
+    (66, "SUBJECT_UNKNOWN"),
+    (67, "ESCROW_LOCKED"),
+    (68, "ESCROW_EXPIRED"),
+    (69, "GROUP_INCOMPLETE"),
+    (70, "GROUP_REFUSED"),
+    (71, "GROUP_CONFLICT"),
+    (72, "PARENT_NOT_RETIRED"),
+    (73, "POLICY_NUMBER"),
+    (74, "POLICY_VOTER"),
+    (75, "POLICY_QUORUM"),
 ];
 
 fn code_of(number: u16) -> &'static str {
@@ -338,7 +381,9 @@ impl Refusal {
             | Self::ElectionChange(_)
             | Self::ChainMismatch(_)
             | Self::ProposalRate(_)
-            | Self::IdempotencyKeyUsed(_) => "ValidationError",
+            | Self::IdempotencyKeyUsed(_)
+            | Self::BodyDuplicate(_)
+            | Self::Rule { .. } => "ValidationError",
         }
     }
 
@@ -398,6 +443,8 @@ impl Refusal {
             Self::ChainMismatch(_) => 47,
             Self::ProposalRate(_) => 48,
             Self::IdempotencyKeyUsed(_) => 49,
+            Self::BodyDuplicate(_) => 50,
+            Self::Rule { rule, .. } => *rule as u16,
         }
     }
 

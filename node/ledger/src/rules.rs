@@ -1,13 +1,18 @@
 //! Validation against the state: which rows a transaction needs, then the checks on these rows.
 
+mod creation;
+mod groups;
+mod transfer;
+
 use std::collections::HashMap;
 
 use crate::{
     condition::Fingerprint,
     election::{self, Electorate},
     ids::{OutputReference, PublicKey, TransactionId},
-    json::Strictness,
-    refusal::Refusal,
+    refusal::{Refusal, Rule},
+    registry::{self, Registry},
+    terms::Subject,
     transaction::{Operation, Parsed, refusal_in_protocol_1, refusal_without_reserved_name},
 };
 
@@ -54,15 +59,21 @@ pub struct View {
     pub outputs: HashMap<OutputReference, OutputState>,
 }
 
-/// Adds the rows that [`check`] needs for `transaction` to `reads`.
+/// Adds the rows that checking `transaction` needs to `reads`. The [`Registry`] may read further ones.
 pub fn reads(transaction: &Parsed, electorate: &Electorate, reads: &mut Reads) {
     reads.transactions.push(transaction.id());
     for spent in spent(transaction) {
         reads.transactions.push(spent.transaction);
         reads.outputs.push(spent);
     }
-    if let Some(key) = transaction.idempotency_key() {
-        reads.outputs.push(key.row());
+    if let Some(reserved) = transaction.reserved() {
+        reads.outputs.extend(reserved.exclusive_keys());
+        if let Some(Subject::Asset(asset)) = reserved.terms.about {
+            reads.transactions.push(asset);
+        }
+    }
+    if !transaction.operation().makes_asset() && electorate.rules().has_terms() {
+        reads.outputs.push(registry::kind_key(transaction.asset()));
     }
     if transaction.operation() == Operation::Vote {
         reads.outputs.extend(electorate.ballots(transaction.asset()));
@@ -97,103 +108,129 @@ fn refusal_in_earlier_protocol(bytes: &[u8], electorate: &Electorate) -> Option<
     in_protocol_1.or_else(|| refusal_without_reserved_name(bytes))
 }
 
-/// Checks one transaction against the state. `electorate` has the validators and the protocol.
-///
-/// First come the checks of BigchainDB, in its order and with its texts, then those that Cairn
-/// adds. The caller verifies the signatures, and reports an invalid one only when this check
-/// passes. For elections BigchainDB reports it earlier, and so does this function.
+/// Does [`Checker::check`] at the time 0, on a state without other entries of the registry than those of
+/// `view`. That is enough for protocols 1 and 2.
 ///
 /// # Panics
 /// When `view` lacks a row that [`reads`] adds.
 pub fn check(view: &View, transaction: &Parsed, electorate: &Electorate) -> Result<(), Refusal> {
-    let key = transaction.idempotency_key();
-    if (key.is_some() || transaction.needs_protocol_2 && electorate.is_protocol_1())
-        && let Some(refusal) = refusal_in_earlier_protocol(transaction.bytes(), electorate)
-    {
-        return Err(refusal);
-    }
-    if view.is_committed(&transaction.id()) {
-        return Err(Refusal::Duplicate(transaction.id()));
-    }
-    #[cfg(feature = "planted-bugs")]
-    let key = key.filter(|_| !crate::federation::plants::Plant::KeyUsedTwice.is_planted());
-    // Before the inputs: a retry learns that the payment is made, not that it has to choose again.
-    if let Some(OutputState::Spent(by)) = key.map(|key| view.output(&key.row())) {
-        return Err(Refusal::IdempotencyKeyUsed(*by));
-    }
-    match transaction.operation() {
-        Operation::Create => Ok(()),
-        Operation::Transfer => check_transfer(view, transaction, electorate),
-        Operation::ValidatorElection | Operation::ChainMigrationElection => {
-            election::check_election(electorate, transaction)
-        }
-        Operation::Vote => {
-            check_transfer(view, transaction, electorate)?;
-            election::check_vote(electorate, view, transaction)
-        }
+    Registry::empty(|registry| {
+        Checker { electorate, registry, time: Time::of_block(0) }.check(view, transaction)
+    })
+}
+
+/// The time of a check, in milliseconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Time {
+    /// No later block has an earlier time. Only this one makes a transaction expire, so that `EXPIRED` is
+    /// final wherever it is said.
+    pub reached_ms: u64,
+    /// The time that the deciding block will probably have.
+    pub expected_ms: u64,
+}
+
+impl Time {
+    /// The time of the block that is executed.
+    pub fn of_block(time_ms: u64) -> Self {
+        Self { reached_ms: time_ms, expected_ms: time_ms }
     }
 }
 
-fn check_transfer(
-    view: &View,
-    transaction: &Parsed,
-    electorate: &Electorate,
-) -> Result<(), Refusal> {
-    let rows = spent(transaction)
-        .map(|spent| unspent(view, spent))
-        .collect::<Result<Vec<&OutputRow>, Refusal>>()?;
-    let mut references: Vec<OutputReference> = spent(transaction).collect();
-    references.sort_unstable();
-    if references.windows(2).any(|pair| pair[0] == pair[1]) {
-        return Err(Refusal::InputTwice(transaction.id()));
-    }
-    if rows.windows(2).any(|pair| pair[0].asset != pair[1].asset) {
-        return Err(Refusal::AssetsMixed);
-    }
-    if rows.first().is_some_and(|row| row.asset != transaction.asset()) {
-        return Err(Refusal::AssetMismatch);
-    }
-    // At most 256 amounts of 64 bits are added, so 128 bits suffice.
-    let inputs: u128 = rows.iter().map(|row| u128::from(row.amount)).sum();
-    let outputs: u128 = transaction.outputs().iter().map(|output| u128::from(output.amount)).sum();
-    if inputs != outputs {
-        return Err(Refusal::AmountMismatch { inputs, outputs });
-    }
-    for (at, (input, row)) in transaction.inputs().iter().zip(&rows).enumerate() {
-        if input.fulfils != row.condition {
-            return Err(Refusal::ConditionMismatch { input: at });
+/// Checks transactions against the state. Its methods panic when the view lacks a row that [`reads`] adds.
+pub struct Checker<'c, 'r> {
+    /// The validators and the protocol.
+    pub electorate: &'c Electorate,
+    /// The registry of the state.
+    pub registry: &'c mut Registry<'r>,
+    /// The time.
+    pub time: Time,
+}
+
+impl Checker<'_, '_> {
+    /// Checks one transaction. A member of a group is refused, because it is alone.
+    ///
+    /// First come the checks of BigchainDB, in its order and with its texts, then those that Cairn
+    /// adds. The caller verifies the signatures, and reports an invalid one only when this check
+    /// passes. For elections BigchainDB reports it earlier, and so does this function.
+    pub fn check(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+        self.check_open(view, transaction)?;
+        if transaction.group().is_some() {
+            return Err(groups::incomplete());
         }
+        self.check_operation(view, transaction)
     }
-    if transaction.strictness() == Strictness::Strict {
-        for (at, (input, row)) in transaction.inputs().iter().zip(&rows).enumerate() {
-            if !are_owners(&input.owners_before, row, electorate) {
-                return Err(Refusal::InputOwners { input: at });
+
+    /// Checks a transaction without regard to its group. That is not enough to commit it.
+    pub fn check_member(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+        self.check_open(view, transaction)?;
+        self.check_operation(view, transaction)
+    }
+
+    /// Checks that this chain can still commit it. Duplicates come before the deadline, and the times of
+    /// blocks only grow: so `EXPIRED` proves that its body was never committed, and never will be.
+    fn check_open(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+        let (electorate, terms) = (self.electorate, transaction.terms());
+        if (terms.is_some() || transaction.needs_protocol_2 && electorate.is_protocol_1())
+            && let Some(refusal) = refusal_in_earlier_protocol(transaction.bytes(), electorate)
+        {
+            return Err(refusal);
+        }
+        if planted!(ExpiredBeforeDuplicate) {
+            self.check_deadline(transaction)?;
+        }
+        if view.is_committed(&transaction.id()) {
+            return Err(Refusal::Duplicate(transaction.id()));
+        }
+        let Some(terms) = terms else { return Ok(()) };
+        let body = transaction.body_hash().filter(|_| !planted!(BodyTwice));
+        if let Some(by) = body.and_then(|hash| self.registry.get(view, registry::body_key(hash))) {
+            return Err(Refusal::BodyDuplicate(by));
+        }
+        // Before the deadline: the expiry on one chain says nothing about the chain that it names.
+        if let (Some(named), Some(chain)) = (terms.chain, electorate.chain())
+            && named != chain
+            && !planted!(AnyChain)
+        {
+            let why = format_args!("names another chain: this one is {chain}");
+            return Err(Rule::Chain.at("metadata.$cairn.chain", why));
+        }
+        if !(planted!(DeadlineIgnored) && terms.group.is_some()) {
+            self.check_deadline(transaction)?;
+        }
+        // Before the inputs: a retry learns that the payment is made, not that it has to choose again.
+        let key = transaction.idempotency_key().filter(|_| !planted!(KeyUsedTwice));
+        let user = key.and_then(|key| self.registry.get(view, key.row()));
+        user.map_or(Ok(()), |by| Err(Refusal::IdempotencyKeyUsed(by)))
+    }
+
+    fn check_deadline(&self, transaction: &Parsed) -> Result<(), Refusal> {
+        let until = transaction.terms().and_then(|terms| terms.until);
+        until.filter(|until| *until <= self.time.reached_ms).map_or(Ok(()), |until| {
+            let why = format_args!(
+                "has passed ({until} ms since 1970): the transaction was not committed, and never will be"
+            );
+            Err(Rule::Expired.at("metadata.$cairn.until", why))
+        })
+    }
+
+    fn check_operation(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+        let electorate = self.electorate;
+        match transaction.operation() {
+            Operation::Create if electorate.rules().has_terms() => {
+                self.check_create(view, transaction)
+            }
+            Operation::Create => Ok(()),
+            Operation::Transfer => self.check_transfer(view, transaction),
+            Operation::ValidatorElection | Operation::ChainMigrationElection => {
+                election::check_election(electorate, transaction)
+            }
+            Operation::Vote => {
+                self.check_transfer(view, transaction)?;
+                election::check_vote(electorate, view, transaction)
             }
         }
     }
-    Ok(())
 }
 
-/// Whether these are the listed owners of an output; in protocol 1 also in their order.
-fn are_owners(named: &[PublicKey], row: &OutputRow, electorate: &Electorate) -> bool {
-    let sorted = |keys: &[PublicKey]| {
-        let mut keys = keys.to_vec();
-        keys.sort_unstable();
-        keys
-    };
-    *named == *row.owners || !electorate.is_protocol_1() && sorted(named) == sorted(&row.owners)
-}
-
-fn unspent(view: &View, spent: OutputReference) -> Result<&OutputRow, Refusal> {
-    if !view.is_committed(&spent.transaction) {
-        return Err(Refusal::InputUnknown(spent.transaction));
-    }
-    match view.output(&spent) {
-        OutputState::Unspent(row) => Ok(row),
-        OutputState::Spent(by) => Err(Refusal::DoubleSpend { spent: spent.transaction, by: *by }),
-        // BigchainDB answers this case with an internal error.
-        OutputState::Unknown => {
-            Err(Refusal::OutputUnknown { transaction: spent.transaction, index: spent.index })
-        }
-    }
-}
+#[cfg(test)]
+mod tests;

@@ -26,8 +26,8 @@ pub struct Changes {
     pub spent: Vec<(OutputReference, TransactionId)>,
     /// The outputs that the block creates, in order, including those that it spends itself.
     pub created: Vec<(OutputReference, OutputRow)>,
-    /// The rows of the idempotency keys that the block uses, each with its transaction.
-    pub used_keys: Vec<(OutputReference, TransactionId)>,
+    /// What the block adds to the [`crate::registry`].
+    pub entries: Vec<(OutputReference, TransactionId)>,
     /// The state hash after the block.
     pub state: StateHash,
 }
@@ -36,7 +36,7 @@ impl Changes {
     /// No changes to `state`.
     pub fn none(state: StateHash) -> Self {
         let (committed, spent, created) = (Vec::new(), Vec::new(), Vec::new());
-        Self { committed, spent, created, used_keys: Vec::new(), state }
+        Self { committed, spent, created, entries: Vec::new(), state }
     }
 }
 

@@ -7,6 +7,7 @@ mod body;
 pub mod build;
 mod canonical;
 mod free_form;
+pub mod group;
 mod operation;
 pub mod prepared;
 mod proposal;
@@ -23,11 +24,13 @@ use std::sync::Arc;
 use crate::{
     condition::{Condition, Fingerprint},
     idempotency::IdempotencyKey,
-    ids::{OutputReference, PublicKey, TransactionId},
+    ids::{Hash, OutputReference, PublicKey, TransactionId},
     json::{self, Spelling, Strictness, Value},
     limits::TRANSACTION_BYTES_MAX,
     refusal::Refusal,
+    registry::Entry,
     signature::{self, Claim},
+    terms::{GroupMember, Terms},
 };
 
 use canonical::{Canonical, SigningHash};
@@ -35,7 +38,8 @@ pub use operation::Operation;
 pub use proposal::Proposal;
 pub(crate) use proposal::Registration;
 pub(crate) use protocol_1::refusal_in_protocol_1;
-pub(crate) use reserved::{RESERVED, refusal_without_reserved_name};
+pub use reserved::Declaration;
+pub(crate) use reserved::{RESERVED, Reserved, refusal_without_reserved_name};
 pub use spelling::{RespelledNumber, respelled_number, written_output_index};
 
 /// Number of transactions that are parsed together. Their hashes are computed in parallel in the
@@ -79,7 +83,7 @@ pub struct Parsed {
     /// The message that the owners of each input sign.
     messages: Vec<[u8; 32]>,
     proposed_power: Option<u64>,
-    idempotency_key: Option<Box<IdempotencyKey>>,
+    reserved: Option<Box<Reserved>>,
     strictness: Strictness,
     unsigned_input: Option<usize>,
     /// Whether [`refusal_in_protocol_1`] refuses it.
@@ -107,7 +111,8 @@ impl Parsed {
     pub fn operation(&self) -> Operation {
         self.operation
     }
-    /// The id of the asset. CREATE and elections create an asset with their own id.
+    /// The id of the asset. CREATE and elections create an asset with their own id, except a CREATE that
+    /// issues more of another.
     pub fn asset(&self) -> TransactionId {
         self.asset
     }
@@ -125,7 +130,39 @@ impl Parsed {
     }
     /// The idempotency key in its metadata.
     pub fn idempotency_key(&self) -> Option<&IdempotencyKey> {
-        self.idempotency_key.as_deref()
+        self.reserved()?.idempotency_key.as_ref()
+    }
+    /// The terms in its metadata; `None` without `$cairn`.
+    pub fn terms(&self) -> Option<&Terms> {
+        Some(&self.reserved()?.terms)
+    }
+    /// Its position in a group.
+    pub fn group(&self) -> Option<GroupMember> {
+        self.terms()?.group
+    }
+    /// What it adds to the hash of its [`group`].
+    pub fn member_hash(&self) -> Option<Hash> {
+        self.reserved()?.member_hash
+    }
+    /// What it declares.
+    pub fn declaration(&self) -> Option<&Declaration> {
+        self.reserved()?.declaration.as_deref()
+    }
+    /// The SHA3-256 of its text with id and fulfillments null, if the ledger commits that only once: it has a
+    /// deadline, or is a CREATE with terms.
+    pub fn body_hash(&self) -> Option<Hash> {
+        self.reserved()?.body_hash
+    }
+    /// The output that it retires, and so spends itself.
+    pub fn retired(&self) -> Option<OutputReference> {
+        Some(OutputReference { transaction: self.id, index: self.terms()?.retire? })
+    }
+    /// What it adds to the [`crate::registry`].
+    pub fn entries(&self) -> &[Entry] {
+        self.reserved().map_or(&[], |reserved| &reserved.entries)
+    }
+    pub(crate) fn reserved(&self) -> Option<&Reserved> {
+        self.reserved.as_deref()
     }
     /// The rules by which it was parsed; [`crate::rules::check`] applies the same.
     pub fn strictness(&self) -> Strictness {
@@ -193,7 +230,10 @@ fn parse_some(some: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, 
                 true
             }
         };
-        let mut parsed = check(bytes, &value, id, strictness)?;
+        let mut parsed = check(bytes, &value, (id, &signing), strictness)?;
+        if is_respelled && parsed.group().is_some() {
+            return Err(group::respelled());
+        }
         parsed.needs_protocol_2 |= is_respelled;
         signed.extend(parsed.inputs.iter().map(|input| (signing.clone(), input.spends)));
         Ok(parsed)
@@ -219,7 +259,7 @@ fn read(bytes: &[u8], strictness: Strictness) -> Result<(Value<'_>, Canonical), 
 fn check(
     bytes: &Arc<[u8]>,
     value: &Value<'_>,
-    id: TransactionId,
+    (id, signing): (TransactionId, &SigningHash),
     strictness: Strictness,
 ) -> Result<Parsed, Refusal> {
     let operation = schema::check(value)?;
@@ -229,7 +269,6 @@ fn check(
     };
     let body::TransactionBody { asset, inputs, outputs, claims } =
         body::read(value, operation, strictness)?;
-    let idempotency_key = reserved.map(|it| reserved::idempotency_key(it, &claims).map(Box::new));
     let proposed_power = match operation {
         Operation::ValidatorElection => operation::proposed_power(value),
         Operation::Create
@@ -237,7 +276,7 @@ fn check(
         | Operation::ChainMigrationElection
         | Operation::Vote => None,
     };
-    Ok(Parsed {
+    let mut parsed = Parsed {
         bytes: Arc::clone(bytes),
         id,
         operation,
@@ -247,11 +286,17 @@ fn check(
         claims,
         messages: Vec::new(),
         proposed_power,
-        idempotency_key: idempotency_key.transpose()?,
+        reserved: None,
         strictness,
         unsigned_input: None,
         needs_protocol_2: free_form::check_languages(value).is_err(),
-    })
+    };
+    if let Some(reserved) = reserved {
+        let reserved = Reserved::read(reserved, value, &parsed, signing)?;
+        parsed.asset = reserved.terms.issue.unwrap_or(parsed.asset);
+        parsed.reserved = Some(Box::new(reserved));
+    }
+    Ok(parsed)
 }
 
 /// The hashes with all numbers spelled as they were sent, if the transaction has that id.

@@ -78,7 +78,7 @@ impl Tables {
             }
             self.unspent.insert(created.at, created.row);
         }
-        self.spent.extend(rows.used_keys);
+        self.spent.extend(rows.entries);
         for (at, spender) in rows.spent {
             let row = self.unspent.remove(&at);
             assert!(row.is_some(), "only unspent outputs are spent");

@@ -50,8 +50,8 @@ pub(super) struct Rows {
     pub(super) created: Vec<Created>,
     /// All spent outputs with the spending transaction, including outputs of the same block.
     pub(super) spent: Vec<(OutputReference, TransactionId)>,
-    /// The rows of idempotency keys, with the transaction that used each.
-    pub(super) used_keys: Vec<(OutputReference, TransactionId)>,
+    /// The entries of the registry.
+    pub(super) entries: Vec<(OutputReference, TransactionId)>,
 }
 
 impl Rows {
@@ -90,7 +90,7 @@ impl Rows {
             refused: refused(block),
             created,
             spent: changes.spent.clone(),
-            used_keys: changes.used_keys.clone(),
+            entries: changes.entries.clone(),
         }
     }
 
@@ -103,7 +103,7 @@ impl Rows {
             refused: refused(block),
             created: Vec::new(),
             spent: Vec::new(),
-            used_keys: Vec::new(),
+            entries: Vec::new(),
         };
         for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
             if *outcome != Outcome::Committed {
@@ -114,8 +114,8 @@ impl Rows {
             let (id, asset) = (parsed.id(), parsed.asset());
             rows.committed.push(Committed { id, index, asset });
             let spends = parsed.inputs().iter().filter_map(|input| input.spends);
-            rows.spent.extend(spends.map(|at| (at, id)));
-            rows.used_keys.extend(parsed.idempotency_key().map(|key| (key.row(), id)));
+            rows.spent.extend(spends.chain(parsed.retired()).map(|at| (at, id)));
+            rows.entries.extend(parsed.entries());
             rows.created.extend((0..).zip(parsed.outputs()).map(|(output, made)| Created {
                 at: OutputReference { transaction: id, index: output },
                 index,
@@ -130,9 +130,9 @@ impl Rows {
         self.committed.len() + self.refused.len() + self.created.len() + self.spenders().count()
     }
 
-    /// The rows of the table of spenders: spent outputs and used idempotency keys.
+    /// The rows of the table of spenders: spent outputs and entries of the registry.
     pub(super) fn spenders(&self) -> impl Iterator<Item = &(OutputReference, TransactionId)> {
-        self.spent.iter().chain(&self.used_keys)
+        self.spent.iter().chain(&self.entries)
     }
 
     /// The range of a transaction in the body of the block.

@@ -112,10 +112,11 @@ impl Federation {
         let (tip, state) = store.tip();
         let candidates: Vec<_> = transactions.iter().map(candidate).collect();
         let electorate = self.electorate();
-        let view = store.view(&execution::reads_of(&candidates, &electorate)).unwrap();
-        let execution = execution::execute(view, &state, &electorate, &candidates);
         let order_to = Position(tip.order.0 + 3);
         let time_ms = tip.time_ms + 1000;
+        let read = |reads: &_| store.view(reads);
+        let execution =
+            execution::execute_at(read, &state, &electorate, time_ms, &candidates).unwrap();
         let (_, link) = FederationTip::founded(&self.genesis).after(tip.height.next(), []);
         let header =
             block::seal_with(link, (&tip, order_to), (&candidates, &execution), 0, time_ms);

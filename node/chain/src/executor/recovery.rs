@@ -86,7 +86,7 @@ impl Executor {
 
     pub(super) fn execute_recovery(&self, body: &Body) -> Result<Executed, String> {
         let candidates = candidates(body, |_| None);
-        let execution = self.run(&candidates).map_err(|error| error.to_string())?;
+        let execution = self.run(&candidates, 0).map_err(|error| error.to_string())?;
         let height = self.store.tip().0.height.next();
         let committed = committed(&candidates, &execution.outcomes);
         #[cfg(feature = "planted-bugs")]

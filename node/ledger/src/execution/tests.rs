@@ -103,6 +103,7 @@ fn output(transaction: TransactionId, index: u32) -> OutputReference {
 /// A minimal store for executing blocks in memory.
 pub(crate) struct Ledger {
     pub(crate) electorate: Electorate,
+    pub(crate) time_ms: u64,
     rows: View,
     state: StateHash,
 }
@@ -115,10 +116,10 @@ impl Default for Ledger {
 
 impl Ledger {
     pub(crate) fn of(electorate: Electorate) -> Self {
-        Self { electorate, rows: View::default(), state: StateHash::default() }
+        Self { electorate, time_ms: 0, rows: View::default(), state: StateHash::default() }
     }
 
-    fn view(&self, reads: &Reads) -> View {
+    pub(crate) fn view(&self, reads: &Reads) -> View {
         let known = |id| self.rows.transactions.get(id).copied().unwrap_or(false);
         let stand = |at| self.rows.outputs.get(at).cloned().unwrap_or(OutputState::Unknown);
         View {
@@ -129,9 +130,10 @@ impl Ledger {
 
     /// Executes a block and stores its changes.
     pub(crate) fn block(&mut self, candidates: &[Candidate]) -> Execution {
-        let view = self.view(&reads_of(candidates, &self.electorate));
-        let execution = execute(view, &self.state, &self.electorate, candidates);
-        let Changes { committed, spent, created, used_keys, state } = execution.changes.clone();
+        let read = |reads: &Reads| Ok::<_, ()>(self.view(reads));
+        let execution =
+            execute_at(read, &self.state, &self.electorate, self.time_ms, candidates).unwrap();
+        let Changes { committed, spent, created, entries, state } = execution.changes.clone();
         self.rows.transactions.extend(committed.iter().map(|(id, _)| (*id, true)));
         for (at, row) in created {
             self.rows.outputs.insert(at, OutputState::Unspent(row));
@@ -140,7 +142,9 @@ impl Ledger {
             let was = self.rows.outputs.insert(at, OutputState::Spent(by));
             assert!(matches!(was, Some(OutputState::Unspent(_))), "{at:?} was {was:?}");
         }
-        self.rows.outputs.extend(used_keys.iter().map(|(at, by)| (*at, OutputState::Spent(*by))));
+        for (key, value) in entries {
+            assert_eq!(self.rows.outputs.insert(key, OutputState::Spent(value)), None, "{key:?}");
+        }
         self.state = state;
         // The incrementally updated state hash must equal the hash over all unspent rows.
         let mut afresh = StateHash::default();

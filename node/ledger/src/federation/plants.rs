@@ -16,6 +16,30 @@ pub enum Plant {
     ProposalsWithoutRate,
     /// A payer can use an idempotency key again.
     KeyUsedTwice,
+    /// A transaction counts whichever chain it names.
+    AnyChain,
+    /// A member of a group is committed after its deadline.
+    DeadlineIgnored,
+    /// A committed transaction is refused as expired.
+    ExpiredBeforeDuplicate,
+    /// A body is committed again under another id.
+    BodyTwice,
+    /// Any key creates assets of a class.
+    AnybodyIssues,
+    /// The issuers of a former version of a class still create assets.
+    FormerVersionCounts,
+    /// A unique value can be used again.
+    UniqueTwice,
+    /// The valid members of a group are committed without the others.
+    HalfGroup,
+    /// A member of a group can be replaced.
+    GroupHashIgnored,
+    /// Either key spends an output in escrow at any time.
+    EscrowAnyTime,
+    /// A retired output can be spent.
+    RetiredStays,
+    /// A policy is in force without votes.
+    PolicyWithoutQuorum,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.

@@ -103,7 +103,7 @@ fn earlier_protocols_refuse_the_reserved_name_before_anything_in_it() {
         (good.replace(&hash, &hash.to_uppercase()), "FIELD_VALUE",   "$cairn"),
         (good.replace(&hash, "invoice 17"),         "FIELD_VALUE",   "$cairn"),
         (good.replace("payer", "owner"),            "FIELD_UNKNOWN", "$cairn"),
-        (good.replace("idempotency", "until"),      "FIELD_UNKNOWN", "$cairn"),
+        (good.replace("idempotency", "after"),      "FIELD_UNKNOWN", "$cairn"),
         (r#"{"$cairn":{}}"#.to_owned(),             "FIELD_MISSING", "$cairn"),
         (r#"{"$cairn":7}"#.to_owned(),              "FIELD_TYPE",    "$cairn"),
         (beside(r#"{"a.b":1}"#),                    "KEY_NAME",      "$cairn"),

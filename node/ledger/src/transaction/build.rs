@@ -222,6 +222,23 @@ pub fn prepare(
     }))
 }
 
+/// Builds a CREATE that all of `issuers` sign later.
+pub fn prepare_create(
+    data: &str,
+    metadata: &str,
+    outputs: &[Share],
+    issuers: &[PublicKey],
+) -> Result<Prepared, BuildError> {
+    let (asset, metadata) =
+        (object([("data", read("asset data", data)?)]), read("metadata", metadata)?);
+    let condition = Condition::all_of(issuers);
+    let inputs = [(None, condition.clone(), issuers.to_vec())];
+    let prepared = PreparedInput { condition, spends: None, signatures: BTreeMap::new() };
+    Ok(with_unsigned(Operation::Create, asset, metadata, &inputs, outputs, |unsigned| {
+        Prepared::of(unsigned, vec![prepared])
+    }))
+}
+
 /// Builds and signs a VOTE. [`Share::vote_for`] votes yes; any other output delegates the votes.
 pub fn vote(
     election: TransactionId,

@@ -8,7 +8,7 @@ use std::{iter::once, ops::Range};
 
 use super::sponge::{Sponge, absorb, digests};
 use crate::{
-    ids::{OutputReference, TransactionId},
+    ids::{Hash, OutputReference, TransactionId},
     json::{Spelling, Value, write_canonical_text, write_spelled},
 };
 
@@ -23,6 +23,13 @@ pub(super) struct Canonical {
 /// The state of the hash that an input's owners sign, before the spent output is appended.
 #[derive(Clone)]
 pub(super) struct SigningHash(Sponge);
+
+impl SigningHash {
+    /// The hash of the text with id and fulfillments null.
+    pub(super) fn body_hash(&self) -> Hash {
+        Hash(digests(&mut [self.0.clone()]).next().expect("each sponge has a digest"))
+    }
+}
 
 impl Canonical {
     /// Writes the canonical JSON of any value. Only objects have an id and fulfillments.

@@ -105,7 +105,14 @@ impl Prepared {
         Ok(read)
     }
 
-    fn value(&self) -> Value<'_> {
+    /// The same inputs in another text, without signatures.
+    pub(super) fn with_value(&self, unsigned: &Value<'_>) -> Self {
+        let mut inputs = self.inputs.clone();
+        inputs.iter_mut().for_each(|input| input.signatures.clear());
+        Self::of(unsigned, inputs)
+    }
+
+    pub(super) fn value(&self) -> Value<'_> {
         json::parse(&self.text, Strictness::Strict).expect("canonical text is JSON")
     }
 

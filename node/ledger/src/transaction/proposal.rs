@@ -39,7 +39,7 @@ pub(crate) struct Registration {
 impl Registration {
     pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
         // The state could refuse it, and with it the block of a recovery that members have signed.
-        if transaction.idempotency_key().is_some() {
+        if transaction.terms().is_some() {
             return None;
         }
         let transaction = transaction.value();
@@ -108,7 +108,7 @@ impl Parsed {
         Registration::of(self).map(|it| (it.validator, it.key))
     }
 
-    fn value(&self) -> Value<'_> {
+    pub(crate) fn value(&self) -> Value<'_> {
         json::parse(self.bytes(), Strictness::Lenient).expect("it was parsed before")
     }
 }

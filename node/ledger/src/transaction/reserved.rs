@@ -1,42 +1,225 @@
 //! `metadata.$cairn`: what a transaction asks of the rules beyond BigchainDB's format. BigchainDB and
-//! protocols 1 and 2 refuse the name, so no ledger ignores it.
+//! protocols 1 and 2 refuse the name, so no ledger ignores it. These are the checks that need no state.
 
-use super::{OwnedClaim, check_id, free_form, hash_as_written, read, schema};
+mod syntax;
+
+use super::{
+    Operation, Parsed, canonical::SigningHash, check_id, free_form, group, hash_as_written, read,
+    schema,
+};
 use crate::{
+    class::{Class, unique_form},
+    field::{Field, check_keys},
     idempotency::IdempotencyKey,
-    ids::{Hash, PublicKey},
-    json::{Strictness, Value, truncated},
-    refusal::{Refusal, SchemaFault},
+    ids::{Hash, OutputReference, TransactionId},
+    json::{self, Strictness, Value},
+    limits::DECLARATION_BYTES_MAX,
+    policy::Policy,
+    refusal::{Refusal, Rule, SchemaFault},
+    registry::{self, Entry, Lock},
+    terms::{Declares, Terms},
 };
 
 /// The reserved name in the metadata.
 pub(crate) const RESERVED: &str = "$cairn";
+
+/// The reserved member of a transaction, and what follows from it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reserved {
+    pub(crate) terms: Terms,
+    pub(crate) idempotency_key: Option<IdempotencyKey>,
+    pub(crate) declaration: Option<Box<Declaration>>,
+    pub(crate) body_hash: Option<Hash>,
+    /// What it adds to the hash of its group.
+    pub(crate) member_hash: Option<Hash>,
+    /// The key of the version of its class, and that of the next version.
+    pub(crate) class_keys: Option<[OutputReference; 2]>,
+    /// The keys of its unique values, in the order of the fields.
+    pub(crate) unique_keys: Vec<OutputReference>,
+    /// The canonical `asset.data`, if a class or the registry needs it.
+    pub(crate) data: Vec<u8>,
+    pub(crate) entries: Vec<Entry>,
+}
+
+/// The content of a declaration.
+#[derive(Clone, Debug)]
+pub enum Declaration {
+    /// A version of a class.
+    Class(Box<Class>),
+    /// The vote of the signer for a policy.
+    PolicyVote(Policy),
+    /// A policy that is in force from here on.
+    Policy(Policy),
+}
 
 /// The reserved member of a transaction's metadata.
 pub(super) fn member<'v, 'a>(transaction: &'v Value<'a>) -> Option<&'v Value<'a>> {
     transaction.get("metadata")?.get(RESERVED)
 }
 
-/// Reads the reserved member. `claims` are the signatures of the transaction.
-pub(super) fn idempotency_key(
-    reserved: &Value<'_>,
-    claims: &[OwnedClaim],
-) -> Result<IdempotencyKey, Refusal> {
-    const PATH: &str = "metadata.$cairn.idempotency";
-    let idempotency = members(reserved, "metadata.$cairn", &["idempotency"], &[])?[0];
-    let fields = members(idempotency, PATH, &["key", "payer"], &["request"])?;
-    let invalid = |name, why| fault(SchemaFault::Value, format!("`{PATH}.{name}` must be {why}"));
-    let hash = |name, value: &Value<'_>| {
-        let hash = value.as_str().and_then(|text| text.parse::<Hash>().ok());
-        let hash = hash.filter(|hash| value.as_str() == Some(&hash.to_string()));
-        hash.ok_or_else(|| invalid(name, "64 hexadecimal digits in lower case"))
-    };
-    idempotency.get("request").map(|request| hash("request", request)).transpose()?;
-    let hash = hash("key", fields[0])?;
-    let payer = fields[1].as_str().and_then(|text| text.parse::<PublicKey>().ok());
-    let payer = payer.filter(|payer| claims.iter().any(|claim| claim.key == *payer));
-    let payer = payer.ok_or_else(|| invalid("payer", "a public key that signs an input"))?;
-    Ok(IdempotencyKey { payer, hash })
+impl Reserved {
+    /// Reads `reserved`, the member of `value`. `transaction` has the rest of that.
+    pub(super) fn read(
+        reserved: &Value<'_>,
+        value: &Value<'_>,
+        transaction: &Parsed,
+        signing: &SigningHash,
+    ) -> Result<Self, Refusal> {
+        let field = Field::root(reserved, "metadata.$cairn");
+        let terms = syntax::terms(field, transaction)?;
+        let data = value.get("asset").and_then(|asset| asset.get("data")).unwrap_or(&Value::Null);
+        check_combination(field, &terms, transaction, data)?;
+        // A copy with rearranged signatures has another id, and a CREATE has no input that stops it.
+        let is_once = terms.until.is_some()
+            || transaction.operation == Operation::Create && terms != Terms::default();
+        let mut read = Self {
+            idempotency_key: field
+                .optional("idempotency", |it| syntax::idempotency_key(it, transaction))?,
+            body_hash: is_once.then(|| signing.body_hash()),
+            member_hash: terms.group.map(|_| group::member_hash(value)),
+            terms,
+            ..Self::default()
+        };
+        if read.terms.class.is_some() || read.terms.declares.is_some() {
+            read.data.reserve(transaction.bytes.len());
+            json::write_canonical(data, &mut read.data);
+        }
+        read.add_class(data)?;
+        read.add_declaration(data, transaction)?;
+        read.add_entries(transaction);
+        Ok(read)
+    }
+
+    /// The keys of its entries that another transaction may have taken, except those of declarations.
+    pub(crate) fn exclusive_keys(&self) -> impl Iterator<Item = OutputReference> {
+        let single =
+            [self.idempotency_key.map(|it| it.row()), self.body_hash.map(registry::body_key)];
+        single.into_iter().flatten().chain(self.unique_keys.iter().copied())
+    }
+
+    fn add_class(&mut self, data: &Value<'_>) -> Result<(), Refusal> {
+        let Some(class) = &self.terms.class else { return Ok(()) };
+        self.class_keys =
+            Some([0, 1].map(|it| registry::class_key(&class.name, class.version + it)));
+        for name in &class.unique {
+            let Some(form) = data.get(name).and_then(unique_form) else {
+                let why = "must be an integer or a string that is not blank, because it is unique";
+                return Err(Rule::ClassSchema.at(format_args!("asset.data.{name}"), why));
+            };
+            self.unique_keys.push(registry::unique_key(&class.name, name, &form));
+        }
+        Ok(())
+    }
+
+    fn add_declaration(&mut self, data: &Value<'_>, transaction: &Parsed) -> Result<(), Refusal> {
+        let (Some(kind), id) = (self.terms.declares, transaction.id) else { return Ok(()) };
+        if self.data.len() > DECLARATION_BYTES_MAX {
+            let size = self.data.len();
+            let limit = format_args!("at most {DECLARATION_BYTES_MAX} bytes long, and has {size}");
+            return Err(Field::root(data, "asset.data").must_be(limit));
+        }
+        // Both are read from the text that the registry keeps, so that they can always be read again.
+        let declaration = match kind {
+            Declares::Class => {
+                let class = Class::parse(&self.data)?;
+                check_keys(class.administrators.iter().chain(&class.issuers))?;
+                let key = registry::class_key(&class.name, class.version);
+                self.entries = registry::text_entries(key, id, &self.data);
+                Declaration::Class(Box::new(class))
+            }
+            Declares::PolicyVote => {
+                let policy = Policy::parse(&self.data)?;
+                check_keys(policy.class_makers.iter().flatten())?;
+                let voter = transaction.signers(0).next();
+                self.entries
+                    .extend(voter.map(|it| (registry::vote_key(&policy.to_json(), it), id)));
+                Declaration::PolicyVote(policy)
+            }
+            Declares::Policy => {
+                let policy = Policy::parse(&self.data)?;
+                let key = registry::policy_key(policy.number);
+                self.entries = registry::text_entries(key, id, &self.data);
+                Declaration::Policy(policy)
+            }
+        };
+        self.declaration = Some(Box::new(declaration));
+        Ok(())
+    }
+
+    fn add_entries(&mut self, transaction: &Parsed) {
+        let (id, mut entries) = (transaction.id, std::mem::take(&mut self.entries));
+        entries.extend(self.exclusive_keys().map(|key| (key, id)));
+        entries.extend(self.kind().map(|kind| (registry::kind_key(id), kind)));
+        entries.extend(self.terms.escrow.iter().map(|escrow| {
+            let owners = &transaction.outputs[escrow.output as usize].public_keys;
+            let lock =
+                Lock { until: escrow.until, receiver: (owners[1] == escrow.receiver).into() };
+            lock.entry(OutputReference { transaction: id, index: escrow.output })
+        }));
+        self.entries = entries;
+    }
+
+    fn kind(&self) -> Option<TransactionId> {
+        match self.terms {
+            Terms { about: Some(_), .. } => Some(registry::STATEMENT),
+            Terms { declares: Some(_), .. } => Some(registry::DECLARATION),
+            Terms { issue: Some(_), .. } => None,
+            Terms { .. } => self.class_keys.map(|[key, _]| key.transaction),
+        }
+    }
+}
+
+/// Checks that the members fit each other, and the rest of the transaction.
+fn check_combination(
+    field: Field<'_>,
+    terms: &Terms,
+    transaction: &Parsed,
+    data: &Value<'_>,
+) -> Result<(), Refusal> {
+    /// Each member with those that it needs, and those that it excludes.
+    const COMBINATIONS: [(&str, &[&str], &[&str]); 6] = [
+        ("class", &["chain"], &[]),
+        ("group", &["chain", "until"], &[]),
+        ("parents", &["group"], &[]),
+        ("issue", &["class"], &["parents", "about"]),
+        ("about", &[], &["parents", "escrow"]),
+        ("declares", &["chain"], &["group", "class", "about", "escrow"]),
+    ];
+    let has = |name: &str| field.get(name).is_some();
+    let invalid = |why: &str| Err(field.fault(SchemaFault::Value, why));
+    for (name, needed, excluded) in COMBINATIONS.into_iter().filter(|(name, ..)| has(name)) {
+        if let Some(other) = needed.iter().find(|other| !has(other)) {
+            let why = format_args!("lacks `{other}`, which `{name}` needs");
+            return Err(field.fault(SchemaFault::Missing, why));
+        }
+        if let Some(other) = excluded.iter().find(|other| has(other)) {
+            return invalid(&format!("cannot have both `{name}` and `{other}`"));
+        }
+    }
+    let mut outputs: Vec<_> = terms.escrow.iter().map(|it| it.output).chain(terms.retire).collect();
+    outputs.sort_unstable();
+    if outputs.windows(2).any(|pair| pair[0] == pair[1]) {
+        return invalid("names an output twice in `escrow` and `retire`");
+    }
+    let has_unique = terms.class.as_ref().is_some_and(|class| !class.unique.is_empty());
+    if terms.issue.is_some() && (has_unique || !data.is_null()) {
+        return invalid("has `issue`, so `asset.data` must be null and `class.unique` left out");
+    }
+    let input = &transaction.inputs[0];
+    // Otherwise a threshold could name a key as an issuer that has not signed.
+    let is_grouped = terms.group.is_some() && transaction.operation == Operation::Create;
+    if (is_grouped || terms.class.is_some() || !terms.has_shares())
+        && input.owners_before.len() != transaction.signers(0).count()
+    {
+        return invalid(
+            "has `group`, `class`, `about` or `declares`, so all `owners_before` must sign",
+        );
+    }
+    let is_own = |it: &super::Output| it.amount == 1 && it.condition.fingerprint() == input.fulfils;
+    if !terms.has_shares() && !matches!(transaction.outputs(), [only] if is_own(only)) {
+        return invalid("has `about` or `declares`, so the only output must give 1 to the signers");
+    }
+    Ok(())
 }
 
 /// The refusal that a chain without the reserved name has for these bytes in place of the result of
@@ -49,27 +232,4 @@ pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
     }
     schema::check(&value).ok()?;
     free_form::check_names(&value).err()
-}
-
-/// The values of an object that has these names, and no others but the optional ones.
-fn members<'v, 'a>(
-    value: &'v Value<'a>,
-    path: &str,
-    names: &[&str],
-    optional: &[&str],
-) -> Result<Vec<&'v Value<'a>>, Refusal> {
-    let Some(object) = value.as_object() else {
-        return Err(fault(SchemaFault::Type, format!("`{path}` must be an object")));
-    };
-    let is_known = |name: &str| names.contains(&name) || optional.contains(&name);
-    if let Some((name, _)) = object.iter().find(|(name, _)| !is_known(name)) {
-        let name = truncated(name, 100);
-        return Err(fault(SchemaFault::Unknown, format!("`{path}` has no member `{name}`")));
-    }
-    let missing = |name| fault(SchemaFault::Missing, format!("`{path}` lacks `{name}`"));
-    names.iter().map(|name| value.get(name).ok_or_else(|| missing(name))).collect()
-}
-
-fn fault(fault: SchemaFault, message: String) -> Refusal {
-    Refusal::Schema { fault, message }
 }

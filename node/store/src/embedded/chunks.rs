@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! chunk = count (u32) ‖ (id ‖ status)*      the committed transactions of a range of ids
-//!       ‖ count (u32) ‖ (output ‖ spender)* their spent outputs, and used idempotency keys
+//!       ‖ count (u32) ‖ (output ‖ spender)* their spent outputs, and entries of the registry
 //!       ‖ steps                             their unspent outputs; each part is sorted
 //! ```
 
@@ -18,7 +18,7 @@ use cairn_ledger::{
     execution::row_of,
     ids::{Height, OutputReference, TransactionId},
     json::Strictness,
-    transaction,
+    registry, transaction,
 };
 use parking_lot::{Mutex, RwLock};
 
@@ -168,6 +168,7 @@ impl Chunks {
         committed: &[(TransactionId, TransactionStatus)],
     ) -> Result<Vec<u8>, StoreError> {
         let mut restored = Outputs::new([0; 2]);
+        let spent: Vec<_> = spent.iter().copied().filter(|at| !registry::is_key(at)).collect();
         for outputs in spent.chunk_by(|a, b| a.transaction == b.transaction) {
             let id = outputs[0].transaction;
             let Some(status) = status_of(committed, &id) else { continue };

@@ -10,8 +10,8 @@ use std::{
 use cairn_ledger::{
     block::Place,
     encoding::DecodeError,
-    idempotency::IdempotencyKey,
     ids::{Height, OutputReference, PublicKey, TransactionId},
+    registry,
     rules::{OutputState, Reads, View},
 };
 use parking_lot::RwLock;
@@ -245,7 +245,7 @@ impl RowReader {
     /// Reads the rows that the overlay lacks.
     fn complete(&self, partial: PartialView) -> Result<View, StoreError> {
         let PartialView { mut view, transactions, outputs, settled } = partial;
-        let makers = outputs.iter().map(|at| at.transaction);
+        let makers = outputs.iter().filter(|at| !registry::is_key(at)).map(|at| at.transaction);
         let named: HashSet<_> = transactions.iter().copied().chain(makers).collect();
         let keys = named.iter().map(transactions::key).chain(outputs.iter().map(spenders::key));
         let found = self.index.get_many(keys.collect())?;
@@ -258,9 +258,9 @@ impl RowReader {
         }
         for at in outputs {
             let spender = self.index.spender_in(&at, &found, settled)?;
-            let state = match (&entries[&at.transaction], spender) {
+            let state = match (entries.get(&at.transaction).and_then(Option::as_ref), spender) {
                 (None, None) => OutputState::Unknown,
-                (None, Some(user)) if IdempotencyKey::is_row(&at) => OutputState::Spent(user),
+                (None, Some(value)) if registry::is_key(&at) => OutputState::Spent(value),
                 (None, Some(_)) => {
                     let what = "a spent output does not exist";
                     return Err(self.index.damaged(what));

@@ -32,7 +32,7 @@ pub(in super::super) fn decode(value: &[u8]) -> Result<(TransactionId, Height), 
     Ok(spender)
 }
 
-/// The rows of the outputs that a block spends, and of the idempotency keys that it uses.
+/// The rows of the outputs that a block spends, and of its entries in the registry.
 pub(in super::super) fn rows(rows: &Rows) -> Vec<Pair> {
     rows.spenders().map(|(at, spender)| (key(at), encode(spender, rows.height))).collect()
 }

@@ -1,0 +1,135 @@
+//! Classes of assets: who may issue them, and which shape their data has.
+//!
+//! A CREATE declares a version of a class in its `asset.data`. A version never changes. The first one takes
+//! the name, and the administrators of each sign the next.
+
+mod schema;
+
+pub use schema::Schema;
+
+use crate::{
+    field::Field,
+    ids::PublicKey,
+    json::{self, Strictness, Value},
+    limits::{CLASS_KEYS_MAX, CONDITION_KEYS_MAX, NAME_BYTES_MAX, UNIQUE_FIELDS_MAX},
+    refusal::Refusal,
+    terms::ClassReference,
+};
+
+/// A version of a class.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Class {
+    /// The name, which no other class of the chain has.
+    pub name: String,
+    /// The version, from 1.
+    pub version: u32,
+    /// The keys that sign the next version. Without any, the class never changes.
+    pub administrators: Vec<PublicKey>,
+    /// How many of them must sign; by default all.
+    pub threshold: usize,
+    /// Each of these keys may create assets, and issue more of them.
+    pub issuers: Vec<PublicKey>,
+    /// The shape of `asset.data`.
+    pub data_schema: Option<Schema>,
+    /// The shape of the metadata of every transaction of an asset, without `$cairn`.
+    pub metadata_schema: Option<Schema>,
+    /// The fields of `asset.data` in each of which no two assets have the same value, sorted.
+    pub unique: Vec<String>,
+    /// Whether more of an asset can be issued.
+    pub reissuable: bool,
+}
+
+impl Class {
+    /// Reads the JSON of a declaration's `asset.data`.
+    ///
+    /// # Errors
+    /// Which field is invalid.
+    pub fn parse(text: &[u8]) -> Result<Self, Refusal> {
+        Self::read(&json::parse(text, Strictness::Strict).map_err(Refusal::Json)?)
+    }
+
+    pub(crate) fn read(data: &Value<'_>) -> Result<Self, Refusal> {
+        let data = Field::root(data, "asset.data");
+        data.only(&[
+            "name",
+            "version",
+            "description",
+            "administrators",
+            "threshold",
+            "issuers",
+            "data_schema",
+            "metadata_schema",
+            "unique",
+            "reissuable",
+        ])?;
+        data.optional("description", |it| it.text())?;
+        let administrators =
+            data.required("administrators")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
+        let threshold = data.optional("threshold", |it| it.integer(1..=administrators.len()))?;
+        let class = Self {
+            name: read_name(data.required("name")?)?,
+            version: read_version(data.required("version")?)?,
+            threshold: threshold.unwrap_or(administrators.len().max(1)),
+            administrators,
+            issuers: data.required("issuers")?.list(CLASS_KEYS_MAX, |it| it.key())?,
+            data_schema: data.optional("data_schema", Schema::read)?,
+            metadata_schema: data.optional("metadata_schema", Schema::read)?,
+            unique: data.optional("unique", read_unique)?.unwrap_or_default(),
+            reissuable: data.optional("reissuable", |it| it.boolean())?.unwrap_or(false),
+        };
+        if let Some(schema) = &class.data_schema
+            && !class.unique.iter().all(|name| schema.allows_member(name))
+        {
+            return Err(data.required("unique")?.must_be("fields that `data_schema` allows"));
+        }
+        Ok(class)
+    }
+
+    /// What the CREATE of an asset says about this version.
+    pub fn reference(&self) -> ClassReference {
+        let (name, unique) = (self.name.clone(), self.unique.clone());
+        ClassReference { name, version: self.version, unique }
+    }
+}
+
+/// Whether a class can have this name. One case and one alphabet keep names from looking alike.
+pub fn is_name(name: &str) -> bool {
+    name.len() <= NAME_BYTES_MAX
+        && name.starts_with(|first: char| first.is_ascii_lowercase())
+        && name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'))
+}
+
+/// The form in which values of a unique field are compared: `17` equals `"17"`, and neither the case of
+/// ASCII letters nor white space at the ends makes a value new. `None` if the value cannot be unique.
+pub fn unique_form(value: &Value<'_>) -> Option<String> {
+    let text = match value {
+        Value::String(text) => text.trim_ascii(),
+        Value::Number("-0") => "0",
+        Value::Number(digits) if value.is_integer() => digits,
+        Value::Number(_) | Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => "",
+    };
+    (!text.is_empty()).then(|| text.to_ascii_lowercase())
+}
+
+pub(crate) fn read_name(field: Field<'_>) -> Result<String, Refusal> {
+    Some(field.text()?).filter(|name| is_name(name)).ok_or_else(|| {
+        field.must_be(format_args!(
+            "at most {NAME_BYTES_MAX} of a to z, digits, `-` and `_`, beginning with a letter"
+        ))
+    })
+}
+
+/// Every version has a next one.
+pub(crate) fn read_version(field: Field<'_>) -> Result<u32, Refusal> {
+    field.integer(1..=u32::MAX - 1)
+}
+
+pub(crate) fn read_unique(field: Field<'_>) -> Result<Vec<String>, Refusal> {
+    let mut names = field.list(UNIQUE_FIELDS_MAX, |it| {
+        let name = it.text()?;
+        let is_valid = !name.is_empty() && !name.starts_with('$') && !name.contains(['.', '\0']);
+        is_valid.then_some(name).ok_or_else(|| it.must_be("a field at the top of `asset.data`"))
+    })?;
+    names.sort_unstable();
+    Ok(names)
+}

@@ -1,0 +1,149 @@
+//! Reads typed values from JSON, with refusals that name the path of the field.
+
+use std::{fmt, ops::RangeInclusive, str::FromStr};
+
+use crate::{
+    ids::PublicKey,
+    json::{Value, truncated},
+    refusal::{Refusal, SchemaFault},
+    signature,
+};
+
+/// The greatest integer that JavaScript keeps exact.
+pub(crate) const INTEGER_MAX: u64 = (1 << 53) - 1;
+
+/// Where a value is. It becomes text only for a refusal.
+#[derive(Clone, Copy)]
+pub(crate) enum Path<'p> {
+    Root(&'p str),
+    Member(&'p Path<'p>, &'p str),
+    Element(&'p Path<'p>, usize),
+}
+
+impl fmt::Display for Path<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Root(name) => f.write_str(name),
+            Self::Member(parent, name) => write!(f, "{parent}.{}", truncated(name, 100)),
+            Self::Element(parent, index) => write!(f, "{parent}[{index}]"),
+        }
+    }
+}
+
+/// A value with its path.
+#[derive(Clone, Copy)]
+pub(crate) struct Field<'f> {
+    pub(crate) value: &'f Value<'f>,
+    pub(crate) path: Path<'f>,
+}
+
+impl<'f> Field<'f> {
+    pub(crate) fn root(value: &'f Value<'f>, name: &'f str) -> Self {
+        Self { value, path: Path::Root(name) }
+    }
+
+    pub(crate) fn fault(&self, fault: SchemaFault, why: impl fmt::Display) -> Refusal {
+        Refusal::Schema { fault, message: format!("`{}` {why}", self.path) }
+    }
+
+    pub(crate) fn must_be(&self, what: impl fmt::Display) -> Refusal {
+        self.fault(SchemaFault::Value, format_args!("must be {what}"))
+    }
+
+    /// Checks that it is an object without other members than these.
+    pub(crate) fn only(&self, names: &[&str]) -> Result<(), Refusal> {
+        let Some((name, _)) = self.members()?.find(|(name, _)| !names.contains(name)) else {
+            return Ok(());
+        };
+        let (name, known) = (truncated(name, 100), names.join(", "));
+        let why = format_args!("has no member `{name}`: it can have {known}");
+        Err(self.fault(SchemaFault::Unknown, why))
+    }
+
+    pub(crate) fn members(&self) -> Result<impl Iterator<Item = (&str, Field<'_>)>, Refusal> {
+        let members = self.value.as_object();
+        let members = members.ok_or_else(|| self.fault(SchemaFault::Type, "must be an object"))?;
+        let path = &self.path;
+        Ok(members.iter().map(move |(name, value)| {
+            (name.as_ref(), Field { value, path: Path::Member(path, name) })
+        }))
+    }
+
+    pub(crate) fn get<'s>(&'s self, name: &'s str) -> Option<Field<'s>> {
+        Some(Field { value: self.value.get(name)?, path: Path::Member(&self.path, name) })
+    }
+
+    pub(crate) fn required<'s>(&'s self, name: &'s str) -> Result<Field<'s>, Refusal> {
+        let missing = || self.fault(SchemaFault::Missing, format_args!("lacks `{name}`"));
+        self.get(name).ok_or_else(missing)
+    }
+
+    pub(crate) fn optional<T>(
+        &self,
+        name: &str,
+        read: impl FnOnce(Field<'_>) -> Result<T, Refusal>,
+    ) -> Result<Option<T>, Refusal> {
+        self.get(name).map(read).transpose()
+    }
+
+    /// Reads an array of different elements.
+    pub(crate) fn list<T: PartialEq>(
+        &self,
+        most: usize,
+        read: impl Fn(Field<'_>) -> Result<T, Refusal>,
+    ) -> Result<Vec<T>, Refusal> {
+        let Some(elements) = self.value.as_array().filter(|it| it.len() <= most) else {
+            return Err(self.must_be(format_args!("an array of at most {most} elements")));
+        };
+        let mut list = Vec::with_capacity(elements.len());
+        for (index, value) in elements.iter().enumerate() {
+            let field = Field { value, path: Path::Element(&self.path, index) };
+            let element = read(field)?;
+            if list.contains(&element) {
+                return Err(field.must_be("different from the elements before it"));
+            }
+            list.push(element);
+        }
+        Ok(list)
+    }
+
+    pub(crate) fn integer<T>(&self, range: RangeInclusive<T>) -> Result<T, Refusal>
+    where
+        T: FromStr + PartialOrd + fmt::Display,
+    {
+        // `-0` and `0` have the same canonical form, so they must have the same meaning.
+        if let Value::Number(digits) = *self.value
+            && let Ok(number) = (if digits == "-0" { "0" } else { digits }).parse()
+            && range.contains(&number)
+        {
+            return Ok(number);
+        }
+        Err(self.must_be(format_args!("an integer from {} to {}", range.start(), range.end())))
+    }
+
+    pub(crate) fn boolean(&self) -> Result<bool, Refusal> {
+        let Value::Bool(value) = self.value else { return Err(self.must_be("true or false")) };
+        Ok(*value)
+    }
+
+    pub(crate) fn text(&self) -> Result<String, Refusal> {
+        self.value.as_str().map(str::to_owned).ok_or_else(|| self.must_be("a string"))
+    }
+
+    pub(crate) fn hash<T: FromStr>(&self) -> Result<T, Refusal> {
+        let text = self.value.as_str().filter(|it| !it.bytes().any(|it| it.is_ascii_uppercase()));
+        let hash = text.and_then(|text| text.parse().ok());
+        hash.ok_or_else(|| self.must_be("64 hexadecimal digits in lower case"))
+    }
+
+    pub(crate) fn key(&self) -> Result<PublicKey, Refusal> {
+        let key = self.value.as_str().and_then(|text| text.parse().ok());
+        key.ok_or_else(|| self.must_be("a public key in base58"))
+    }
+}
+
+/// Refuses keys that can never sign, which are mistyped ones.
+pub(crate) fn check_keys<'k>(keys: impl IntoIterator<Item = &'k PublicKey>) -> Result<(), Refusal> {
+    let unsound = keys.into_iter().find(|key| !signature::is_sound(key));
+    unsound.map_or(Ok(()), |key| Err(Refusal::KeyFormat(key.to_string())))
+}

@@ -1,0 +1,69 @@
+//! The rules on the terms of a transaction, as refusals name them.
+
+use std::fmt::Display;
+
+use super::Refusal;
+use crate::json::truncated;
+
+/// A broken rule. Its value is the number that blocks record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Rule {
+    /// The transaction names another chain.
+    Chain = 51,
+    /// A block has reached the deadline of the transaction, which was not committed before.
+    Expired = 52,
+    /// The chain has no class of this name.
+    ClassUnknown = 53,
+    /// The version is not the current one of the class, or in a declaration the next one.
+    ClassVersion = 54,
+    /// Another class has this name.
+    ClassExists = 55,
+    /// No signer is an issuer of the class.
+    ClassIssuer = 56,
+    /// Too few administrators of the class have signed its next version.
+    ClassAdministrator = 57,
+    /// Data or metadata do not fit the schema of the class.
+    ClassSchema = 58,
+    /// Another asset of the class has this value in a unique field.
+    ClassUnique = 59,
+    /// The unique fields or the asset are not those of the class.
+    ClassMismatch = 60,
+    /// The policy of the federation allows only assets of classes.
+    ClassRequired = 61,
+    /// The policy of the federation lets no signer make classes.
+    ClassMaker = 62,
+    /// The class does not allow a further issue of the asset.
+    SupplyFixed = 63,
+    /// An input refers to shares that were retired.
+    OutputRetired = 64,
+    /// The asset is a statement or a declaration.
+    NotTransferable = 65,
+    /// A statement is about an asset that is not committed.
+    SubjectUnknown = 66,
+    /// The sender spends an output in escrow before its deadline.
+    EscrowLocked = 67,
+    /// The receiver spends an output in escrow after its deadline.
+    EscrowExpired = 68,
+    /// A member of a group came without the others, or the hash is not that of all members.
+    GroupIncomplete = 69,
+    /// Another member of the group is refused.
+    GroupRefused = 70,
+    /// Two members of a group have the same input, unique value or idempotency key.
+    GroupConflict = 71,
+    /// No member of the group retires shares of a parent.
+    ParentNotRetired = 72,
+    /// The number is not that of the next policy.
+    PolicyNumber = 73,
+    /// The signer of a vote for a policy is no member, or has voted for it.
+    PolicyVoter = 74,
+    /// A policy is declared without the votes of more than two thirds of the power.
+    PolicyQuorum = 75,
+}
+
+impl Rule {
+    /// The refusal of a field. `why` continues a sentence that begins with the field.
+    pub fn at(self, field: impl Display, why: impl Display) -> Refusal {
+        let field = truncated(&field.to_string(), 200).to_owned();
+        Refusal::Rule { rule: self, field, why: why.to_string() }
+    }
+}

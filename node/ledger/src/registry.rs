@@ -1,0 +1,268 @@
+//! The registry: what the rules remember beside outputs and committed ids.
+//!
+//! An entry has a key and a value of 32 bytes. It is written once, and follows from its transaction alone
+//! ([`crate::transaction::Parsed::entries`]). Stores and snapshots keep it among the spenders, under an index
+//! that no output has. Like committed ids, entries are no part of the state's hash.
+//!
+//! | key | value |
+//! |---|---|
+//! | an idempotency key, the hash of a body, a unique value, a vote for a policy | the transaction that used it |
+//! | a version of a class, the number of a policy | its declaration; further entries have the length and the text |
+//! | an asset | the key of its class's version, or that it is a statement or a declaration |
+//! | an output in escrow | the deadline, and which of the two keys receives |
+
+use std::{collections::HashMap, rc::Rc};
+
+use sha2::{Digest, Sha256};
+
+use crate::{
+    class::Class,
+    ids::{Hash, OutputReference, PublicKey, TransactionId},
+    limits::DECLARATION_BYTES_MAX,
+    policy::Policy,
+    rules::{OutputState, Reads, View},
+};
+
+/// A key with its value.
+pub type Entry = (OutputReference, TransactionId);
+
+/// The indexes of keys. Those of escrows and texts are the first of a range.
+const ESCROW: u32 = 1 << 31;
+const TEXT: u32 = 3 << 30;
+const LENGTH: u32 = u32::MAX - 2;
+const KIND: u32 = u32::MAX - 1;
+pub(crate) const HASHED: u32 = u32::MAX;
+
+/// The values for assets without shares. No hash has them.
+pub(crate) const STATEMENT: TransactionId = TransactionId([1; 32]);
+pub(crate) const DECLARATION: TransactionId = TransactionId([2; 32]);
+
+/// Whether this is the key of an entry, and no output.
+pub fn is_key(at: &OutputReference) -> bool {
+    at.index >= ESCROW
+}
+
+/// Ids of transactions are SHA3 hashes, so none equals such a key.
+fn hashed(parts: &[&[u8]]) -> OutputReference {
+    let mut hash = Sha256::new();
+    for part in parts {
+        hash.update((part.len() as u32).to_be_bytes());
+        hash.update(part);
+    }
+    OutputReference { transaction: TransactionId(hash.finalize().into()), index: HASHED }
+}
+
+/// The key of a [body](crate::transaction::Parsed::body_hash).
+pub fn body_key(hash: Hash) -> OutputReference {
+    OutputReference { transaction: TransactionId(hash.0), index: HASHED }
+}
+
+/// The key of a version of a class.
+pub fn class_key(name: &str, version: u32) -> OutputReference {
+    hashed(&[b"cairn/class/1", name.as_bytes(), &version.to_be_bytes()])
+}
+
+/// The key of a value of a unique field, in its [`crate::class::unique_form`].
+pub fn unique_key(class: &str, field: &str, form: &str) -> OutputReference {
+    hashed(&[b"cairn/unique/1", class.as_bytes(), field.as_bytes(), form.as_bytes()])
+}
+
+/// The key of the policy with a number.
+pub fn policy_key(number: u32) -> OutputReference {
+    hashed(&[b"cairn/policy/1", &number.to_be_bytes()])
+}
+
+/// The key of a member's vote for the policy with this [`Policy::to_json`].
+pub fn vote_key(policy: &str, member: &PublicKey) -> OutputReference {
+    hashed(&[b"cairn/policy-vote/1", policy.as_bytes(), &member.0])
+}
+
+pub(crate) fn kind_key(asset: TransactionId) -> OutputReference {
+    OutputReference { transaction: asset, index: KIND }
+}
+
+fn escrow_key(output: OutputReference) -> OutputReference {
+    OutputReference { index: ESCROW | output.index, ..output }
+}
+
+fn padded(bytes: &[u8]) -> TransactionId {
+    let mut value = [0; 32];
+    value[..bytes.len()].copy_from_slice(bytes);
+    TransactionId(value)
+}
+
+fn number_in(value: TransactionId) -> u64 {
+    u64::from_be_bytes(*value.0.first_chunk().expect("a value has 32 bytes"))
+}
+
+/// The entries of a declaration, the one of `key` first.
+pub(crate) fn text_entries(key: OutputReference, by: TransactionId, text: &[u8]) -> Vec<Entry> {
+    let entry = |index, bytes: &[u8]| (OutputReference { index, ..key }, padded(bytes));
+    let pieces = (TEXT..).zip(text.chunks(32)).map(|(index, piece)| entry(index, piece));
+    let length = entry(LENGTH, &(text.len() as u64).to_be_bytes());
+    [(key, by), length].into_iter().chain(pieces).collect()
+}
+
+/// The escrow of an output.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lock {
+    /// The deadline, in milliseconds since 1970.
+    pub until: u64,
+    /// The index of the receiver among the two owners.
+    pub receiver: usize,
+}
+
+impl Lock {
+    pub(crate) fn entry(self, output: OutputReference) -> Entry {
+        let mut value = padded(&self.until.to_be_bytes());
+        value.0[8] = u8::from(self.receiver == 1);
+        (escrow_key(output), value)
+    }
+}
+
+/// What a CREATE has made.
+#[derive(Clone, Debug)]
+pub enum Kind {
+    /// An asset without a class, or nothing.
+    Plain,
+    /// An asset of this version of a class.
+    OfClass(Rc<Class>),
+    /// A statement.
+    Statement,
+    /// A declaration.
+    Declaration,
+}
+
+/// Reads entries: from a view if it has them, and otherwise from the state, each once. Which entries a
+/// transaction needs can depend on others, so they cannot all be read ahead.
+pub struct Registry<'r> {
+    read: &'r mut dyn FnMut(&Reads) -> View,
+    loaded: HashMap<OutputReference, OutputState>,
+    classes: HashMap<OutputReference, Rc<Class>>,
+    policy: Option<Rc<Policy>>,
+}
+
+impl Registry<'_> {
+    /// Calls `work` with the registry of the state that `read` reads.
+    ///
+    /// # Errors
+    /// The first error of `read`. The result of `work` is then dropped.
+    pub fn with<T, E>(
+        mut read: impl FnMut(&Reads) -> Result<View, E>,
+        work: impl FnOnce(&mut Registry<'_>) -> T,
+    ) -> Result<T, E> {
+        let mut failure = None;
+        let mut read = |reads: &Reads| match failure {
+            Some(_) => View::default(),
+            None => read(reads).map_err(|error| failure = Some(error)).unwrap_or_default(),
+        };
+        let (loaded, classes) = Default::default();
+        let result = work(&mut Registry { read: &mut read, loaded, classes, policy: None });
+        failure.map_or(Ok(result), Err)
+    }
+
+    /// Calls `work` with a registry that has only the entries of the views that it is given.
+    pub(crate) fn empty<T>(work: impl FnOnce(&mut Registry<'_>) -> T) -> T {
+        let Ok(result) =
+            Registry::with(|_| Ok::<_, std::convert::Infallible>(View::default()), work);
+        result
+    }
+
+    /// The value of an entry.
+    pub fn get(&mut self, view: &View, key: OutputReference) -> Option<TransactionId> {
+        let value = |state: &OutputState| match state {
+            OutputState::Spent(value) => Some(*value),
+            OutputState::Unknown | OutputState::Unspent(_) => None,
+        };
+        if let Some(state) = view.outputs.get(&key).or_else(|| self.loaded.get(&key)) {
+            return value(state);
+        }
+        self.load(vec![key]);
+        self.loaded.get(&key).and_then(value)
+    }
+
+    fn load(&mut self, outputs: Vec<OutputReference>) {
+        self.loaded.extend((self.read)(&Reads { transactions: Vec::new(), outputs }).outputs);
+    }
+
+    /// The `asset.data` of the declaration with a [`class_key`] or [`policy_key`].
+    pub fn text(&mut self, view: &View, key: OutputReference) -> Option<Vec<u8>> {
+        let length = number_in(self.get(view, OutputReference { index: LENGTH, ..key })?);
+        let length = length.min(DECLARATION_BYTES_MAX as u64) as usize;
+        let keys = (TEXT..).take(length.div_ceil(32)).map(|index| OutputReference { index, ..key });
+        self.load(keys.clone().collect());
+        let mut text = Vec::with_capacity(length.next_multiple_of(32));
+        for key in keys {
+            text.extend(self.get(view, key)?.0);
+            self.loaded.remove(&key);
+        }
+        text.truncate(length);
+        Some(text)
+    }
+
+    /// The version of a class with a [`class_key`].
+    pub fn class(&mut self, view: &View, key: OutputReference) -> Option<Rc<Class>> {
+        if let Some(class) = self.classes.get(&key) {
+            return Some(Rc::clone(class));
+        }
+        let class = Rc::new(Class::parse(&self.text(view, key)?).ok()?);
+        self.classes.insert(key, Rc::clone(&class));
+        Some(class)
+    }
+
+    /// The current version of a class; 0 if there is no such class.
+    pub fn version(&mut self, view: &View, name: &str) -> u32 {
+        self.last(view, |version| class_key(name, version))
+    }
+
+    /// The last of the numbers from 1 on that have an entry, in logarithmic time.
+    fn last(&mut self, view: &View, key: impl Fn(u32) -> OutputReference) -> u32 {
+        let (mut present, mut absent) = (0, 1_u32);
+        while self.get(view, key(absent)).is_some() {
+            (present, absent) = (absent, absent.saturating_mul(2));
+        }
+        while absent - present > 1 {
+            let middle = present.midpoint(absent);
+            match self.get(view, key(middle)) {
+                Some(_) => present = middle,
+                None => absent = middle,
+            }
+        }
+        present
+    }
+
+    /// What the CREATE with this id has made.
+    pub fn kind(&mut self, view: &View, asset: TransactionId) -> Kind {
+        match self.get(view, kind_key(asset)) {
+            None => Kind::Plain,
+            Some(STATEMENT) => Kind::Statement,
+            Some(DECLARATION) => Kind::Declaration,
+            // The class is missing only if the state cannot be read. Nothing may be transferred then.
+            Some(transaction) => self
+                .class(view, OutputReference { transaction, index: HASHED })
+                .map_or(Kind::Declaration, Kind::OfClass),
+        }
+    }
+
+    /// The escrow of an output, spent or not.
+    pub fn lock(&mut self, view: &View, output: OutputReference) -> Option<Lock> {
+        let value = self.get(view, escrow_key(output))?;
+        Some(Lock { until: number_in(value), receiver: usize::from(value.0[8] == 1) })
+    }
+
+    /// The policy in force.
+    pub fn policy(&mut self, view: &View) -> Rc<Policy> {
+        if let Some(policy) = &self.policy {
+            return Rc::clone(policy);
+        }
+        let number = Some(self.last(view, policy_key)).filter(|number| *number > 0);
+        let text = number.and_then(|number| self.text(view, policy_key(number)));
+        let policy = text.and_then(|text| Policy::parse(&text).ok()).unwrap_or_default();
+        Rc::clone(self.policy.insert(Rc::new(policy)))
+    }
+
+    /// Reads the policy anew when it is needed next, because the view has a later one.
+    pub(crate) fn forget_policy(&mut self) {
+        self.policy = None;
+    }
+}

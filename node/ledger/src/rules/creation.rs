@@ -1,0 +1,242 @@
+//! The rules for a CREATE: classes, further issues, statements, declarations, and the federation's policy.
+
+use std::rc::Rc;
+
+use super::{Checker, View};
+use crate::{
+    class::Class,
+    ids::{OutputReference, PublicKey, TransactionId},
+    json::{self, Strictness, Value},
+    policy::Policy,
+    refusal::{Refusal, Rule},
+    registry::{self, Kind},
+    terms::{ClassReference, Subject, Terms},
+    transaction::{Declaration, Parsed, RESERVED, Reserved},
+    upgrade::Upgrade,
+    vote::is_quorum,
+};
+
+const SIGNERS: &str = "inputs[0].owners_before";
+
+/// How many of these keys have signed a CREATE.
+fn signed(transaction: &Parsed, keys: &[PublicKey]) -> usize {
+    keys.iter().filter(|key| transaction.signers(0).any(|signer| signer == *key)).count()
+}
+
+/// Checks the metadata of any transaction of an asset of this version.
+pub(super) fn check_metadata(class: &Class, transaction: &Parsed) -> Result<(), Refusal> {
+    let Some(schema) = &class.metadata_schema else { return Ok(()) };
+    let value = transaction.value();
+    let members = value.get("metadata").and_then(Value::as_object).unwrap_or_default();
+    let members = members.iter().filter(|(name, _)| name != RESERVED);
+    schema.check(&Value::Object(members.cloned().collect()), "metadata")
+}
+
+impl Checker<'_, '_> {
+    pub(super) fn check_create(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+    ) -> Result<(), Refusal> {
+        match transaction.declaration() {
+            Some(Declaration::Class(class)) => return self.check_version(view, transaction, class),
+            Some(Declaration::PolicyVote(it)) => return self.check_vote(view, transaction, it),
+            Some(Declaration::Policy(policy)) => return self.check_elected(view, policy),
+            None => {}
+        }
+        if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)
+            && !view.is_committed(&asset)
+        {
+            let why = "is not committed on this chain";
+            return Err(Rule::SubjectUnknown.at("metadata.$cairn.about.asset", why));
+        }
+        if let Some(reserved) = transaction.reserved()
+            && let (Some(named), Some(keys)) = (&reserved.terms.class, reserved.class_keys)
+        {
+            let class = self.current_class(view, named, keys)?;
+            if signed(transaction, &class.issuers) == 0 && !planted!(AnybodyIssues) {
+                let why = format_args!("has no issuer of the class `{}`", class.name);
+                return Err(Rule::ClassIssuer.at(SIGNERS, why));
+            }
+            return match reserved.terms.issue {
+                Some(asset) => self.check_issue(view, transaction, &class, asset),
+                None => self.check_asset(view, transaction, &class, reserved),
+            };
+        }
+        if self.registry.policy(view).classes_only && !self.needs_no_class(transaction) {
+            let why = "is missing: this federation has elected that every new asset has a class";
+            return Err(Rule::ClassRequired.at("metadata.$cairn.class", why));
+        }
+        Ok(())
+    }
+
+    /// Statements cannot be traded. Members must always be able to register keys and to upgrade.
+    fn needs_no_class(&self, transaction: &Parsed) -> bool {
+        let is_governance =
+            || transaction.registration().is_some() || Upgrade::of(transaction).is_some();
+        !transaction.terms().is_none_or(Terms::has_shares)
+            || self.signing_member(transaction).is_some() && is_governance()
+    }
+
+    /// The member key that alone has signed a CREATE.
+    fn signing_member(&self, transaction: &Parsed) -> Option<PublicKey> {
+        let [key] = transaction.inputs()[0].owners_before[..] else { return None };
+        self.electorate.contains(&key).then_some(key)
+    }
+
+    fn current_class(
+        &mut self,
+        view: &View,
+        ClassReference { name, version, .. }: &ClassReference,
+        [key, next]: [OutputReference; 2],
+    ) -> Result<Rc<Class>, Refusal> {
+        if (self.registry.get(view, next).is_none() || planted!(FormerVersionCounts))
+            && let Some(class) = self.registry.class(view, key)
+        {
+            return Ok(class);
+        }
+        Err(match self.registry.version(view, name) {
+            0 => unknown_class("metadata.$cairn.class.name", name),
+            current => Rule::ClassVersion.at(
+                "metadata.$cairn.class.version",
+                format_args!("is {version}, and the current version of `{name}` is {current}"),
+            ),
+        })
+    }
+
+    fn check_asset(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        class: &Class,
+        reserved: &Reserved,
+    ) -> Result<(), Refusal> {
+        if reserved.terms.class.as_ref().is_some_and(|named| named.unique != class.unique) {
+            return Err(other_unique_fields("metadata.$cairn.class.unique", class));
+        }
+        if let Some(schema) = &class.data_schema {
+            let data = json::parse(&reserved.data, Strictness::Lenient).map_err(Refusal::Json)?;
+            schema.check(&data, "asset.data")?;
+        }
+        check_metadata(class, transaction)?;
+        for (field, key) in class.unique.iter().zip(&reserved.unique_keys) {
+            if let Some(by) = self.registry.get(view, *key).filter(|_| !planted!(UniqueTwice)) {
+                let why =
+                    format_args!("is unique in `{}`, and asset {by} has this value", class.name);
+                return Err(Rule::ClassUnique.at(format_args!("asset.data.{field}"), why));
+            }
+        }
+        Ok(())
+    }
+
+    /// The asset's own version must allow it too, so that no later version dilutes a fixed supply.
+    fn check_issue(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        current: &Class,
+        asset: TransactionId,
+    ) -> Result<(), Refusal> {
+        const FIELD: &str = "metadata.$cairn.issue";
+        let name = &current.name;
+        let own = match self.registry.kind(view, asset) {
+            Kind::OfClass(own) if own.name == *name => own,
+            Kind::OfClass(_) | Kind::Plain | Kind::Statement | Kind::Declaration => {
+                let why = format_args!("is no asset of the class `{name}`");
+                return Err(Rule::ClassMismatch.at(FIELD, why));
+            }
+        };
+        if let Some(Class { version, .. }) = [&own, current].into_iter().find(|it| !it.reissuable) {
+            let why =
+                format_args!("has a fixed supply: version {version} of `{name}` is not reissuable");
+            return Err(Rule::SupplyFixed.at(FIELD, why));
+        }
+        check_metadata(&own, transaction)
+    }
+
+    fn check_version(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        new: &Class,
+    ) -> Result<(), Refusal> {
+        let name = &new.name;
+        let current = self.registry.version(view, name);
+        if new.version == 1 {
+            if current > 0 {
+                let why = format_args!("is taken: the class `{name}` exists");
+                return Err(Rule::ClassExists.at("asset.data.name", why));
+            }
+            let policy = self.registry.policy(view);
+            if policy.class_makers.as_ref().is_some_and(|keys| signed(transaction, keys) == 0) {
+                let why = "has no key that this federation has elected to make classes";
+                return Err(Rule::ClassMaker.at(SIGNERS, why));
+            }
+            return Ok(());
+        }
+        let old = self.registry.class(view, registry::class_key(name, current));
+        let old = old.ok_or_else(|| unknown_class("asset.data.name", name))?;
+        if new.version != current + 1 {
+            let why = format_args!("must be {}, the next version of `{name}`", current + 1);
+            return Err(Rule::ClassVersion.at("asset.data.version", why));
+        }
+        let (given, needed) = (signed(transaction, &old.administrators), old.threshold);
+        if given < needed {
+            let why =
+                format_args!("has {given} of the administrators of `{name}`: {needed} must sign");
+            return Err(Rule::ClassAdministrator.at(SIGNERS, why));
+        }
+        // The values of earlier assets in another field were never recorded.
+        if new.unique != old.unique {
+            return Err(other_unique_fields("asset.data.unique", &old));
+        }
+        Ok(())
+    }
+
+    fn check_number(&mut self, view: &View, policy: &Policy) -> Result<(), Refusal> {
+        let next = self.registry.policy(view).number + 1;
+        if policy.number != next {
+            let why = format_args!("must be {next}, the number of the next policy");
+            return Err(Rule::PolicyNumber.at("asset.data.number", why));
+        }
+        Ok(())
+    }
+
+    fn check_vote(&mut self, view: &View, vote: &Parsed, policy: &Policy) -> Result<(), Refusal> {
+        let Some(member) = self.signing_member(vote) else {
+            return Err(Rule::PolicyVoter.at(SIGNERS, "must be the member key of one validator"));
+        };
+        self.check_number(view, policy)?;
+        let earlier = self.registry.get(view, registry::vote_key(&policy.to_json(), &member));
+        earlier.map_or(Ok(()), |by| {
+            let why = format_args!("has voted for this policy in transaction {by}");
+            Err(Rule::PolicyVoter.at(SIGNERS, why))
+        })
+    }
+
+    fn check_elected(&mut self, view: &View, policy: &Policy) -> Result<(), Refusal> {
+        self.check_number(view, policy)?;
+        let (text, mut votes, mut total) = (policy.to_json(), 0, 0);
+        for voter in self.electorate.voters() {
+            let vote = self.registry.get(view, registry::vote_key(&text, &voter.key));
+            votes += vote.map_or(0, |_| voter.power);
+            total += voter.power;
+        }
+        if !is_quorum(votes, total) && !planted!(PolicyWithoutQuorum) {
+            let why = format_args!("has {votes} of {total} votes, and needs more than two thirds");
+            return Err(Rule::PolicyQuorum.at("asset.data", why));
+        }
+        Ok(())
+    }
+}
+
+fn unknown_class(field: &str, name: &str) -> Refusal {
+    Rule::ClassUnknown.at(field, format_args!("is `{name}`, and this chain has no such class"))
+}
+
+fn other_unique_fields(field: &str, class: &Class) -> Refusal {
+    let (name, fields) = (&class.name, class.unique.join(", "));
+    let why =
+        format_args!("must list the unique fields of `{name}`, which never change: [{fields}]");
+    Rule::ClassMismatch.at(field, why)
+}

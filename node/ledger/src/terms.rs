@@ -1,0 +1,170 @@
+//! The terms of a transaction: what its `metadata.$cairn` asks of the rules. `transaction::reserved` reads
+//! them, and [`crate::rules`] enforces them.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ids::{ChainId, Hash, PublicKey, TransactionId},
+    json::{self, Spelling, Strictness, Value},
+    transaction::{RESERVED, build::BuildError},
+};
+
+/// The members of `metadata.$cairn`, except the [idempotency key](crate::idempotency). `Deserialize` is for
+/// displays, and checks less than the rules do.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Terms {
+    /// The only chain that commits it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub chain: Option<ChainId>,
+    /// The deadline, in milliseconds since 1970: only a block with an earlier time commits it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<u64>,
+    /// The group with which it is committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupMember>,
+    /// The class of a CREATE.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub class: Option<ClassReference>,
+    /// The asset of which a CREATE issues more, instead of creating one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub issue: Option<TransactionId>,
+    /// The output of a TRANSFER that leaves circulation. The transaction itself is its spender.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retire: Option<u32>,
+    /// The assets from which a CREATE is made. Its group retires shares of each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub parents: Vec<TransactionId>,
+    /// The outputs in escrow.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub escrow: Vec<Escrow>,
+    /// Makes a CREATE a statement of its signers about this. They revoke it by retiring its output.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub about: Option<Subject>,
+    /// What the `asset.data` of a CREATE declares.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub declares: Option<Declares>,
+    /// The attached files.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<File>,
+}
+
+/// The position of a transaction in its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupMember {
+    /// The [hash of the group](crate::transaction::group).
+    pub hash: Hash,
+    /// Its index, from 0.
+    pub index: usize,
+    /// The number of members.
+    pub size: usize,
+}
+
+/// The current version of a class, as a CREATE names it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClassReference {
+    /// The name of the class.
+    pub name: String,
+    /// The version, from 1.
+    pub version: u32,
+    /// The unique fields of the class, sorted; empty in a further issue. They are repeated here so that a
+    /// store can replay the transaction without the class.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unique: Vec<String>,
+}
+
+/// An output whose condition needs two keys, and that one of them can spend alone: the receiver before the
+/// deadline, and the other one from then on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Escrow {
+    /// The index of the output.
+    pub output: u32,
+    /// One of its two keys.
+    pub receiver: PublicKey,
+    /// The deadline, in milliseconds since 1970.
+    pub until: u64,
+}
+
+/// What a statement is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Subject {
+    /// An asset.
+    Asset(TransactionId),
+    /// The holder of a key.
+    Key(PublicKey),
+}
+
+/// The kinds of declarations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Declares {
+    /// A version of a [`crate::class::Class`].
+    Class,
+    /// The vote of a member for a [`crate::policy::Policy`].
+    PolicyVote,
+    /// That a policy has the votes, and is in force.
+    Policy,
+}
+
+/// A file that is kept outside the ledger.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct File {
+    /// Its name, without a directory.
+    pub name: String,
+    /// Its size in bytes.
+    pub size: u64,
+    /// The SHA-256 of its content.
+    pub sha256: Hash,
+}
+
+impl Terms {
+    /// Whether the output is something to own. That of a statement or a declaration is not.
+    pub fn has_shares(&self) -> bool {
+        self.about.is_none() && self.declares.is_none()
+    }
+
+    /// Adds the terms to metadata, which is JSON text: `null` or an object. Its other terms stay.
+    ///
+    /// # Errors
+    /// When the metadata is not JSON.
+    pub fn add_to(&self, metadata: &str) -> Result<String, BuildError> {
+        if *self == Self::default() {
+            return Ok(metadata.to_owned());
+        }
+        add_members(metadata, &serde_json::to_string(self).expect("all names are texts"))
+    }
+}
+
+/// Adds the members of a JSON object to the reserved member of metadata.
+pub(crate) fn add_members(metadata: &str, members: &str) -> Result<String, BuildError> {
+    let invalid = |error| BuildError::Json { what: "metadata", error };
+    let mut metadata = json::parse(metadata.as_bytes(), Strictness::Strict).map_err(invalid)?;
+    let members = json::parse(members.as_bytes(), Strictness::Strict).map_err(invalid)?;
+    for (name, value) in members.as_object().unwrap_or_default() {
+        set(&mut metadata, &[RESERVED, name], value.clone());
+    }
+    let mut text = Vec::new();
+    json::write_spelled(&metadata, Spelling::Written, &mut text);
+    Ok(String::from_utf8(text).expect("JSON is UTF-8"))
+}
+
+/// Sets a nested member, and creates the objects on its path. A value of another type on the path stays, so
+/// that the rules refuse it.
+pub(crate) fn set<'a>(object: &mut Value<'a>, path: &[&str], value: Value<'a>) {
+    let Some((name, rest)) = path.split_first() else {
+        *object = value;
+        return;
+    };
+    if object.is_null() {
+        *object = Value::Object(Vec::new());
+    }
+    let Value::Object(members) = object else { return };
+    let at = members.binary_search_by(|(it, _)| it.as_ref().cmp(name)).unwrap_or_else(|at| {
+        members.insert(at, (Cow::Owned((*name).to_owned()), Value::Null));
+        at
+    });
+    set(&mut members[at].1, rest, value);
+}

@@ -1,0 +1,139 @@
+//! Reads each member of `metadata.$cairn`, without regard to the others.
+
+use crate::{
+    class,
+    condition::Condition,
+    field::{Field, INTEGER_MAX},
+    idempotency::IdempotencyKey,
+    ids::Hash,
+    limits::{FILE_NAME_BYTES_MAX, FILES_MAX, GROUP_MEMBERS_MAX, OUTPUTS_MAX},
+    refusal::{Refusal, SchemaFault},
+    terms::{ClassReference, Declares, Escrow, File, GroupMember, Subject, Terms},
+    transaction::{Operation, Output, Parsed},
+};
+
+pub(super) fn terms(reserved: Field<'_>, transaction: &Parsed) -> Result<Terms, Refusal> {
+    #[rustfmt::skip]
+    let names: &[&str] = match transaction.operation {
+        Operation::Create => &[
+            "chain", "until", "idempotency", "group", "escrow", "files", "class", "issue", "parents",
+            "about", "declares",
+        ],
+        Operation::Transfer => &["chain", "until", "idempotency", "group", "escrow", "files", "retire"],
+        Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
+            &["chain", "until", "idempotency"]
+        }
+    };
+    reserved.only(names)?;
+    if reserved.members()?.next().is_none() {
+        return Err(reserved.fault(SchemaFault::Missing, "is empty: leave it out"));
+    }
+    let outputs = transaction.outputs();
+    let parents =
+        reserved.optional("parents", |it| it.list(GROUP_MEMBERS_MAX - 1, |it| it.hash()))?;
+    let escrow =
+        reserved.optional("escrow", |it| it.list(OUTPUTS_MAX, |it| escrow(it, outputs)))?;
+    Ok(Terms {
+        chain: reserved.optional("chain", |it| it.hash())?,
+        until: reserved.optional("until", time)?,
+        group: reserved.optional("group", group)?,
+        class: reserved.optional("class", class)?,
+        issue: reserved.optional("issue", |it| it.hash())?,
+        retire: reserved.optional("retire", |it| output_index(it, outputs))?,
+        parents: parents.unwrap_or_default(),
+        escrow: escrow.unwrap_or_default(),
+        about: reserved.optional("about", subject)?,
+        declares: reserved.optional("declares", declares)?,
+        files: reserved.optional("files", |it| it.list(FILES_MAX, file))?.unwrap_or_default(),
+    })
+}
+
+pub(super) fn idempotency_key(
+    field: Field<'_>,
+    transaction: &Parsed,
+) -> Result<IdempotencyKey, Refusal> {
+    field.only(&["key", "payer", "request"])?;
+    let (hash, named) = (field.required("key")?, field.required("payer")?);
+    field.optional("request", |it| it.hash::<Hash>())?;
+    let hash = hash.hash()?;
+    let signs = |payer: &_| transaction.claims.iter().any(|claim| claim.key == *payer);
+    let payer = named.key().ok().filter(signs);
+    let payer = payer.ok_or_else(|| named.must_be("a public key that signs an input"))?;
+    Ok(IdempotencyKey { payer, hash })
+}
+
+fn time(field: Field<'_>) -> Result<u64, Refusal> {
+    /// The end of the year 9999.
+    const LAST: u64 = 253_402_300_799_999;
+    let expected = "a time in milliseconds since 1970, as an integer";
+    field.integer(0..=LAST).map_err(|_| field.must_be(expected))
+}
+
+fn output_index(field: Field<'_>, outputs: &[Output]) -> Result<u32, Refusal> {
+    let index = field.integer(0..=u32::MAX).ok().filter(|it| (*it as usize) < outputs.len());
+    index.ok_or_else(|| field.must_be("the index of an output, from 0"))
+}
+
+fn group(field: Field<'_>) -> Result<GroupMember, Refusal> {
+    field.only(&["hash", "index", "size"])?;
+    let size = field.required("size")?.integer(2..=GROUP_MEMBERS_MAX)?;
+    let index = field.required("index")?.integer(0..=size - 1)?;
+    Ok(GroupMember { hash: field.required("hash")?.hash()?, index, size })
+}
+
+fn class(field: Field<'_>) -> Result<ClassReference, Refusal> {
+    field.only(&["name", "version", "unique"])?;
+    Ok(ClassReference {
+        name: class::read_name(field.required("name")?)?,
+        version: class::read_version(field.required("version")?)?,
+        unique: field.optional("unique", class::read_unique)?.unwrap_or_default(),
+    })
+}
+
+fn escrow(field: Field<'_>, outputs: &[Output]) -> Result<Escrow, Refusal> {
+    field.only(&["output", "receiver", "until"])?;
+    let output = output_index(field.required("output")?, outputs)?;
+    let Output { condition, public_keys, .. } = &outputs[output as usize];
+    if public_keys.len() != 2
+        || condition.fingerprint() != Condition::all_of(public_keys).fingerprint()
+    {
+        let expected = "an output that needs both of two keys: the receiver's and the sender's";
+        return Err(field.required("output")?.must_be(expected));
+    }
+    let receiver = field.required("receiver")?.key()?;
+    if !public_keys.contains(&receiver) {
+        return Err(field.required("receiver")?.must_be("one of the two keys of the output"));
+    }
+    Ok(Escrow { output, receiver, until: time(field.required("until")?)? })
+}
+
+fn subject(field: Field<'_>) -> Result<Subject, Refusal> {
+    field.only(&["asset", "key"])?;
+    match (field.get("asset"), field.get("key")) {
+        (Some(asset), None) => asset.hash().map(Subject::Asset),
+        (None, Some(key)) => key.key().map(Subject::Key),
+        _ => Err(field.must_be("an object with either `asset` or `key`")),
+    }
+}
+
+fn declares(field: Field<'_>) -> Result<Declares, Refusal> {
+    match field.value.as_str() {
+        Some("class") => Ok(Declares::Class),
+        Some("policy_vote") => Ok(Declares::PolicyVote),
+        Some("policy") => Ok(Declares::Policy),
+        _ => Err(field.must_be("one of class, policy_vote, policy")),
+    }
+}
+
+fn file(field: Field<'_>) -> Result<File, Refusal> {
+    field.only(&["name", "size", "sha256"])?;
+    let name = field.required("name")?.text()?;
+    let is_special = |byte: u8| byte.is_ascii_control() || matches!(byte, b'/' | b'\\');
+    if !(1..=FILE_NAME_BYTES_MAX).contains(&name.len()) || name.bytes().any(is_special) {
+        return Err(field.required("name")?.must_be(format_args!(
+            "1 to {FILE_NAME_BYTES_MAX} bytes, without slashes and control characters"
+        )));
+    }
+    let size = field.required("size")?.integer(0..=INTEGER_MAX)?;
+    Ok(File { name, size, sha256: field.required("sha256")?.hash()? })
+}
