@@ -53,7 +53,11 @@ pub(super) fn available(input: &ReportInput<'_>) -> Finding {
         return says(False, "ValidatorsNotReady", "blocks are decided, but no pod is ready");
     }
     let why = why_no_quorum(input);
-    if !is_quorum_of(input, |name| may_vote(input, name) || has_registered_keys(input, name)) {
+    // A validator that only connects again still answers the operator.
+    let may_return = |name: &str| {
+        (may_vote(input, name) && !is_silent(input, name)) || has_registered_keys(input, name)
+    };
+    if !is_quorum_of(input, may_return) {
         return says(False, "NoQuorum", &(why + &remedy(input).unwrap_or_default()));
     }
     // The quorum may lack the lost keys of several organisations, of which each knows only its own.
@@ -61,8 +65,8 @@ pub(super) fn available(input: &ReportInput<'_>) -> Finding {
         let registered = report.members.get(&report.validator);
         registered.is_some_and(|it| it.consensus_key.to_string() != report.consensus_key)
     });
-    let why = why + &remedy(input).filter(|_| has_lost_key).unwrap_or_default();
-    let finding = says(False, "NoQuorum", &why);
+    let step = remedy(input).map(|step| if has_lost_key { step } else { where_to_look(input) });
+    let finding = says(False, "NoQuorum", &(why + &step.unwrap_or_default()));
     let may_connect = reports(input).any(|(_, report)| !report.quorum || !report.voting);
     if may_connect { once_it_lasts(input, finding) } else { finding }
 }
@@ -137,8 +141,13 @@ fn has_registered_keys(input: &ReportInput<'_>, validator: &str) -> bool {
 /// Whether no validator answers, or those that run and do not answer are a quorum.
 fn may_decide_unasked(input: &ReportInput<'_>) -> bool {
     let nodes = &input.observed.nodes;
-    let is_silent = |name: &str| matches!(nodes.get(name), Some(Err(_))) && may_vote(input, name);
-    (!nodes.is_empty() && reports(input).next().is_none()) || is_quorum_of(input, is_silent)
+    (!nodes.is_empty() && reports(input).next().is_none())
+        || is_quorum_of(input, |name| is_silent(input, name))
+}
+
+/// Whether a validator seems to run, and does not answer the operator.
+fn is_silent(input: &ReportInput<'_>, validator: &str) -> bool {
+    matches!(input.observed.nodes.get(validator), Some(Err(_))) && may_vote(input, validator)
 }
 
 fn sum(power: &Power, counts: impl Fn(&str) -> bool) -> u64 {
@@ -186,6 +195,12 @@ fn remedy(input: &ReportInput<'_>) -> Option<String> {
             "; if their volumes are lost, only a recovery continues the chain: kubectl cairn recover {name}"
         ))
     }
+}
+
+/// The step for a quorum that no local pod or key is missing for, as the end of a message.
+fn where_to_look(input: &ReportInput<'_>) -> String {
+    let name = input.cluster.metadata.name.as_deref().unwrap_or_default();
+    format!("; check that all validators run and reach each other: kubectl cairn logs {name}")
 }
 
 /// The finding if its condition has that status already, or has been `Connecting` for long enough.

@@ -141,6 +141,28 @@ fn a_lost_quorum_points_to_the_recovery_before_the_others_notice_it() {
 }
 
 #[test]
+fn a_quorum_that_stays_away_although_all_run_has_a_next_step() {
+    let mut simulation = settled();
+    for _ in 0..2 {
+        pass_with(&mut simulation, ALL, cut_off);
+        simulation.now += jiff::SignedDuration::from_secs(4);
+    }
+    assert!(says(&simulation, "Ready", "False NoQuorum").ends_with("kubectl cairn logs demo"));
+}
+
+#[test]
+fn validators_that_answer_nobody_are_not_taken_to_be_connecting() {
+    for (silent, expected) in [("dave", "Unknown Connecting"), ("carol dave", "False NoQuorum")] {
+        let mut simulation = settled();
+        simulation.broken.extend(silent.split(' ').map(|it| (it.into(), "unreachable".into())));
+        simulation.pass(usize::MAX);
+        says(&simulation, "Available", "True");
+        pass_with(&mut simulation, ALL, cut_off);
+        says(&simulation, "Available", expected);
+    }
+}
+
+#[test]
 fn one_that_is_cut_off_does_not_speak_for_a_quorum_that_cannot_be_asked() {
     let mut simulation = settled();
     simulation.broken.extend(["bob", "carol", "dave"].map(|it| (it.into(), "unreachable".into())));
