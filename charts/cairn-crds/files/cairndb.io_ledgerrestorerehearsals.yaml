@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 6d8d4a5bd5e79bbf045ae8f69024c2ce
+    cairndb.io/schema-hash: fffd6bbdbcff1611e037a7cf57fcaea8
   name: ledgerrestorerehearsals.cairndb.io
 spec:
   group: cairndb.io
@@ -239,8 +239,12 @@ spec:
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
-                - message: "a schedule has five fields, without seconds: minute, hour, day of the month, month, day of the week; for example \"17 * * * *\""
-                  rule: self.matches('^ *(@[a-z]+( .*)?|[^ ]+( +[^ ]+){4}) *$')
+                - message: "a schedule has five fields, without seconds: minute (0-59), hour (0-23), day of the month (1-31), month (1-12), day of the week (0-6, from Sunday); for example \"40 3 * * 0\""
+                  rule: >-
+                    self.matches('^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every
+                    .+)|
+                    *([*?]|(0*[1-5]?[0-9])(-(0*[1-5]?[0-9]))?)(/0*[1-9][0-9]*)?(,([*?]|(0*[1-5]?[0-9])(-(0*[1-5]?[0-9]))?)(/0*[1-9][0-9]*)?)*
+                    +([*?]|(0*(1?[0-9]|2[0-3]))(-(0*(1?[0-9]|2[0-3])))?)(/0*[1-9][0-9]*)?(,([*?]|(0*(1?[0-9]|2[0-3]))(-(0*(1?[0-9]|2[0-3])))?)(/0*[1-9][0-9]*)?)* +([*?]|(0*([1-9]|[12][0-9]|3[01]))(-(0*([1-9]|[12][0-9]|3[01])))?)(/0*[1-9][0-9]*)?(,([*?]|(0*([1-9]|[12][0-9]|3[01]))(-(0*([1-9]|[12][0-9]|3[01])))?)(/0*[1-9][0-9]*)?)* +([*?]|(0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))(-(0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)))?)(/0*[1-9][0-9]*)?(,([*?]|(0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))(-(0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)))?)(/0*[1-9][0-9]*)?)* +([*?]|(0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat))(-(0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat)))?)(/0*[1-9][0-9]*)?(,([*?]|(0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat))(-(0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat)))?)(/0*[1-9][0-9]*)?)* *)$')
               serviceAccountName:
                 description: >-
                   The ServiceAccount of its pod, for the workload identity of a cloud. That of

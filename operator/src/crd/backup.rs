@@ -345,7 +345,7 @@ fn bucket_url() -> Rule {
     )
 }
 
-pub(super) fn cron() -> Rule {
+fn cron() -> Rule {
     Rule::new("self.matches('^ *(@[a-z]+( .*)?|[^ ]+( +[^ ]+){4}) *$')").message(
         "a schedule has five fields, without seconds: minute, hour, day of the month, month, day of the week; for example \"17 * * * *\"",
     )

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     BackupPlace,
-    backup::{cron, name_within, period, utc},
+    backup::{name_within, period, utc},
     rules, schemas,
 };
 
@@ -47,7 +47,7 @@ pub struct LedgerRestoreRehearsalSpec {
     /// change of this spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
-    #[x_kube(validation = cron())]
+    #[x_kube(validation = cron_in_range())]
     pub schedule: Option<String>,
     /// The time zone of schedule, such as Europe/Berlin. UTC by default.
     #[serde(default = "utc")]
@@ -127,6 +127,25 @@ pub struct RehearsalRun {
 
 fn a_week_and_more() -> String {
     "8d".into()
+}
+
+/// Five fields with the values that a CronJob takes, or one of its names for a schedule.
+fn cron_in_range() -> Rule {
+    let fields = [
+        "0*[1-5]?[0-9]",
+        "0*(1?[0-9]|2[0-3])",
+        "0*([1-9]|[12][0-9]|3[01])",
+        "0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)",
+        "0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat)",
+    ]
+    .map(|value| {
+        let range = format!("([*?]|({value})(-({value}))?)(/0*[1-9][0-9]*)?");
+        format!("{range}(,{range})*")
+    });
+    let named = "@(yearly|annually|monthly|weekly|daily|midnight|hourly|every .+)";
+    Rule::new(format!("self.matches('^({named}| *{} *)$')", fields.join(" +"))).message(
+        "a schedule has five fields, without seconds: minute (0-59), hour (0-23), day of the month (1-31), month (1-12), day of the week (0-6, from Sunday); for example \"40 3 * * 0\"",
+    )
 }
 
 /// The status would describe another backup.

@@ -44,7 +44,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("NameConflict",         "delete or rename the object that is named, or the ledger"),
     ("GenesisMismatch",      "correct spec.chain.chainId or the genesis that spec.bootstrap names"),
     ("GenesisMissing",       "put the ConfigMap back, as the message says"),
-    ("ApplyRefused",         "the message names who refuses the object: an admission policy, a quota or missing rights of the operator"),
+    ("ApplyRefused",         "correct the value that the message calls invalid, or what refuses the object: an admission policy, a quota or missing rights of the operator"),
     ("Refused",              "correct the spec: SpecValid names the field"),
     ("ElectionMissing",      "upgrade the chain with spec.chain.protocol: 3, or put the old list back"),
     ("ElectionRefused",      "do what the message says, or put the old list back"),

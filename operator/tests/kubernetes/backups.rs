@@ -216,6 +216,26 @@ async fn mistakes_in_backups_are_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_schedule_of_a_rehearsal_has_values_in_range() {
+    let environment = Environment::new("rehearsal-schedules").await;
+    let objects = Objects(&environment.client, &environment.namespace);
+    #[rustfmt::skip]
+    let table = [
+        ("59 23 31 12 6", true), ("*/15 00-06/2 ? Jan,JUL mon-fri", true), ("@weekly", true), ("@every 36h", true),
+        ("60 * * * *", false), ("0 24 * * *", false), ("0 0 0 * *", false), ("0 0 * 13 *", false),
+        ("0 0 * * 7", false), ("*/0 * * * *", false), ("0 0 0 * * *", false), ("@sundays", false),
+    ];
+    for (row, (schedule, is_valid)) in table.into_iter().enumerate() {
+        let spec = json!({ "cluster": "demo", "from": { "claimName": "a" }, "schedule": schedule });
+        let name = format!("row-{row}");
+        match objects.create("LedgerRestoreRehearsal", &name, json!({ "spec": spec })).await {
+            Err(why) => assert!(!is_valid && why.contains("minute (0-59)"), "{schedule}: {why}"),
+            accepted => assert!(is_valid, "{schedule}: {accepted:?}"),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_namespace_with_the_roles_of_the_operator_can_be_deleted() {
     let (home, watched) =
         (Environment::new("backup-home").await, Environment::new("backup-roles").await);
