@@ -13,8 +13,6 @@
 
 use std::{collections::HashMap, rc::Rc};
 
-use sha2::{Digest, Sha256};
-
 use crate::{
     class::Class,
     ids::{Hash, OutputReference, PublicKey, TransactionId},
@@ -44,9 +42,9 @@ pub fn is_key(at: &OutputReference) -> bool {
 
 /// Ids of transactions are SHA3 hashes, so none equals such a key.
 fn hashed(parts: &[&[u8]]) -> OutputReference {
-    let mut hash = Sha256::new();
+    let mut hash = blake3::Hasher::new();
     for part in parts {
-        hash.update((part.len() as u32).to_be_bytes());
+        hash.update(&(part.len() as u32).to_be_bytes());
         hash.update(part);
     }
     OutputReference { transaction: TransactionId(hash.finalize().into()), index: HASHED }

@@ -242,6 +242,9 @@ fn parse_some(some: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, 
     let mut messages = canonical::messages(signed.into_iter()).into_iter();
     for parsed in parsed.iter_mut().flatten() {
         parsed.messages = messages.by_ref().take(parsed.inputs.len()).collect();
+        if let (Some(reserved), Operation::Create) = (&mut parsed.reserved, parsed.operation) {
+            reserved.add_created_body(parsed.id, parsed.messages[0]);
+        }
     }
     parsed
 }

@@ -69,25 +69,32 @@ impl Reserved {
         let terms = syntax::terms(field, transaction)?;
         let data = value.get("asset").and_then(|asset| asset.get("data")).unwrap_or(&Value::Null);
         check_combination(field, &terms, transaction, data)?;
-        // A copy with rearranged signatures has another id, and a CREATE has no input that stops it.
-        let is_once = terms.until.is_some()
-            || transaction.operation == Operation::Create && terms != Terms::default();
+        let has_own_hash = terms.until.is_some() && transaction.operation != Operation::Create;
         let mut read = Self {
             idempotency_key: field
                 .optional("idempotency", |it| syntax::idempotency_key(it, transaction))?,
-            body_hash: is_once.then(|| signing.body_hash()),
+            body_hash: has_own_hash.then(|| signing.body_hash()),
             member_hash: terms.group.map(|_| group::member_hash(value)),
             terms,
             ..Self::default()
         };
         if read.terms.class.is_some() || read.terms.declares.is_some() {
-            read.data.reserve(transaction.bytes.len());
+            read.data.reserve(1024);
             json::write_canonical(data, &mut read.data);
         }
         read.add_class(data)?;
         read.add_declaration(data, transaction)?;
         read.add_entries(transaction);
         Ok(read)
+    }
+
+    /// Adds the body hash of a CREATE, which is the message that it signs. A copy with rearranged signatures has
+    /// another id, and no input that stops it.
+    pub(super) fn add_created_body(&mut self, id: TransactionId, message: [u8; 32]) {
+        if self.terms != Terms::default() {
+            self.body_hash = Some(Hash(message));
+            self.entries.push((registry::body_key(Hash(message)), id));
+        }
     }
 
     /// The keys of its entries that another transaction may have taken, except those of declarations.

@@ -154,3 +154,15 @@ fn a_block_reads_a_class_once_and_a_failed_read_is_no_refusal() {
     (0..4).for_each(|reads| assert_eq!(committed(reads), Err("failed")));
     assert_eq!(committed(4), Ok(20));
 }
+
+#[test]
+fn a_create_with_terms_is_committed_once_however_it_is_signed() {
+    let terms = metadata(json!({"chain": chain()}));
+    let prepared =
+        build::prepare_create("null", &terms, &[to(1, 5)], &[public(1), public(2)]).unwrap();
+    let text = String::from_utf8(prepared.to_json()).unwrap();
+    let mut other: Value = serde_json::from_str(&text).unwrap();
+    other["inputs"][0]["fulfillment"]["threshold"] = json!(1);
+    let other = Prepared::read(other.to_string().as_bytes()).unwrap();
+    expect_story(&[(&signed(prepared, &[1, 2]), "ok"), (&signed(other, &[1]), "BODY_DUPLICATE")]);
+}
