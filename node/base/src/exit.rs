@@ -103,7 +103,7 @@ impl ExitCode {
                 "A write or fsync failed, or TiKV did not answer at the start",
                 "Check the disk or TiKV, then start again; the start determines what is on disk"),
             Self::Key => (
-                "A key file is missing, damaged, or not the key that the genesis names",
+                "A key file is missing, damaged, or not the key that the genesis names; or the signer of the member key fails at the first start",
                 "Restore a member key from its copy. Remove a damaged `consensus.key`: the validator makes and registers a new one (in protocol 1 it only follows the chain then)"),
             Self::SignStateLocked => (
                 "Another process uses the signing state",
