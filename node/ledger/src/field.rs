@@ -111,9 +111,8 @@ impl<'f> Field<'f> {
     where
         T: FromStr + PartialOrd + fmt::Display,
     {
-        // `-0` and `0` have the same canonical form, so they must have the same meaning.
         if let Value::Number(digits) = *self.value
-            && let Ok(number) = (if digits == "-0" { "0" } else { digits }).parse()
+            && let Ok(number) = digits.parse()
             && range.contains(&number)
         {
             return Ok(number);

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     condition::{Condition, ConditionError, Fulfillment},
-    ids::{OutputReference, PublicKey},
+    ids::{Hash, OutputReference, PublicKey},
     json::{self, JsonError, Spelling, Strictness, Value},
     limits::TRANSACTION_BYTES_MAX,
     signature::{self, Claim, SigningKey},
@@ -114,6 +114,11 @@ impl Prepared {
 
     pub(super) fn value(&self) -> Value<'_> {
         json::parse(&self.text, Strictness::Strict).expect("canonical text is JSON")
+    }
+
+    /// The [hash of its body](super::Parsed::body_hash), which no signature changes.
+    pub fn body_hash(&self) -> Hash {
+        Canonical::of(&self.value()).hash().1.body_hash()
     }
 
     fn messages(&self) -> Vec<[u8; 32]> {
