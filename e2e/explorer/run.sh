@@ -16,4 +16,4 @@ data= # set by start_federation
 port=${BASE_PORT:-27984}
 start_federation "$port"
 export CHROMIUM CAIRN="$cairn" CAIRN_URL="http://127.0.0.1:$port" DATA="$data"
-node --test
+node --test --test-concurrency=1

@@ -1,19 +1,13 @@
 // What people do with the explorer of a running federation: look, prove, try.
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import axe from 'axe-core'
 import jsQR from 'jsqr'
-import { chromium } from 'playwright-core'
+import { CAIRN_URL, DATA, DESK, PHONE, SMALL, assertFitsAndIsAccessible, browser, cairn, close, create, key, open, transfer } from './harness.mjs'
 import { PREFIX, startProxy } from './proxy.mjs'
 
-const { CAIRN, CAIRN_URL, CHROMIUM, DATA, PICTURES } = process.env
-const PHONE = { width: 390, height: 844 }
-const SMALL = { width: 320, height: 568 }
-const DESK = { width: 1440, height: 900 }
-const HOSTILE = PICTURES ? { model: 'Roadster 3', serial: 'A-17' } : {
+const HOSTILE = {
   name: '"><img src=x onerror=alert(1)>',
   '<script>alert(1)</script>': 'javascript:alert(1)',
   hidden: 'invoice\u202egpj.exe',
@@ -21,15 +15,6 @@ const HOSTILE = PICTURES ? { model: 'Roadster 3', serial: 'A-17' } : {
   ['W'.repeat(200)]: 'ab'.repeat(32)
 }
 
-/** Runs a command. Returns its result. */
-const cairn = (...line) => JSON.parse(execFileSync(CAIRN, ['--output', 'json', ...line], { cwd: DATA, encoding: 'utf8', stdio: 'pipe' }))
-const key = (name) => cairn('key', 'new', '--out', `${name}.key`).public_key
-const create = (name, data, ...rest) =>
-  cairn('asset', 'create', '--key', `${name}.key`, '--data', JSON.stringify(data), ...rest).asset_id
-const transfer = (name, asset, ...to) =>
-  cairn('asset', 'transfer', '--key', `${name}.key`, '--asset', asset, ...to.flatMap((one) => ['--to', one]))
-
-let browser
 let ledger
 let proxy
 
@@ -46,7 +31,6 @@ async function refusedTransfer (owner, recipients) {
 }
 
 before(async () => {
-  browser = await chromium.launch({ executablePath: CHROMIUM })
   const [alice, bob, carol] = ['alice', 'bob', 'carol'].map(key)
   const shares = create('alice', { name: 'Solar roof 12', unit: 'kWh' }, '--amount', '1000')
   transfer('alice', shares, `${bob}:300`, `${carol}:250`)
@@ -57,27 +41,7 @@ before(async () => {
   proxy = await startProxy(CAIRN_URL)
 })
 
-after(() => {
-  proxy?.stop()
-  return browser?.close()
-})
-
-/** Opens a page of the explorer. A dialog, an error of a script or a refused resource fails the test. */
-async function open (path, { root = CAIRN_URL, ...options } = {}) {
-  const context = await browser.newContext({ viewport: DESK, ignoreHTTPSErrors: true, ...options })
-  const page = await context.newPage()
-  page.faults = []
-  page.on('dialog', (dialog) => { page.faults.push(dialog.message()); dialog.dismiss() })
-  page.on('pageerror', (error) => page.faults.push(error.message))
-  page.on('console', (message) => { if (message.type() === 'error') page.faults.push(message.text()) })
-  await page.goto(root + path)
-  return page
-}
-
-async function close (page) {
-  assert.deepEqual(page.faults, [])
-  await page.context().close()
-}
+after(() => proxy?.stop())
 
 const pages = () => [
   '/explorer', '/explorer/blocks', '/explorer/blocks/2', '/explorer/federation', '/explorer/search?q=solar',
@@ -112,17 +76,6 @@ async function balance (asset, owner) {
   return Number(page.match(`data-owners="${owner}" data-amount="(\\d+)"`)?.[1] ?? 0)
 }
 
-test('pictures for the manual', { skip: !PICTURES }, async () => {
-  for (const [name, path, viewport] of [
-    ['home', '/explorer', DESK], ['asset', `/explorer/assets/${ledger.shares}`, DESK],
-    ['receipt', `/explorer/receipts/${ledger.last}`, { ...DESK, height: 640 }]
-  ]) {
-    const page = await open(path, { viewport })
-    await page.screenshot({ path: join(PICTURES, `explorer-${name}.png`) })
-    await close(page)
-  }
-})
-
 test('from the address of a validator to an asset, its owner and a transaction', async () => {
   const page = await open('/')
   await page.getByRole('searchbox').fill('solar')
@@ -131,8 +84,8 @@ test('from the address of a validator to an asset, its owner and a transaction',
   assert.equal(page.url(), `${CAIRN_URL}/explorer/assets/${ledger.shares}`)
   assert.equal(await page.locator('.provenance > li').count(), 4)
   await page.locator('.owners .key').first().click()
-  assert.deepEqual(await page.locator('h2').allInnerTexts(), ['Holdings', 'Unspent outputs'])
-  await page.getByRole('cell').getByRole('link').nth(1).click()
+  assert.deepEqual(await page.locator('h2').allInnerTexts(), ['Balances', 'Latest movements'])
+  await page.getByRole('cell').getByRole('link').first().click()
   await page.getByText('committed').waitFor()
   await close(page)
 })
@@ -320,18 +273,16 @@ test('long words, large amounts, many owners and refusals fit on a phone', async
 })
 
 test('all pages fit on a phone, in the light and in the dark, and have no fault for screen readers', async () => {
-  for (const [viewport, colorScheme] of [[PHONE, 'light'], [DESK, 'dark'], [SMALL, 'dark']]) {
-    for (const path of pages()) {
-      const page = await open(path, { viewport, colorScheme, bypassCSP: true })
-      const [needs, has] = await page.evaluate(() => [document.documentElement.scrollWidth, innerWidth])
-      assert.ok(needs <= has, `${path}: ${needs} pixels at ${has}`)
-      await page.evaluate(axe.source)
-      const { violations } = await page.evaluate(() => globalThis.axe.run())
-      const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`)
-      assert.deepEqual(found, [], path)
-      await close(page)
+  const page = await open('/explorer', { bypassCSP: true })
+  for (const path of pages()) {
+    await page.goto(CAIRN_URL + path)
+    for (const [viewport, colorScheme] of [[PHONE, 'light'], [DESK, 'dark'], [SMALL, 'dark']]) {
+      await page.setViewportSize(viewport)
+      await page.emulateMedia({ colorScheme })
+      await assertFitsAndIsAccessible(page)
     }
   }
+  await close(page)
 })
 
 test('pages are read without scripts', async () => {

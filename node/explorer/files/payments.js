@@ -84,7 +84,7 @@ export async function commit (key, content, progress) {
 }
 
 /** Pays once. It chooses other outputs only after a block has spent the chosen ones for another transaction. */
-export async function pay (key, { asset, to, amount }, progress) {
+export async function pay (key, { asset, to, amount, metadata }, progress) {
   if (amount < 1n) throw new Error('A transfer has at least 1 share.')
   const paid = await output(to, amount)
   for (let height = 0; ;) {
@@ -93,7 +93,7 @@ export async function pay (key, { asset, to, amount }, progress) {
     const outputs = change > 0n ? [paid, await output(key.public, change)] : [paid]
     const spends = chosen.map(({ transaction_id, output_index }) => ({ transaction_id, output_index }))
     try {
-      return await commit(key, { operation: 'TRANSFER', asset: { id: asset }, spends, outputs }, progress)
+      return await commit(key, { operation: 'TRANSFER', asset: { id: asset }, spends, outputs, metadata }, progress)
     } catch (error) {
       if (error.code !== 'DOUBLE_SPEND') throw error
       height = error.height ?? height

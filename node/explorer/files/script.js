@@ -36,6 +36,7 @@ async function refresh () {
   if (!answer?.ok) return
   const page = new DOMParser().parseFromString(await answer.text(), 'text/html')
   const fresh = page.getElementById('live')
+  if (!page.getElementById('index')) document.getElementById('index')?.remove()
   if (!fresh) location.reload()
   else if (fresh.innerHTML !== shown.innerHTML) shown.replaceWith(fresh)
 }

@@ -111,12 +111,14 @@ export async function output (publicKey, amount) {
 
 /**
  * A transaction of one owner, with an input for each of `spends`. Equal transactions have one id and are committed
- * once, so the metadata gets a random nonce.
+ * once, so the metadata gets a random nonce. A class may forbid that field: beside terms, a random idempotency key
+ * takes its place.
  */
 export function unsigned (owner, { operation, asset, spends, outputs, metadata }) {
   const inputs = spends.map((fulfills) => ({ fulfillment: null, fulfills, owners_before: [owner] }))
-  const nonce = hex(crypto.getRandomValues(new Uint8Array(16)))
-  return { asset, id: null, inputs, metadata: { ...metadata, nonce }, operation, outputs, version: '2.0' }
+  const random = (bytes) => hex(crypto.getRandomValues(new Uint8Array(bytes)))
+  const distinct = metadata?.$cairn ? { $cairn: { ...metadata.$cairn, idempotency: { key: random(32), payer: owner } } } : { nonce: random(16) }
+  return { asset, id: null, inputs, metadata: { ...metadata, ...distinct }, operation, outputs, version: '2.0' }
 }
 
 /** Signs all inputs. Returns the id and the text of the transaction. */

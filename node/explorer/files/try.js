@@ -1,5 +1,6 @@
 // The page on which people make a key, create assets and transfer them.
 
+import { readFields, readObject } from './fields.js'
 import { commit, ownOutputs, pay, request, sum, url } from './payments.js'
 import { base58, fromBase64url, output } from './signing.js'
 
@@ -8,18 +9,6 @@ const STORED = 'cairn-key'
 const NAMED_MAX = 50
 const at = (id) => document.getElementById(id)
 const link = (path, textContent) => Object.assign(document.createElement('a'), { href: url(path), textContent })
-
-/** Reads data that people type. Refuses what a browser would change: digits of numbers, repeated names. */
-function readData (typed) {
-  const data = JSON.parse(typed)
-  if (data === null || typeof data !== 'object' || Array.isArray(data)) throw new Error('The data must be an object, such as {"name": "Lamp"}.')
-  const tokens = typed.match(/"(?:\\.|[^"\\])*"|[^\s"]+/g).map((token) => token[0] === '"' ? JSON.stringify(JSON.parse(token)) : token)
-  const sorted = (text) => Array.from(text).sort().join('')
-  if (sorted(tokens.join('')) !== sorted(JSON.stringify(data))) {
-    throw new Error('A browser would change this data: write long numbers and numbers such as 1.50 as text, and each name once.')
-  }
-  return data
-}
 
 async function loadKey () {
   if (!localStorage.getItem(STORED)) {
@@ -37,9 +26,25 @@ async function loadKey () {
   }
 }
 
+const creationOf = async (asset) => (await request(`api/v2/transactions/${asset}`)).json?.transaction
+const classOf = (creation) => creation?.metadata?.$cairn?.class?.name
+
 async function nameOf (asset) {
-  const data = (await request(`api/v2/transactions/${asset}`)).json?.transaction?.asset.data
-  return data ? (typeof data.name === 'string' ? data.name : JSON.stringify(data)).slice(0, 40) : 'Asset'
+  const creation = await creationOf(asset)
+  const data = creation?.asset.data
+  if (!data) return 'Asset'
+  const name = data.name ?? data[creation.metadata?.$cairn?.class?.unique?.[0]] ?? data
+  return `${classOf(creation) ?? 'no class'}: ${(typeof name === 'string' ? name : JSON.stringify(name)).slice(0, 40)}`
+}
+
+/** The metadata of a new asset, for the definition of its class if it has one. */
+async function creationMetadata (definition, key) {
+  if (!definition) return { created_in_browser: new Date().toISOString() }
+  // A later version may have made this key an issuer.
+  const { name, version, unique, issuers } = (await request(`api/v2/classes/${definition.name}`)).json?.definition ?? definition
+  at('not-issuer').hidden = issuers.includes(key.public)
+  const terms = { chain: at('trial').dataset.chain, class: { name, version, ...unique?.length ? { unique } : {} } }
+  return { ...readFields(at('class-metadata')), $cairn: terms }
 }
 
 /** Fills the list of the assets that the key may transfer, newest first, and selects `chosen` if it is among them. */
@@ -50,7 +55,7 @@ async function listAssets (key, height, chosen) {
   }
   const options = await Promise.all(Array.from(assets, async ([id, amount], index) => {
     const name = index < NAMED_MAX ? await nameOf(id) : 'Asset'
-    return new Option(`${name} (${id.slice(0, 6)}…), ${amount} of them`, id, false, id === chosen)
+    return new Option(`${name} (${id.slice(0, 8)}…), ${amount} of them`, id, false, id === chosen)
   }))
   at('transfer').elements.output.replaceChildren(...options)
 }
@@ -95,18 +100,29 @@ async function start () {
     localStorage.removeItem(STORED)
     location.reload()
   })
+  const definition = at('class-data') && JSON.parse(at('class-data').dataset.class)
+  if (definition) {
+    at('not-issuer').querySelector('span').textContent = key.public
+    at('not-issuer').hidden = definition.issuers.includes(key.public)
+  }
+  // The form is that of the class in the address, so it must not be sent below another choice.
+  const [choice] = at('choice')?.elements ?? []
+  const shown = definition?.name ?? ''
+  choice?.addEventListener('change', () => { at('create').hidden = choice.value !== shown })
   handle(at('create'), key, async ({ data, amount }, progress) => {
     const report = await commit(key, {
       operation: 'CREATE',
-      asset: { data: readData(data.value) },
+      asset: { data: data ? readObject(data.value) : readFields(at('class-data')) },
       spends: [null],
       outputs: [await output(key.public, BigInt(amount.value))],
-      metadata: { created_in_browser: new Date().toISOString() }
+      metadata: await creationMetadata(definition, key)
     }, progress)
     return [report, report.id]
   })
-  handle(at('transfer'), key, async ({ output: chosen, to, amount }, progress) => {
+  handle(at('transfer'), key, async ({ output: chosen, to, amount, metadata }, progress) => {
     const payment = { asset: chosen.value, to: to.value.trim(), amount: BigInt(amount.value) }
+    payment.metadata = readObject(metadata.value.trim() || '{}')
+    if (classOf(await creationOf(payment.asset))) payment.metadata.$cairn = { ...payment.metadata.$cairn, chain: at('trial').dataset.chain }
     return [await pay(key, payment, progress), payment.asset]
   })
   at('trial').hidden = false

@@ -1,4 +1,4 @@
-//! An asset: its data, its owners and its provenance.
+//! An asset: its class and issuer, its data, its supply and owners, statements about it, and its provenance.
 
 use std::sync::Arc;
 
@@ -6,62 +6,77 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::{
-        assets::{self, AssetTransaction},
-        owners::Owners,
-        unspent::{self, UnspentLimits},
-    },
+    reads::{assets, owners::Owners},
 };
-use cairn_api_types::Asset;
+use cairn_api_types::{Asset, AssetClass, AssetKind, accounts::Supply};
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
+    terms::Subject,
 };
-use cairn_query::{At, Query, StoreError, Stretch};
+use cairn_query::Stretch;
+use cairn_search::{Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, data, holdings,
-    layout::{self, count},
-    provenance, respond, skipped,
+    Page, attestations, classes, data, holdings, layout, provenance,
+    reader::{self, Reader},
+    respond, skipped, transaction,
 };
 
 /// Transactions of a page.
 const ROWS: usize = 50;
 
-/// More owners are folded.
-const OWNERS_UNFOLDED: usize = 12;
-
-/// Owners of a page.
-const OWNERS_MAX: usize = if cfg!(test) { 100 } else { 5000 };
+/// More assets that were made from it have a list of their own.
+const CHILDREN: usize = 16;
 
 pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
-    let page = asset(&api, &id, &uri).await;
-    respond(&api, page)
+    respond(&api, asset(&api, &id, &uri).await)
 }
 
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["after", "from", "as_of"]).await?;
+    let parameters = QueryParameters::ask(api, uri, &["after", "from", "holders", "as_of"]).await?;
     let after = parameters.text("after").map(|text| place(text).ok_or(ApiError::Cursor));
     let (after, from) = (after.transpose()?, skipped(&parameters)?);
+    let first_holder = parameters.height("holders")?.map_or(0, |it| it.0);
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
-    let to = assets::as_of(api, parameters.height("as_of")?).await?;
-    let limits = api.settings.unspent;
-    let answer = api.read(move |query| {
-        let stretch = Stretch { to, newest_first: true, after, most: ROWS + 1 };
-        let steps = assets::transactions_along(query, &id, &stretch)?;
-        let Some((create, (steps, next))) = assets::made(query, &id, to)?.zip(steps) else {
-            return Ok(At { height: to, found: None });
-        };
-        let (asset, _) = assets::created_at(query, create, None)?;
-        let owners =
-            after.is_none().then(|| owners(query, &asset, from, (to, limits))).transpose()?;
-        let title = data::title(&asset.data).unwrap_or_else(|| "Asset".to_owned());
-        let content = content(&title, &asset, owners, (&steps, next));
-        Ok(At { height: to, found: Some(Page::new(title, to, content)) })
+    let height = assets::as_of(api, parameters.height("as_of")?).await?;
+    let indexed = api.read_accounts(height, move |accounts| {
+        Ok((accounts.supply(&id)?, accounts.holders(&id, first_holder, holdings::OWNERS_MAX)?))
     });
-    answer.await?.found.ok_or(ApiError::NotFound)
+    let (supply, holders) = reader::available(indexed.await)?.unzip();
+    reader::page(api, height, move |reader| {
+        let made = assets::made(reader.query(), &id, height)?.ok_or(ApiError::NotFound)?;
+        let asset = reader.created(&id)?;
+        if asset.kind != AssetKind::Asset {
+            return transaction::committed(reader, made);
+        }
+        let title = reader::title(&asset);
+        let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |it| it.issued);
+        let content = html! {
+            h1 { bdi { (title) } }
+            (layout::copied(&id.to_string()))
+            @if supply.flatten().is_some_and(|it| it.circulating == 0) { p.notice { b { "Retired." } " Nothing of this asset is in circulation." } }
+            (origin(reader, &asset)?)
+            // Later pages continue the provenance.
+            @if after.is_none() {
+                div.columns {
+                    section { h2 { "Data" } (data::shown(&asset.data)) (attestations::files(&asset.files)) }
+                    section {
+                        h2 { "Owners" }
+                        @if supply.is_none() { (reader::not_indexed("Issued and retired amounts")) }
+                        @if let Some(supply) = supply.flatten().filter(|it| it.issued > 1) { (amounts(&supply)) }
+                        (holdings::largest(reader, &asset, from)?.unwrap_or_else(|| holdings::oldest(reader, id, holders)))
+                    }
+                }
+                (attestations::section(reader, Subject::Asset(id), None)?)
+            }
+            (history(reader, &id, after, total)?)
+        };
+        Ok(Page::new(title, height, content))
+    })
+    .await
 }
 
 /// Parses `HEIGHT.INDEX`.
@@ -70,83 +85,102 @@ fn place(text: &str) -> Option<Place> {
     Some(Place { height: Height(height.parse().ok()?), index: index.parse().ok()? })
 }
 
-/// The owners at a height, the largest first, without the first `from`.
-fn owners(
-    query: &Query,
-    asset: &Asset,
-    from: usize,
-    (as_of, limits): (Height, UnspentLimits),
-) -> Result<Markup, StoreError> {
-    let (id, total) = (asset.id, asset.amount.parse::<u128>().unwrap_or_default());
-    let (outputs, is_complete) = unspent::of_asset(query, asset, as_of, limits)?;
-    if !is_complete {
-        let command = format!("cairn asset show {id}");
-        return Ok(holdings::not_shown(&command, &format!("asset_id={id}")));
-    }
-    let mut all = holdings::of(&outputs);
-    all.sort_by_key(|holding| std::cmp::Reverse(holding.amount));
-    let shown: Vec<_> = all.iter().skip(from).take(OWNERS_MAX).collect();
-    let list = |shown: &[&holdings::Holding]| {
-        html! {
-            ul.owners {
-                @for holding in shown {
-                    (holding.item(&html! { (layout::owners(&holding.owners)) @if total > 1 { " " (holding.amount()) } }))
-                }
+/// Says what the validators have not checked. It has no names, which a forger would choose.
+pub(super) fn warning(asset: &Asset) -> Markup {
+    html! {
+        @if asset.class.is_none() {
+            p.warning.no-class {
+                b { bdi { (reader::title(asset)) } " has no class." }
+                " Anybody can create an asset with the same data. Rely on it only if you know the key of its issuer, "
+                (layout::owners_with(&Owners::all_of(&asset.issuers), &layout::key, layout::PARTIES_MAX)) "."
             }
         }
-    };
-    let (first, rest) = shown.split_at(shown.len().min(OWNERS_UNFOLDED));
+    }
+}
+
+fn origin(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
+    let labels = vec![Label::Parent(asset.id)];
+    let children =
+        Selection { labels, most: CHILDREN, ..Selection::all(Rows::Assets, reader.height) };
     Ok(html! {
-        @if from > 0 { p.muted { "Without the " (count(from, "largest owner", "largest owners")) ":" } }
-        (list(first))
-        @if !rest.is_empty() {
-            details {
-                summary { "and " (all.len() - from - first.len()) " more" }
-                (list(rest))
-                (holdings::more(from + shown.len(), all.len(), as_of))
+        (warning(asset))
+        dl.facts.origin {
+            @if let Some(class) = &asset.class { (class_and_issuer(reader, asset, class)?) }
+            @else { dt { "Issuer" } dd { (reader.keys(&asset.issuers)) } }
+            dt { "Created on" } dd { (layout::time(asset.created.time_ms)) }
+            @if !asset.parents.is_empty() {
+                dt { "Made from" } dd { @for parent in &asset.parents { div { (reader.asset(parent)?) } } }
+            }
+            @match reader.select(children)? {
+                Some(page) if page.rows.is_empty() => {}
+                Some(page) => {
+                    dt { "Made into" }
+                    dd {
+                        @for row in &page.rows { div { (reader.asset(&row.transaction)?) } }
+                        @if page.next.is_some() { a href={ "/explorer/assets?parent=" (asset.id) } { "All of them" } }
+                    }
+                }
+                None => { dt { "Made into" } dd.muted { "not known until the index is built" } }
             }
         }
     })
 }
 
-/// Only the first page of the provenance has the `owners`.
-fn content(
-    title: &str,
+fn class_and_issuer(
+    reader: &Reader,
     asset: &Asset,
-    owners: Option<Markup>,
-    (steps, next): (&[AssetTransaction], Option<Place>),
-) -> Markup {
-    let total: u128 = asset.amount.parse().unwrap_or_default();
-    html! {
-        h1 { bdi { (title) } }
-        (layout::copied(&asset.id.to_string()))
-        @if let Some(owners) = &owners {
-            div.columns {
-                section {
-                    h2 { "Data" }
-                    (data::shown(&asset.data))
-                    p.muted {
-                        "Created by " (layout::owners(&Owners::all_of(&asset.issuers))) " on " (layout::time(asset.created.time_ms))
-                        @if total > 1 { ", " (count(&asset.amount, "share", "shares")) }
-                        "."
-                    }
-                }
-                section {
-                    h2 { "Owners" }
-                    (owners)
-                }
+    class: &AssetClass,
+) -> Result<Markup, ApiError> {
+    let AssetClass { name, version } = class;
+    let declared = reader.created(&classes::version(reader, name, Some(*version))?.0.id)?;
+    let (_, current) = classes::version(reader, name, None)?;
+    Ok(html! {
+        dt { "Class" }
+        dd {
+            (layout::class(name)) " " a href={ "/explorer/classes/" (name) "?version=" (version) } { "version " (version) }
+            ", declared by " (reader.keys(&declared.issuers))
+        }
+        dt { "Issuer" }
+        dd {
+            (reader.keys(&asset.issuers))
+            @if !current.issuers.iter().any(|key| asset.issuers.contains(&key.to_string())) {
+                ", " span.bad { "no longer an issuer of this class" }
             }
         }
+    })
+}
+
+fn amounts(supply: &Supply) -> Markup {
+    let Supply { issued, retired, circulating, holders, .. } = *supply;
+    html! {
+        dl.summary.supply {
+            @for (name, amount) in [("Issued", issued), ("Retired", retired), ("Circulating", circulating), ("Holders", holders.into())] {
+                div { dt { (name) } dd { (layout::breakable(&amount.to_string())) } }
+            }
+        }
+    }
+}
+
+fn history(
+    reader: &Reader,
+    id: &TransactionId,
+    after: Option<Place>,
+    total: u128,
+) -> Result<Markup, ApiError> {
+    let stretch = Stretch { to: reader.height, newest_first: true, after, most: ROWS + 1 };
+    let (steps, next) =
+        assets::transactions_along(reader.query(), id, &stretch)?.ok_or(ApiError::NotFound)?;
+    Ok(html! {
         h2 { "Provenance" }
-        p.muted { "The newest transaction is first. A line is an output on its way to the transaction that spent it, in "
-            "the colour of its owner; a wider one has more shares. At most eight are drawn beside each other." }
-        (provenance::picture(steps, total))
+        p.muted { "The newest event is first. A line follows shares to the event that spent them, in the colour of their "
+            "owner; a wider one has more shares." }
+        (provenance::picture(reader, steps, total)?)
         p.pages {
-            @if owners.is_none() { a href={ "/explorer/assets/" (asset.id) } { "Newest" } }
+            @if after.is_some() { a href={ "/explorer/assets/" (id) } { "Newest" } }
             @if let Some(Place { height, index }) = next {
                 a href={ "?after=" (height) "." (index) } rel="next" { "Older" }
             }
-            a href={ "/api/v2/assets/" (asset.id) } { "As JSON" }
+            a href={ "/api/v2/assets/" (id) } { "As JSON" }
         }
-    }
+    })
 }

@@ -18,8 +18,10 @@ use maud::{Markup, html};
 
 use crate::{
     Page,
+    event::Events,
     layout::{self, count},
-    lines::{self, Line},
+    lines,
+    reader::{self, Reader},
     respond, skipped,
 };
 
@@ -89,14 +91,12 @@ async fn block(api: &Arc<Api>, height: &str, uri: &Uri) -> Result<Page, ApiError
     let parameters = QueryParameters::ask(api, uri, &["from"]).await?;
     let from = skipped(&parameters)?;
     let height = number(height).map(Height).ok_or(ApiError::NotFound)?;
-    let answer = api.read(move |query| {
-        let block = query.whole_block(height)?;
-        let found = block.map(|block| content(query, &block, from)).transpose()?;
-        Ok(At { height: query.height(), found })
-    });
-    let At { height: as_of, found } = answer.await?;
-    let content = found.ok_or(ApiError::NotFound)?;
-    Ok(Page::new(format!("Block {height}"), as_of, content))
+    reader::page(api, api.query.height(), move |reader| {
+        let block = reader.query().whole_block(height)?.filter(|_| height <= reader.height);
+        let content = content(reader, &*block.ok_or(ApiError::NotFound)?, from)?;
+        Ok(Page::new(format!("Block {height}"), reader.height, content))
+    })
+    .await
 }
 
 /// The names of the validators in the certificate of a block.
@@ -108,14 +108,15 @@ pub(super) fn signers(query: &Query, block: &Block) -> String {
     signers.collect::<Vec<_>>().join(", ")
 }
 
-fn content(query: &Query, block: &Block, from: usize) -> Result<Markup, StoreError> {
+fn content(reader: &Reader, block: &Block, from: usize) -> Result<Markup, ApiError> {
+    let (query, mut events) = (reader.query(), Events::default());
     let Block { header, body, outcomes, .. } = block;
     let height = header.height;
     let from = from.min(body.len());
     let mut rows = Vec::new();
     for (index, (bytes, outcome)) in (0..).zip(body.iter().zip(outcomes)).skip(from).take(ROWS) {
         rows.push(match outcome {
-            Outcome::Committed => Line::at(query, Place { height, index }, Some(bytes))?.shown(),
+            Outcome::Committed => lines::committed(reader, &mut events, Place { height, index })?,
             Outcome::Refused(why) => lines::refused(bytes, &why.text),
         });
     }

@@ -34,6 +34,28 @@ pub(super) fn shown(data: &Raw) -> Markup {
     }
 }
 
+/// The metadata without the terms, which pages put into words. `None` if it has nothing else.
+pub(super) fn metadata(metadata: &Raw) -> Option<Markup> {
+    let Ok(Value::Object(mut members)) =
+        json::parse(metadata.as_ref()?.get().as_bytes(), Strictness::Lenient)
+    else {
+        return Some(shown(metadata));
+    };
+    members.retain(|(name, _)| name != "$cairn");
+    (!members.is_empty()).then(|| html! { div.data { (value(&Value::Object(members), 0)) } })
+}
+
+/// A member of the data that is a text or a number.
+pub(super) fn member(data: &Raw, name: &str) -> Option<String> {
+    let data = json::parse(data.as_ref()?.get().as_bytes(), Strictness::Lenient).ok()?;
+    data.get(name).filter(|it| matches!(it, Value::String(_) | Value::Number(_))).map(plain)
+}
+
+/// A text as it is, and any other value as JSON.
+pub(super) fn plain(value: &Value<'_>) -> String {
+    value.as_str().map_or_else(|| text(value), str::to_owned)
+}
+
 fn value(data: &Value<'_>, depth: usize) -> Markup {
     match data {
         Value::Null => html! { span.muted { "null" } },
@@ -59,7 +81,8 @@ fn value(data: &Value<'_>, depth: usize) -> Markup {
     }
 }
 
-fn words(text: &str) -> Markup {
+/// A text, folded if it is long.
+pub(super) fn words(text: &str) -> Markup {
     let is_id = text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     if is_id {
         return html! { a.id.long href={ "/explorer/search?q=" (text) } { (text) } };
@@ -76,7 +99,7 @@ fn words(text: &str) -> Markup {
 }
 
 /// JSON text of a value, with its numbers as they were written.
-fn text(data: &Value<'_>) -> String {
+pub(super) fn text(data: &Value<'_>) -> String {
     let mut text = Vec::new();
     json::write_spelled(data, Spelling::Written, &mut text);
     String::from_utf8(text).expect("JSON is written as UTF-8")
@@ -114,26 +137,53 @@ pub(super) fn with_links(text: &str) -> Markup {
 
 /// A short title of an asset, from the values that name it. `None` without any.
 pub(super) fn title(data: &Raw) -> Option<String> {
+    title_with(data, &[])
+}
+
+/// The same for an asset with this metadata: the unique fields of its class name it too.
+pub(super) fn title_of_asset(data: &Raw, metadata: &Raw) -> Option<String> {
+    let metadata =
+        metadata.as_ref().and_then(|it| json::parse(it.get().as_bytes(), Strictness::Lenient).ok());
+    let unique =
+        metadata.as_ref().and_then(|it| it.get("$cairn")?.get("class")?.get("unique")?.as_array());
+    title_with(
+        data,
+        &unique.unwrap_or_default().iter().filter_map(Value::as_str).collect::<Vec<_>>(),
+    )
+}
+
+fn title_with(data: &Raw, unique: &[&str]) -> Option<String> {
+    let names = [unique, NAMES].concat();
     let raw = data.as_ref()?;
     let data = json::parse(raw.get().as_bytes(), Strictness::Lenient).ok()?;
     let mut found = Vec::new();
     collect(&data, "", &mut found);
+    // Only the field at the top is unique, and it counts behind any number of others.
+    found.retain(|(name, _)| !unique.iter().any(|it| name.eq_ignore_ascii_case(it)));
+    found.extend(
+        unique.iter().filter_map(|name| Some(((*name).to_owned(), plain(data.get(name)?)))),
+    );
     // Sorting is stable: values with equal ranks stay in their order.
     found.sort_by_key(|(name, _)| {
-        NAMES.iter().position(|known| name.eq_ignore_ascii_case(known)).unwrap_or(NAMES.len())
+        names.iter().position(|known| name.eq_ignore_ascii_case(known)).unwrap_or(names.len())
     });
     // Other values only make up for a missing name.
     let is_name =
-        |(name, _): &&(String, String)| NAMES.iter().any(|it| name.eq_ignore_ascii_case(it));
+        |(name, _): &&(String, String)| names.iter().any(|it| name.eq_ignore_ascii_case(it));
     let named = found.iter().filter(is_name).count();
     let shown = if named == 0 { TITLE_VALUES } else { named.min(TITLE_VALUES) };
     let values: Vec<_> = found.into_iter().take(shown).map(|(_, value)| value).collect();
-    let title = visible(&values.join(" · ")).replace(['\n', '\t'], " ");
-    let title = match title.char_indices().nth(TITLE_CHARS_MAX) {
-        None => title,
-        Some((end, _)) => format!("{}…", &title[..end]),
+    one_line(&values.join(" · "), TITLE_CHARS_MAX)
+}
+
+/// At most `most` characters of a text. `None` if it is blank.
+pub(super) fn one_line(text: &str, most: usize) -> Option<String> {
+    let line = visible(text).replace(['\n', '\t'], " ");
+    let line = match line.char_indices().nth(most) {
+        None => line,
+        Some((end, _)) => format!("{}…", &line[..end]),
     };
-    Some(title).filter(|title| !title.trim().is_empty())
+    Some(line).filter(|line| !line.trim().is_empty())
 }
 
 fn collect(data: &Value<'_>, name: &str, found: &mut Vec<(String, String)>) {
@@ -179,6 +229,14 @@ mod tests {
                 .count(),
             71
         );
+    }
+
+    #[test]
+    fn a_unique_field_is_part_of_the_title() {
+        let data =
+            raw(r#"{"colour": "red", "like": {"vin": "W1"}, "model": "Roadster", "vin": "W17"}"#);
+        let metadata = raw(r#"{"$cairn": {"class": {"unique": ["vin"]}}}"#);
+        assert_eq!(title_of_asset(&data, &metadata).as_deref(), Some("W17 · Roadster"));
     }
 
     #[test]

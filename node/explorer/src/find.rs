@@ -1,4 +1,4 @@
-//! The search box: ids, keys, heights, words and conditions.
+//! The search box: ids, also short ones, keys, heights, classes, hashes of files, words and conditions.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -10,20 +10,27 @@ use axum::{
 use cairn_api::{
     Api, ApiState,
     pages::{ApiError, QueryParameters, newest, number, status_of},
+    reads::stored::StoredTransaction,
 };
 use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
     block::Place,
+    class::unique_form,
     ids::{Height, PublicKey, TransactionId},
+    json::Value,
+    registry::unique_key,
+    transaction::Operation,
 };
-use cairn_query::Decision;
-use cairn_search::{Collection, Filter, Rows, Selection, SortBy};
-use maud::html;
+use cairn_query::{At, Decision, Query, StoreError};
+use cairn_search::{Collection, Filter, IdPrefix, Label, Rows, Selection};
+use maud::{Markup, html};
 
 use crate::{
     PATH, Page, data,
+    event::Events,
     layout::count,
-    lines::{self, Line},
+    lines,
+    reader::{self, Reader},
     respond,
 };
 
@@ -58,13 +65,27 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
     if let Ok(key) = bare(&asked).parse::<PublicKey>() {
         return Ok(Found::Path(format!("{PATH}/keys/{key}")));
     }
+    let name = asked.clone();
+    let named = api.read(move |query| {
+        Ok(At { height: query.height(), found: by_unique_value(query, &name)? })
+    });
+    if let [asset] = named.await?.found[..] {
+        return Ok(Found::Path(format!("{PATH}/assets/{asset}")));
+    }
+    newest(api).await?;
+    reader::page(api, api.query.height(), move |reader| listed(reader, asked))
+        .await
+        .map(Found::Page)
+}
+
+fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
+    let (places, is_complete) = results(reader, &asked)?;
+    // The search of words has no height, so it can find later transactions.
+    reader.height = places.iter().map(|it| it.height).fold(reader.height, Height::max);
+    let (height, found) = (reader.height, lines_of(reader, &places)?);
     let block = asked.trim_start_matches(['#', ' ', 'b', 'B', 'l', 'o', 'c', 'k']);
-    let block = number(block).map(Height).filter(|it| it.0 > 0 && *it <= api.query.height());
-    let height = newest(api).await?;
-    let (shared, words) = (Arc::clone(api), asked.clone());
-    let search = tokio::task::spawn_blocking(move || results(&shared, &words, height));
-    let found = search.await.map_err(|_| ApiError::Internal("a search was given up".to_owned()))?;
-    let (found, is_complete) = found?;
+    let block = number(block).map(Height).filter(|it| it.0 > 0 && *it <= height);
+    let class = reader.query().class(&asked.to_lowercase(), None, height)?;
     let content = html! {
         h1 { "Search" }
         p {
@@ -80,17 +101,38 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
             b { bdi { (data::visible(&asked)) } } "."
         }
         @if let Some(height) = block { p { a href={ "/explorer/blocks/" (height) } { "Block " (height) } } }
-        (lines::list(&found))
+        @if let Some(class) = class { p { a href={ "/explorer/classes/" (class.name) } { "Class " (class.name) } } }
+        ul.lines { @for line in &found { (line) } }
         @if found.is_empty() {
             p.muted {
-                "Whole words are searched, in the data of assets and in metadata; ids and keys are, too. Conditions "
+                "Whole words are searched, in the data of assets and in metadata; so are whole keys, the first 8 or more digits of an id, "
+                "and the SHA-256 of an attached file. Conditions "
                 "find more: " code { "asset.serial ^= \"WVW\"" } " for a beginning, "
                 code { "asset.price < 300" } " for numbers. " code { "metadata" } " is that of the transaction "
                 "that created the asset."
             }
         }
     };
-    Ok(Found::Page(Page { asked, ..Page::new("Search", height, content) }))
+    Ok(Page { asked, ..Page::new("Search", height, content) })
+}
+
+fn lines_of(reader: &Reader, places: &[Place]) -> Result<Vec<Markup>, ApiError> {
+    let (mut events, mut found) = (Events::default(), Vec::new());
+    for place in places {
+        let (stored, _) = StoredTransaction::at(reader.query(), *place, None)?;
+        found.push(match creates_asset(&stored) {
+            true => lines::asset(reader, &stored.id)?,
+            false => lines::committed(reader, &mut events, *place)?,
+        });
+    }
+    found.retain(|line| !line.0.is_empty());
+    Ok(found)
+}
+
+fn creates_asset(stored: &StoredTransaction) -> bool {
+    stored.operation == Operation::Create
+        && stored.asset() == stored.id
+        && stored.terms.has_shares()
 }
 
 /// The page of an id: of the asset, if it is one.
@@ -101,30 +143,50 @@ async fn path_of(api: &Arc<Api>, id: TransactionId) -> Result<Option<String>, Ap
         return Ok(known.then(|| format!("{PATH}/transactions/{id}")));
     };
     let answer = api.read(move |query| {
-        let found = Line::at(query, place, None)?.creates_asset();
-        Ok(cairn_query::At { height: place.height, found })
+        let found = creates_asset(&StoredTransaction::at(query, place, None)?.0);
+        Ok(At { height: place.height, found })
     });
     let kind = if answer.await?.found { "assets" } else { "transactions" };
     Ok(Some(format!("{PATH}/{kind}/{id}")))
 }
 
-/// What matches a condition, or contains the words, and whether that is all.
-fn results(api: &Api, asked: &str, height: Height) -> Result<(Vec<Line>, bool), ApiError> {
-    let (mut places, is_complete): (Vec<Place>, bool) = match Filter::parse(asked) {
+/// The assets that `CLASS/VALUE` names.
+fn by_unique_value(query: &Query, asked: &str) -> Result<Vec<TransactionId>, StoreError> {
+    let Some((name, value)) = asked.split_once('/') else { return Ok(Vec::new()) };
+    let class =
+        query.class(&name.to_lowercase(), None, query.height())?.and_then(|it| it.parse().ok());
+    let Some((class, form)) = class.zip(unique_form(&Value::String(value.into()))) else {
+        return Ok(Vec::new());
+    };
+    let keys = class.unique.iter().map(|field| unique_key(&class.name, field, &form)).collect();
+    Ok(query.spenders(keys, query.height())?.into_iter().flatten().collect())
+}
+
+/// The transactions with a short id such as `0123abcd…89ef`, or with a file of this hash, and whether these are all.
+fn by_digits(reader: &Reader, asked: &str) -> Result<(Vec<Place>, bool), ApiError> {
+    let digits = bare(asked).to_lowercase().replace("...", "…");
+    let (start, end) = digits.split_once('…').unwrap_or((&digits, ""));
+    let label =
+        start.parse().ok().map(Label::File).or_else(|| IdPrefix::parse(start).map(Label::Id));
+    let Some(label) = label else { return Ok((Vec::new(), true)) };
+    let all = Selection::all(Rows::Transactions, reader.height);
+    let Some(page) = reader.select(Selection { labels: vec![label], most: RESULTS, ..all })? else {
+        return Ok((Vec::new(), false));
+    };
+    let rows = page.rows.iter().filter(|row| row.transaction.to_string().ends_with(end));
+    Ok((rows.map(|row| row.place).collect(), page.next.is_none()))
+}
+
+/// What matches a condition, or has the digits or the words, and whether that is all.
+fn results(reader: &Reader, asked: &str) -> Result<(Vec<Place>, bool), ApiError> {
+    let api = &reader.api;
+    let (mut places, has_all_ids) = by_digits(reader, asked)?;
+    let (matches, is_complete): (Vec<Place>, bool) = match Filter::parse(asked) {
         Ok(filter) => {
-            let selection = Selection {
-                rows: Rows::Assets,
-                filter: Some(filter),
-                owner: None,
-                asset: None,
-                spent: None,
-                sort: SortBy::Chain,
-                descending: true,
-                after: None,
-                as_of: height,
-                most: RESULTS,
-            };
-            let page = api.search.select(&selection)?.found;
+            let all = Selection::all(Rows::Assets, reader.height);
+            let selection =
+                Selection { filter: Some(filter), descending: true, most: RESULTS, ..all };
+            let Some(page) = reader.select(selection)? else { return Ok((places, false)) };
             (page.rows.iter().map(|row| row.place).collect(), page.next.is_none())
         }
         // It is meant as a condition.
@@ -145,8 +207,10 @@ fn results(api: &Api, asked: &str, height: Height) -> Result<(Vec<Line>, bool), 
             (found.places, found.is_complete)
         }
     };
+    places.extend(matches);
     let mut seen = HashSet::new();
     places.retain(|place| seen.insert((place.height, place.index)));
-    let lines = places.iter().take(RESULTS).map(|place| Line::at(&api.query, *place, None));
-    Ok((lines.collect::<Result<_, _>>()?, is_complete && places.len() <= RESULTS))
+    let is_complete = is_complete && has_all_ids && places.len() <= RESULTS;
+    places.truncate(RESULTS);
+    Ok((places, is_complete))
 }

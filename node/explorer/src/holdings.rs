@@ -1,28 +1,156 @@
-//! Sums of unspent outputs. A sum has all outputs at one height, and joint owners have a sum of their own.
+//! Who holds an asset, and what a key holds. A sum has all outputs at one height, and joint owners and escrows
+//! have sums of their own.
+//!
+//! The index of accounts has the sums for a history of any length. Only the outputs have the whole conditions
+//! of joint owners, so pages read those where that takes bounded work.
 
 use std::collections::BTreeMap;
 
-use cairn_api::reads::{owners::Owners, unspent::Unspent};
-use cairn_ledger::ids::{Height, TransactionId};
+use cairn_accounts::Listed;
+use cairn_api::{
+    pages::ApiError,
+    reads::{
+        owners::Owners,
+        unspent::{self, Unspent},
+    },
+};
+use cairn_api_types::{
+    Asset, OutputEscrow,
+    accounts::{self, Amounts, Balance},
+};
+use cairn_ledger::ids::{PublicKey, TransactionId};
 use maud::{Markup, html};
 
-use crate::layout;
+use crate::{
+    effect, layout,
+    reader::{self, Reader},
+};
+
+/// Owners of a page.
+pub(super) const OWNERS_MAX: usize = if cfg!(test) { 100 } else { 500 };
+
+/// More owners are folded.
+const OWNERS_UNFOLDED: usize = 12;
 
 /// The shares of one asset that have the same owners.
-pub(super) struct Holding {
-    pub(super) asset: TransactionId,
-    pub(super) owners: Owners,
-    pub(super) amount: u128,
+struct Holding {
+    asset: TransactionId,
+    owners: Owners,
+    escrow: Option<OutputEscrow>,
+    amount: u128,
+}
+
+/// The owners of an asset, the largest first, without the first `from`. `None` if finding them takes too much
+/// work.
+pub(super) fn largest(
+    reader: &Reader,
+    asset: &Asset,
+    from: usize,
+) -> Result<Option<Markup>, ApiError> {
+    let (outputs, is_complete) =
+        unspent::of_asset(reader.query(), asset, reader.height, reader.api.settings.unspent)?;
+    if !is_complete {
+        return Ok(None);
+    }
+    let mut all = sums(&outputs);
+    all.sort_by_key(|holding| std::cmp::Reverse(holding.amount));
+    let items = all.iter().skip(from).take(OWNERS_MAX).map(|holding| {
+        holding.item(&match &holding.escrow {
+            Some(escrow) => html! { "In " (effect::escrow(reader, escrow)) },
+            None => reader.owners(&holding.owners),
+        })
+    });
+    let next = Some(from.saturating_add(OWNERS_MAX)).filter(|next| *next < all.len());
+    Ok(Some(html! {
+        @if all.is_empty() { p { "Nobody: all of it is retired." } }
+        @if from > 0 { p.muted { "Without the " (layout::count(from, "largest owner", "largest owners")) ":" } }
+        (folded(&items.collect::<Vec<_>>(), &more(reader, "from", next.map(|it| it as u64))))
+    }))
+}
+
+/// A page of the owners of an asset from the index.
+pub(super) fn oldest(
+    reader: &Reader,
+    asset: TransactionId,
+    page: Option<Listed<accounts::Holding>>,
+) -> Markup {
+    let Some(Listed { items, next }) = page else { return reader::not_indexed("The owners") };
+    let items = items.iter().map(|held| {
+        let keys: Vec<_> = held.public_keys.iter().map(ToString::to_string).collect();
+        let holding =
+            Holding { asset, owners: Owners::all_of(&keys), escrow: None, amount: held.amount };
+        let owners = reader.owners(&holding.owners);
+        match held.escrow_receiver {
+            Some(receiver) => {
+                item(&html! { "In escrow for " (reader.key(&receiver)) }, held.amount)
+            }
+            None if usize::from(held.signatures) == keys.len() => holding.item(&owners),
+            None => item(
+                &html! { (owners) ", of whom at least " (held.signatures) " must sign" },
+                held.amount,
+            ),
+        }
+    });
+    html! {
+        p.muted { "The oldest holding is first." }
+        (folded(&items.collect::<Vec<_>>(), &more(reader, "holders", next)))
+    }
+}
+
+/// A page of the balances of a key.
+pub(super) fn of_key(
+    reader: &Reader,
+    key: &PublicKey,
+    balances: &Listed<Balance>,
+) -> Result<Markup, ApiError> {
+    let outputs = match balances.items.iter().any(|it| it.amounts.joint > 0) {
+        true => unspent::of_key(reader.query(), key, reader.height, reader.api.settings.unspent)?,
+        false => None,
+    };
+    let mut shared = sums(&outputs.unwrap_or_default());
+    shared.retain(|it| it.owners.is_joint() && it.escrow.is_none());
+    let alone = Owners::all_of(&[key.to_string()]);
+    Ok(html! {
+        @if balances.items.is_empty() { p { "It holds nothing. Upper and lower case matter in keys." } }
+        ul.holdings {
+            @for &Balance { asset_id: asset, amounts } in &balances.items {
+                @let Amounts { own, joint, escrow_in, escrow_out } = amounts;
+                @let title = reader.asset(&asset)?;
+                @if own > 0 { (Holding { asset, owners: alone.clone(), escrow: None, amount: own.unsigned_abs() }.item(&title)) }
+                @for holding in shared.iter().filter(|it| it.asset == asset) {
+                    (holding.item(&html! { (title) (jointly(reader, &holding.owners)) }))
+                }
+                @let joint = if shared.is_empty() { joint } else { 0 };
+                @for (how, amount) in APART.into_iter().zip([joint, escrow_in, escrow_out]) {
+                    @if amount > 0 { (item(&html! { (title) span.muted { " " (how) } }, amount.unsigned_abs())) }
+                }
+            }
+        }
+        (more(reader, "from", balances.next))
+    })
+}
+
+/// The words for the amounts of a key other than its own.
+pub(super) const APART: [&str; 3] = ["with others", "incoming escrow", "outgoing escrow"];
+
+pub(super) fn jointly(reader: &Reader, owners: &Owners) -> Markup {
+    html! { span.muted.joint { " with others: " (reader.owners(owners)) } }
+}
+
+/// The link that continues a list at the same height.
+pub(super) fn more(reader: &Reader, parameter: &str, next: Option<u64>) -> Markup {
+    html! { @if let Some(next) = next { p { a.more href={ "?" (parameter) "=" (next) "&as_of=" (reader.height) } { "More" } } } }
 }
 
 /// The holdings of a complete list of outputs, in the order of their first outputs.
-pub(super) fn of(outputs: &[Unspent]) -> Vec<Holding> {
+fn sums(outputs: &[Unspent]) -> Vec<Holding> {
     let (mut holdings, mut known) = (Vec::new(), BTreeMap::new());
     for Unspent { asset, output, .. } in outputs {
-        let owners = output.owners();
-        let at = *known.entry((*asset, owners.sorted())).or_insert(holdings.len());
+        let (owners, escrow) = (output.owners(), output.escrow);
+        let lock = escrow.map(|it| (it.receiver, it.until_ms));
+        let at = *known.entry((*asset, owners.sorted(), lock)).or_insert(holdings.len());
         if at == holdings.len() {
-            holdings.push(Holding { asset: *asset, owners, amount: 0 });
+            holdings.push(Holding { asset: *asset, owners, escrow, amount: 0 });
         }
         holdings[at].amount += output.amount();
     }
@@ -31,35 +159,24 @@ pub(super) fn of(outputs: &[Unspent]) -> Vec<Holding> {
 
 impl Holding {
     /// An item of a list. Its attributes have the exact values, for programs.
-    pub(super) fn item(&self, content: &Markup) -> Markup {
+    fn item(&self, content: &Markup) -> Markup {
         html! {
             li data-asset=(self.asset) data-owners=(layout::owners_text(&self.owners.sorted())) data-amount=(self.amount) {
-                (content)
+                span { (content) } " " (layout::amount(self.amount))
             }
         }
     }
-
-    pub(super) fn amount(&self) -> Markup {
-        html! { b.amount { (layout::grouped(&self.amount.to_string())) } }
-    }
 }
 
-/// The link to the holdings after the first `shown`, at the same height.
-pub(super) fn more(shown: usize, all: usize, as_of: Height) -> Markup {
-    html! {
-        @if shown < all {
-            p { a.more href={ "?from=" (shown) "&as_of=" (as_of) } { "and " (layout::grouped(&(all - shown).to_string())) " more" } }
-        }
-    }
+pub(super) fn item(content: &Markup, amount: u128) -> Markup {
+    html! { li { span { (content) } " " (layout::amount(amount)) } }
 }
 
-/// Replaces sums that are not known. `command` prints the holdings, and `query` selects their outputs.
-pub(super) fn not_shown(command: &str, query: &str) -> Markup {
+fn folded(items: &[Markup], more: &Markup) -> Markup {
+    let list = |items: &[Markup]| html! { ul.owners.holdings { @for item in items { (item) } } };
+    let (first, rest) = items.split_at(items.len().min(OWNERS_UNFOLDED));
     html! {
-        p.warning.not-shown {
-            "The holdings are not shown, because there are too many transactions to add up here. "
-            code { (command) } " lists them, and so does the API: "
-            a href={ "/api/v2/outputs?spent=false&" (query) } { "unspent outputs, as JSON in pages" } "."
-        }
+        (list(first))
+        @if rest.is_empty() { (more) } @else { details { summary { "More owners" } (list(rest)) (more) } }
     }
 }

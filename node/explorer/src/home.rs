@@ -1,39 +1,36 @@
 //! The first page: the state of the federation, and what was decided last.
 
 use axum::{extract::State, response::Response};
-use cairn_api::{Api, ApiState, NodeStatus, pages::ApiError};
-use cairn_ledger::ids::Height;
-use cairn_query::At;
+use cairn_api::{ApiState, NodeStatus, pages::ApiError};
+use cairn_ledger::{block::Tip, ids::Height};
 use maud::{Markup, html};
 
 use crate::{
     Page, blocks,
     layout::{self, count},
-    lines, respond,
+    lines,
+    reader::{self, Reader},
+    respond,
 };
 
 /// How many transactions and blocks are shown.
 const LATEST: usize = 10;
 
 pub(super) async fn page(State(api): ApiState) -> Response {
-    let page = home(&api).await;
-    respond(&api, page)
+    let Tip { height, time_ms, .. } = api.query.tip();
+    respond(&api, reader::page(&api, height, move |reader| home(reader, time_ms)).await)
 }
 
-async fn home(api: &std::sync::Arc<Api>) -> Result<Page, ApiError> {
-    let status = api.status.borrow().clone();
-    let answer = api.read(|query| {
-        let tip = query.tip();
-        let lines = lines::latest(query, tip.height, LATEST)?;
-        let blocks = blocks::summaries(query, tip.height, LATEST)?;
-        Ok(At { height: tip.height, found: (tip, lines, blocks) })
-    });
-    let At { height, found: (tip, lines, blocks) } = answer.await?;
+fn home(reader: &Reader, time_ms: u64) -> Result<Page, ApiError> {
+    let (query, height) = (reader.query(), reader.height);
+    let status = reader.api.status.borrow().clone();
+    let lines = lines::latest(query, height, LATEST)?;
+    let blocks = blocks::summaries(query, height, LATEST)?;
     let content = html! {
-        h1 { (api.query.genesis().name()) }
+        h1 { (query.genesis().name()) }
         // The script replaces this part while the page is open.
         div #live {
-            (summary(&status, height, tip.time_ms))
+            (summary(&status, height, time_ms))
             div.columns {
                 section {
                     h2 { "Latest transactions" }
@@ -42,7 +39,8 @@ async fn home(api: &std::sync::Arc<Api>) -> Result<Page, ApiError> {
                     } @else if lines.is_empty() {
                         p { "There are none yet. " code { "cairn asset create" } " makes the first one." }
                     } @else {
-                        (lines::list(&lines))
+                        (lines::list(reader, &lines)?)
+                        p { a href="/explorer/transactions" { "All transactions" } }
                     }
                 }
                 section {

@@ -1,170 +1,181 @@
-//! A public key, and what it owns.
+//! The account of a public key: its balances, escrows and latest movements, and statements about it.
 
 use std::sync::Arc;
 
 use axum::{extract::State, http::Uri, response::Response};
+use cairn_accounts::{Listed, MovementRange};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::{assets, owners::Owners, stored::StoredTransaction, unspent},
+    reads::{assets, stored::StoredTransaction},
 };
+use cairn_api_types::{AssetKind, accounts::OpenEscrow};
 use cairn_base::text::bare;
-use cairn_ledger::ids::{Height, PublicKey, TransactionId};
-use cairn_query::{At, Query, StoreError};
-use cairn_search::{Mark, Row, Rows, Selection, SortBy};
+use cairn_ledger::{
+    ids::{Height, PublicKey},
+    terms::Subject,
+};
+use cairn_search::{Label, Mark, Row, Rows, Selection};
 use maud::{Markup, html};
 
-use crate::{Page, holdings, layout, lines, respond, skipped};
+use crate::{
+    Page, attestations, effect, filters, holdings, layout, movements,
+    reader::{self, Reader},
+    respond,
+};
 
-/// Holdings of a page, and outputs.
+/// Balances of a page, and escrows, and outputs.
 const ROWS: usize = 50;
+
+/// Movements on the page of the account.
+const LATEST: usize = 10;
 
 pub(super) async fn page(
     State(api): ApiState,
     PathSegment(key): PathSegment,
     uri: Uri,
 ) -> Response {
-    let page = owned(&api, &key, &uri).await;
-    respond(&api, page)
+    respond(&api, account(&api, &key, &uri).await)
 }
 
-/// An output of the key.
-struct Owned {
-    asset: TransactionId,
-    title: Option<String>,
-    amount: String,
-    /// Its owners, if there are several.
-    joint: Option<Owners>,
-    transaction: TransactionId,
-    time_ms: u64,
-    is_spent: bool,
-}
-
-impl Owned {
-    fn of(query: &Query, row: &Row) -> Result<Self, StoreError> {
-        let (stored, _) = StoredTransaction::at(query, row.place, row.body.as_ref())?;
-        let asset = stored.asset();
-        let output = stored.outputs.get(row.output.unwrap_or_default() as usize);
-        Ok(Self {
-            asset,
-            title: lines::title_of(query, &asset, row.place.height)?,
-            amount: output.map(|output| output.amount.clone()).unwrap_or_default(),
-            joint: output.map(|output| output.owners()).filter(Owners::is_joint),
-            transaction: row.transaction,
-            time_ms: query.time_of(row.place.height)?,
-            is_spent: row.spent_by.is_some(),
-        })
-    }
-}
-
-async fn owned(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["all", "after", "from", "as_of"]).await?;
+async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
+    let parameters =
+        QueryParameters::ask(api, uri, &["all", "after", "from", "escrows", "as_of"]).await?;
     let owner: PublicKey = bare(key).parse().map_err(|_| ApiError::NotFound)?;
-    let all = parameters.boolean("all")?.unwrap_or(false);
-    let after =
-        parameters.text("after").map(|text| hex::decode(text).map_err(|_| ApiError::Cursor));
-    let from = skipped(&parameters)?;
     let height = assets::as_of(api, parameters.height("as_of")?).await?;
-    let selection = Selection {
-        rows: Rows::Outputs,
-        filter: None,
-        owner: Some(owner),
-        asset: None,
-        spent: (!all).then_some(false),
-        sort: SortBy::Chain,
-        descending: true,
-        after: after.transpose()?.map(Mark),
-        as_of: height,
-        most: ROWS,
+    let page = move |reader: &Reader, content: Markup| {
+        let key = owner.to_string();
+        let content = html! { h1 { (reader.key(&key)) } (layout::copied(&key)) (content) };
+        Ok(Page::new(format!("Account {}", layout::shortened(&key)), height, content))
     };
-    let shared = Arc::clone(api);
-    let read = tokio::task::spawn_blocking(move || -> Result<_, ApiError> {
-        let (query, key) = (&shared.query, owner.to_string());
-        // Later pages continue one of the two lists.
-        let held =
-            selection.after.is_none().then(|| held(&shared, &owner, from, height)).transpose()?;
-        let page = (from == 0).then(|| shared.search.select(&selection)).transpose()?;
-        Ok(html! {
-            h1 { (layout::key(&key)) }
-            (layout::copied(&key))
-            @if let Some(held) = held { (held) }
-            @if let Some(At { found: page, .. }) = page {
-                @let rows = page.rows.iter().map(|row| Owned::of(query, row)).collect::<Result<Vec<_>, _>>()?;
-                (outputs(&key, all, &rows, (page.next, height)))
-            }
+    if let Some(all) = parameters.boolean("all")? {
+        let after = filters::mark(&parameters)?;
+        return reader::page(api, height, move |reader| {
+            page(reader, outputs(reader, owner, all, after)?)
         })
+        .await;
+    }
+    let [from, first_escrow] = [parameters.height("from")?, parameters.height("escrows")?]
+        .map(|it| it.map_or(0, |it| it.0));
+    let indexed = api.read_accounts(height, move |accounts| {
+        let latest = MovementRange {
+            owner,
+            asset: None,
+            opening: Height(0),
+            newest_first: true,
+            from: None,
+            most: LATEST,
+        };
+        Ok((
+            accounts.balances(&owner, from, ROWS)?,
+            accounts.escrows(&owner, first_escrow, ROWS)?,
+            accounts.movements(&latest)?,
+        ))
     });
-    let content =
-        read.await.map_err(|_| ApiError::Internal("a read was given up".to_owned()))??;
-    Ok(Page::new(format!("Key {}", layout::shortened(key)), height, content))
+    let indexed = reader::available(indexed.await)?;
+    reader::page(api, height, move |reader| {
+        let content = html! {
+            h2 { "Balances" }
+            @if let Some((balances, open, latest)) = &indexed {
+                (holdings::of_key(reader, &owner, balances)?)
+                (escrows(reader, &owner, open)?)
+                @if !latest.items.is_empty() {
+                    h2 { "Latest movements" }
+                    (movements::table(reader, &latest.items)?)
+                    p.pages {
+                        a.button href={ "/explorer/keys/" (owner) "/statement" } { "Account statement" }
+                        a href={ "/explorer/keys/" (owner) "/statement.csv" } { "Download as CSV" }
+                    }
+                }
+            } @else { (reader::not_indexed("Balances and movements")) }
+            (attestations::section(reader, Subject::Key(owner), None)?)
+            p.pages {
+                a href={ "/explorer/assets?issuer=" (owner) } { "Assets that it created" }
+                a href="?all=false" { "Unspent outputs" }
+            }
+        };
+        page(reader, content)
+    })
+    .await
 }
 
-/// What the key holds at a height, the newest first, without the first `from`.
-fn held(api: &Api, key: &PublicKey, from: usize, as_of: Height) -> Result<Markup, StoreError> {
-    let query = &api.query;
-    let Some(outputs) = unspent::of_key(query, key, as_of, api.settings.unspent)? else {
-        let command = format!("cairn asset list --owner {key}");
-        let notice = holdings::not_shown(&command, &format!("public_key={key}"));
-        return Ok(html! { h2 { "Holdings" } (notice) });
-    };
-    let all = holdings::of(&outputs);
+fn escrows(
+    reader: &Reader,
+    owner: &PublicKey,
+    open: &Listed<OpenEscrow>,
+) -> Result<Markup, ApiError> {
     Ok(html! {
-        @if !all.is_empty() {
-            h2 { "Holdings" }
-            @if from > 0 { p.muted { "Without the " (layout::count(from, "newest holding", "newest holdings")) ":" } }
-            ul.holdings {
-                @for holding in all.iter().skip(from).take(ROWS) {
-                    @let title = lines::title_of(query, &holding.asset, as_of)?;
-                    (holding.item(&html! {
-                        span { (asset(&holding.asset, title)) @if holding.owners.is_joint() { (jointly(&holding.owners)) } }
-                        " " (holding.amount())
-                    }))
+        @if !open.items.is_empty() {
+            h2 { "Open escrows" }
+            p.muted { "The receiver can claim the shares before the deadline. From then on, the sender can take them back." }
+            ul.holdings.escrows {
+                @for OpenEscrow { output, asset_id, amount, sender, receiver, until_ms } in &open.items {
+                    @let content = html! {
+                        (reader.asset(asset_id)?)
+                        @if sender == owner { " for " (reader.key(receiver)) } @else { " from " (reader.key(sender)) }
+                        br;
+                        @if *until_ms <= reader.query().time_of(reader.height)? { span.bad { "The deadline has passed: " } } @else { "Deadline: " }
+                        (layout::time(*until_ms)) " " (layout::transaction(&output.transaction_id))
+                    };
+                    (holdings::item(&content, u128::from(*amount)))
                 }
             }
-            (holdings::more(from.saturating_add(ROWS), all.len(), as_of))
+        }
+        (holdings::more(reader, "escrows", open.next))
+    })
+}
+
+/// A page of the key's unspent outputs, or of `all`.
+fn outputs(
+    reader: &Reader,
+    owner: PublicKey,
+    all: bool,
+    after: Option<Mark>,
+) -> Result<Markup, ApiError> {
+    let selection = Selection {
+        owner: Some(owner),
+        labels: vec![Label::Kind(AssetKind::Asset)],
+        spent: (!all).then_some(false),
+        descending: true,
+        after,
+        most: ROWS,
+        ..Selection::all(Rows::Outputs, reader.height)
+    };
+    let Some(page) = reader.select(selection)? else { return Ok(reader::not_indexed("Outputs")) };
+    Ok(html! {
+        h2 { @if all { "All outputs that it received" } @else { "Unspent outputs" } }
+        @if page.rows.is_empty() { p { "None" @if page.next.is_some() { " on this page" } "." } }
+        @else {
+            table {
+                thead { tr { th { "Asset" } th { "Shares" } th { "Since" } th.extra { "Transaction" } } }
+                tbody { @for row in &page.rows { (output(reader, row)?) } }
+            }
+        }
+        p.pages {
+            @if let Some(Mark(mark)) = page.next {
+                a href={ "?all=" (all) "&after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "More" }
+            }
+            a href={ "?all=" (!all) } { @if all { "Only unspent ones" } @else { "Also what it has spent" } }
+            a href={ "/explorer/keys/" (owner) } { "Balances" }
         }
     })
 }
 
-fn asset(id: &TransactionId, title: Option<String>) -> Markup {
-    let title = title.unwrap_or_else(|| layout::shortened(&id.to_string()));
-    html! { a href={ "/explorer/assets/" (id) } { bdi { (title) } } }
-}
-
-fn jointly(owners: &Owners) -> Markup {
-    html! { span.muted.joint { " with others: " (layout::owners(owners)) } }
-}
-
-/// A page of outputs. `next` continues it at the height `as_of`.
-fn outputs(key: &str, all: bool, rows: &[Owned], (next, as_of): (Option<Mark>, Height)) -> Markup {
-    html! {
-        h2 { @if all { "All outputs that it received" } @else { "Unspent outputs" } }
-        @if rows.is_empty() { p { "None" @if next.is_some() { " on this page" } ". Upper and lower case matter in keys." } }
-        @if !rows.is_empty() {
-            table {
-                thead { tr { th { "Asset" } th { "Shares" } th { "Since" } th.extra { "Transaction" } } }
-                tbody {
-                    @for row in rows {
-                        tr.spent[row.is_spent] {
-                            td {
-                                (asset(&row.asset, row.title.clone()))
-                                @if let Some(owners) = &row.joint { (jointly(owners)) }
-                                @if row.is_spent { span.muted { " spent" } }
-                            }
-                            td { (layout::breakable(&row.amount)) }
-                            td { (layout::time(row.time_ms)) }
-                            td.extra { (layout::transaction(&row.transaction)) }
-                        }
-                    }
-                }
+fn output(reader: &Reader, row: &Row) -> Result<Markup, ApiError> {
+    let (stored, _) = StoredTransaction::at(reader.query(), row.place, row.body.as_ref())?;
+    let output =
+        stored.outputs.get(row.output.unwrap_or_default() as usize).ok_or(ApiError::NotFound)?;
+    Ok(html! {
+        tr.spent[row.spent_by.is_some()] {
+            td {
+                (reader.asset(&stored.asset())?)
+                @if let Some(escrow) = &output.escrow { " in " (effect::escrow(reader, escrow)) }
+                @else if output.owners().is_joint() { (holdings::jointly(reader, &output.owners())) }
+                @if output.retired { " retired" } @else if row.spent_by.is_some() { " spent" }
             }
+            td { (layout::breakable(&output.amount)) }
+            td { (layout::time(reader.query().time_of(row.place.height)?)) }
+            td.extra { (layout::transaction(&row.transaction)) }
         }
-        p.pages {
-            @if let Some(Mark(mark)) = next {
-                a href={ "?all=" (all) "&after=" (hex::encode(mark)) "&as_of=" (as_of) } rel="next" { "More" }
-            }
-            @if all { a href={ "/explorer/keys/" (key) } { "Only unspent ones" } }
-            @else { a href="?all=true" { "Also what it has spent" } }
-        }
-    }
+    })
 }

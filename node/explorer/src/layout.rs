@@ -11,7 +11,7 @@ use crate::Page;
 pub(super) const PARTIES_MAX: usize = 8;
 
 /// The whole document.
-pub(super) fn frame(api: &Api, Page { title, height, content, asked }: &Page) -> Markup {
+pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &Page) -> Markup {
     let chain = api.query.genesis().name();
     let status = api.status.borrow();
     let access = api.settings.access.settings();
@@ -37,6 +37,9 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked }: &Page) ->
                             placeholder="Search: words, id, key, block" value=(asked) autocomplete="off" spellcheck="false";
                     }
                     nav aria-label="Pages" {
+                        a href="/explorer/assets" { "Assets" }
+                        a href="/explorer/classes" { "Classes" }
+                        a href="/explorer/transactions" { "Transactions" }
                         a href="/explorer/blocks" { "Blocks" }
                         a href="/explorer/federation" { "Federation" }
                         a href="/explorer/verify" { "Verify" }
@@ -45,7 +48,10 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked }: &Page) ->
                         a href="/api/v2/docs/" { "API" }
                     }
                 }
-                main id="content" { (content) }
+                main id="content" {
+                    @if let Some(notice) = notice { p.notice #index { (notice) } }
+                    (content)
+                }
                 footer {
                     "Answered by " b { (status.validator) } " at block " (height) ". "
                     "Other validators of the federation have the same ledger."
@@ -79,7 +85,7 @@ pub(super) fn failure(api: &Api, failure: &ApiError) -> Markup {
 /// A time as people read it, in UTC.
 pub(super) fn time(ms: u64) -> Markup {
     let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    let time = time.unwrap_or_default();
+    let time = time.unwrap_or(Timestamp::MAX);
     html! {
         time datetime=(time.strftime("%Y-%m-%dT%H:%M:%SZ")) { (time.strftime("%-d %b %Y, %H:%M:%S")) " UTC" }
     }
@@ -93,7 +99,22 @@ pub(super) fn block(height: Height) -> Markup {
 /// A shortened id that links to its transaction.
 pub(super) fn transaction(id: &TransactionId) -> Markup {
     let text = id.to_string();
-    html! { a.id href={ "/explorer/transactions/" (text) } title=(text) { (shortened(&text)) } }
+    html! { a.id href={ "/explorer/transactions/" (text) } title=(text) { (short_id(id)) } }
+}
+
+/// The beginning and the end of an id. The search finds it by them.
+pub(super) fn short_id(id: &TransactionId) -> String {
+    format!("{}…{}", hex::encode(&id.0[..4]), hex::encode(&id.0[30..]))
+}
+
+/// A link to a class.
+pub(super) fn class(name: &str) -> Markup {
+    html! { a.tag href={ "/explorer/classes/" (name) } title="Class" { (name) } }
+}
+
+/// A number of shares.
+pub(super) fn amount(shares: impl std::fmt::Display) -> Markup {
+    html! { b.amount { (grouped(&shares.to_string())) } }
 }
 
 /// A public key, shortened, with a mark of its own colour.
@@ -106,17 +127,17 @@ pub(super) fn key(key: &str) -> Markup {
     }
 }
 
-/// The owners of an output, and how many of them have to sign.
-pub(super) fn owners(owners: &Owners) -> Markup {
-    owners_with(owners, key, PARTIES_MAX)
-}
-
-/// The same with all keys in full. Keys have only letters and digits, so nothing in it is escaped.
+/// Owners with all keys in full. Keys have only letters and digits, so nothing in it is escaped.
 pub(super) fn owners_text(owners: &Owners) -> String {
-    owners_with(owners, |key| html! { (key) }, usize::MAX).into_string()
+    owners_with(owners, &|key| html! { (key) }, usize::MAX).into_string()
 }
 
-fn owners_with(owners: &Owners, show_key: fn(&str) -> Markup, most: usize) -> Markup {
+/// The owners of an output, and how many of them have to sign.
+pub(super) fn owners_with(
+    owners: &Owners,
+    show_key: &dyn Fn(&str) -> Markup,
+    most: usize,
+) -> Markup {
     let (threshold, parts) = match owners {
         Owners::Key { public_key } => return show_key(public_key),
         Owners::Joint { threshold, subconditions } => (*threshold, subconditions),
@@ -158,17 +179,17 @@ pub(super) fn grouped(digits: &str) -> String {
     text
 }
 
-/// A number in a table, whose line may break between its groups.
+/// A number in a table, whose line may break between its groups if it is long.
 pub(super) fn breakable(digits: &str) -> Markup {
     html! {
         @for (at, group) in grouped(digits).split_inclusive('\u{202f}').enumerate() {
-            @if at > 0 { wbr; }
+            @if at > 0 && digits.len() > 7 { wbr; }
             (group)
         }
     }
 }
 
-/// The beginning and the end of an id or key.
+/// The beginning and the end of a key.
 pub(super) fn shortened(text: &str) -> String {
     let letters: Vec<char> = text.chars().collect();
     match letters.len() {

@@ -1,11 +1,15 @@
 //! `/explorer`: pages with which people look at the ledger in a browser.
 //!
-//! The server makes plain HTML. A script keeps the first page current, and another signs in `trial`. `layout`
-//! has the frame and what pages share; `data` shows free-form data; `lines` lists transactions;
-//! `provenance` draws those of an asset; `holdings` adds up outputs; `elections` shows results of votes;
-//! `prefix` makes links relative. `home`, `blocks`, `transaction`, `receipt`, `asset`, `key`, `federation` and
-//! `find` are pages, `verify` serves the verifier of receipts, `trial` lets people write, and `session` signs
-//! them in.
+//! The server makes plain HTML. A script keeps the first page current, and another signs in `trial`.
+//!
+//! | modules | job |
+//! |---|---|
+//! | `home`, `lists`, `classes`, `asset`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `find` | pages |
+//! | `verify`, `trial`, `session` | people verify receipts, write, and sign in |
+//! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
+//! | `effect`, `event` | who gave what to whom, in a transaction and in a group |
+//! | `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data` | parts of pages |
+//! | `layout`, `filters`, `prefix` | the frame, the parameters of forms, relative links |
 //!
 //! What clients wrote into the ledger is only ever text here: in pages, links and file names.
 
@@ -29,19 +33,29 @@ use cairn_ledger::ids::Height;
 use maud::Markup;
 
 mod asset;
+mod attestations;
 mod blocks;
+mod classes;
 mod data;
+mod effect;
 mod elections;
+mod event;
 mod federation;
+mod filters;
 mod find;
 mod holdings;
 mod home;
 mod key;
 mod layout;
 mod lines;
+mod lists;
+mod movements;
+mod names;
 mod prefix;
 mod provenance;
+mod reader;
 mod receipt;
+mod schema;
 mod session;
 mod transaction;
 mod trial;
@@ -61,6 +75,7 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; i
 const FILES: &[(&str, &str, &str)] = &[
     ("style.css", "text/css; charset=utf-8", include_str!("../files/style.css")),
     ("try.js", "text/javascript; charset=utf-8", include_str!("../files/try.js")),
+    ("fields.js", "text/javascript; charset=utf-8", include_str!("../files/fields.js")),
     ("payments.js", "text/javascript; charset=utf-8", include_str!("../files/payments.js")),
     ("signing.js", "text/javascript; charset=utf-8", include_str!("../files/signing.js")),
     ("script.js", "text/javascript; charset=utf-8", include_str!("../files/script.js")),
@@ -117,16 +132,27 @@ fn is_public(path: &str) -> bool {
 
 /// Adds the routes; those with which people write only `with_trial`.
 fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
+    let submit = match with_trial {
+        true => post(pages::submit_transactions),
+        false => post(|api: ApiState| async move { respond_failure(&api, &ApiError::NotFound) }),
+    };
     let mut pages: Vec<(&str, MethodRouter<Arc<Api>>)> = vec![
         ("/explorer", get(home::page)),
+        ("/explorer/assets", get(lists::assets)),
         ("/explorer/assets/{id}", get(asset::page)),
         ("/explorer/blocks", get(blocks::list)),
         ("/explorer/blocks/{height}", get(blocks::one)),
+        ("/explorer/classes", get(classes::list)),
+        ("/explorer/classes/{name}", get(classes::one)),
         ("/explorer/federation", get(federation::page)),
         ("/explorer/keys/{key}", get(key::page)),
+        ("/explorer/keys/{key}/statement", get(movements::page)),
+        ("/explorer/keys/{key}/statement.csv", get(movements::download)),
         ("/explorer/receipts/{id}", get(receipt::page)),
         ("/explorer/search", get(find::page)),
         ("/explorer/sign-in", get(session::page).post(session::sign_in)),
+        ("/explorer/statements/{about}", get(attestations::page)),
+        ("/explorer/transactions", submit.get(lists::transactions)),
         ("/explorer/transactions/{id}", get(transaction::page)),
         ("/explorer/verify", get(verify::page)),
         ("/explorer/verify/{id}", get(verify::with_receipt)),
@@ -134,7 +160,6 @@ fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
     if with_trial {
         pages.extend([
             ("/explorer/outputs", get(pages::find_outputs)),
-            ("/explorer/transactions", post(pages::submit_transactions)),
             ("/explorer/try", get(trial::page)),
         ]);
     }
@@ -162,11 +187,13 @@ struct Page {
     content: Markup,
     /// The text of the search box.
     asked: String,
+    /// What the page lacks while an index is built.
+    notice: Option<String>,
 }
 
 impl Page {
     fn new(title: impl Into<String>, height: Height, content: Markup) -> Self {
-        Self { title: title.into(), height, content, asked: String::new() }
+        Self { title: title.into(), height, content, asked: String::new(), notice: None }
     }
 }
 

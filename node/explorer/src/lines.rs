@@ -1,138 +1,79 @@
-//! Lists of transactions, one line for each.
+//! Lists of transactions, one line for each event.
 
-use std::sync::Arc;
-
-use cairn_api::reads::stored::StoredTransaction;
+use cairn_api::{pages::ApiError, reads::stored::StoredTransaction};
 use cairn_ledger::{
     block::Place,
     execution::Outcome,
     ids::{Height, TransactionId},
-    transaction::{Operation, claimed_id},
+    transaction::claimed_id,
 };
 use cairn_query::{Query, StoreError};
 use maud::{Markup, html};
 
 use crate::{
     data,
-    layout::{self, PARTIES_MAX},
+    event::{Events, Listed},
+    layout,
+    reader::Reader,
 };
 
-/// A committed transaction in a list.
-pub(super) struct Line {
-    id: TransactionId,
-    operation: Operation,
-    asset: TransactionId,
-    title: String,
-    from: Vec<String>,
-    to: Vec<String>,
-    time_ms: u64,
+/// Sentences for each transaction.
+const SENTENCES: usize = 2;
+
+/// The events of committed transactions.
+pub(super) fn list(reader: &Reader, places: &[Place]) -> Result<Markup, ApiError> {
+    let mut events = Events::default();
+    Ok(html! { ul.lines { @for place in places { (committed(reader, &mut events, *place)?) } } })
 }
 
-impl Line {
-    /// The transaction at `place`, whose bytes may be known.
-    pub(super) fn at(
-        query: &Query,
-        place: Place,
-        body: Option<&Arc<[u8]>>,
-    ) -> Result<Self, StoreError> {
-        let (stored, _) = StoredTransaction::at(query, place, body)?;
-        let (id, asset, operation) = (stored.id, stored.asset(), stored.operation);
-        let from = stored.signers();
-        let mut to: Vec<String> = Vec::new();
-        for key in stored.outputs.iter().flat_map(|output| &output.public_keys) {
-            if !to.contains(key) && to.len() <= PARTIES_MAX {
-                to.push(key.clone());
-            }
+/// The line of a committed transaction; nothing if `events` has its group already.
+pub(super) fn committed(
+    reader: &Reader,
+    events: &mut Events,
+    place: Place,
+) -> Result<Markup, ApiError> {
+    let (title, sentences) = match events.next(reader, place)? {
+        Listed::Event(event) => (event.title(), event.sentences(reader, SENTENCES)?),
+        Listed::Unread => {
+            ("Transferred", html! { "It has many inputs. Its page says who gave what to whom." })
         }
-        let title = match asset == id {
-            true => data::title(&stored.data()),
-            false => title_of(query, &asset, place.height)?,
-        };
-        let title =
-            title.unwrap_or_else(|| format!("asset {}", layout::shortened(&asset.to_string())));
-        Ok(Self { id, operation, asset, title, from, to, time_ms: query.time_of(place.height)? })
-    }
-
-    /// Whether the id of the transaction is also that of an asset.
-    pub(super) fn creates_asset(&self) -> bool {
-        match self.operation {
-            Operation::Create => true,
-            Operation::Transfer
-            | Operation::ValidatorElection
-            | Operation::ChainMigrationElection
-            | Operation::Vote => false,
-        }
-    }
-
-    pub(super) fn shown(&self) -> Markup {
-        let Self { id, operation, asset, title, from, to, time_ms } = self;
-        html! {
-            li {
-                span.what {
-                    @match operation {
-                        Operation::Create | Operation::Transfer => a href={ "/explorer/assets/" (asset) } { bdi { (title) } },
-                        Operation::Vote => a href={ "/explorer/transactions/" (asset) } { "Vote in an election" },
-                        Operation::ValidatorElection | Operation::ChainMigrationElection => a href={ "/explorer/transactions/" (id) } { "Proposal of an election" },
-                    }
-                }
-                span.who {
-                    @match operation {
-                        Operation::Create => { "created by " (parties(from)) }
-                        Operation::Transfer => { (parties(from)) " → " (parties(to)) }
-                        Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => (parties(from)),
-                    }
-                }
-                span.when { (layout::time(*time_ms)) " " (layout::transaction(id)) }
-            }
-        }
-    }
+        Listed::Repeated => return Ok(html! {}),
+    };
+    let id = StoredTransaction::at(reader.query(), place, None)?.0.id;
+    let what = html! { a href={ "/explorer/transactions/" (id) } { (title) } };
+    Ok(line(&what, &sentences, reader.query().time_of(place.height)?, &id))
 }
 
-/// A list of lines.
-pub(super) fn list(lines: &[Line]) -> Markup {
-    html! { ul.lines { @for line in lines { (line.shown()) } } }
+/// The line of an asset.
+pub(super) fn asset(reader: &Reader, id: &TransactionId) -> Result<Markup, ApiError> {
+    let asset = reader.created(id)?;
+    let who = html! { "Issued by " (reader.keys(&asset.issuers)) };
+    Ok(line(&reader.asset(id)?, &who, asset.created.time_ms, id))
 }
 
-/// Some of the keys, and how many there are besides.
-fn parties(keys: &[String]) -> Markup {
-    const SHOWN: usize = 2;
+pub(super) fn line(what: &Markup, who: &Markup, time_ms: u64, id: &TransactionId) -> Markup {
     html! {
-        @for (at, key) in keys.iter().take(SHOWN).enumerate() {
-            @if at > 0 { ", " }
-            (layout::key(key))
+        li {
+            span.what { (what) }
+            div.who { (who) }
+            span.when { (layout::time(time_ms)) " " (layout::transaction(id)) }
         }
-        @if keys.len() > SHOWN { " and others" }
     }
-}
-
-/// The title of an asset that was created at or before a height.
-pub(super) fn title_of(
-    query: &Query,
-    asset: &TransactionId,
-    as_of: Height,
-) -> Result<Option<String>, StoreError> {
-    let Some(place) = query.committed_at(asset, as_of)? else { return Ok(None) };
-    let (stored, _) = StoredTransaction::at(query, place, None)?;
-    Ok(data::title(&stored.data()))
 }
 
 /// The latest committed transactions, from at most as many blocks.
-pub(super) fn latest(query: &Query, tip: Height, most: usize) -> Result<Vec<Line>, StoreError> {
-    let mut lines = Vec::new();
-    for back in 0..most as u64 {
-        let height = Height(tip.0.saturating_sub(back));
+pub(super) fn latest(query: &Query, tip: Height, most: usize) -> Result<Vec<Place>, StoreError> {
+    let mut places = Vec::new();
+    for height in (1..=tip.0).rev().take(most).map(Height) {
         let Some(block) = query.decided(height)? else { break };
-        for (index, body) in block.body.iter().enumerate().rev() {
-            if lines.len() == most {
-                return Ok(lines);
-            }
-            if block.outcomes[index] == Outcome::Committed {
-                let index = u32::try_from(index).expect("a block has fewer transactions");
-                lines.push(Line::at(query, Place { height, index }, Some(body))?);
-            }
+        let committed = (0..).zip(&block.outcomes).filter(|(_, it)| **it == Outcome::Committed);
+        let committed: Vec<_> = committed.map(|(index, _)| Place { height, index }).collect();
+        places.extend(committed.into_iter().rev().take(most - places.len()));
+        if places.len() == most {
+            break;
         }
     }
-    Ok(lines)
+    Ok(places)
 }
 
 /// A refused transaction in the list of a block.

@@ -8,14 +8,19 @@
 
 use std::collections::HashSet;
 
-use cairn_api::reads::{assets::AssetTransaction, owners::Owners};
-use cairn_api_types::StepOutput;
-use cairn_ledger::{ids::TransactionId, transaction::Operation};
+use cairn_api::{
+    pages::ApiError,
+    reads::{assets::AssetTransaction, owners::Owners},
+};
+use cairn_ledger::{block::Place, ids::TransactionId};
 use maud::{Markup, html};
 
 use crate::{
-    data,
+    attestations, data,
+    effect::Effect,
+    event::{Events, Listed},
     layout::{self, PARTIES_MAX},
+    reader::Reader,
 };
 
 /// Most lines beside each other. Further ones are not drawn.
@@ -120,13 +125,17 @@ impl Drawing {
 }
 
 /// The transactions, newest first, with their lines.
-pub(super) fn picture(steps: &[AssetTransaction], total: u128) -> Markup {
-    let mut drawing = Drawing::new(steps, total);
-    let rows: Vec<_> = steps.iter().map(|step| (step, drawing.row(step, total))).collect();
+pub(super) fn picture(
+    reader: &Reader,
+    steps: Vec<AssetTransaction>,
+    total: u128,
+) -> Result<Markup, ApiError> {
+    let (mut drawing, mut events) = (Drawing::new(&steps, total), Events::default());
+    let rows: Vec<_> = steps.iter().map(|step| drawing.row(step, total)).collect();
     let width = LANE * drawing.widest;
-    html! {
+    Ok(html! {
         ol.provenance.{ "lanes-" (drawing.widest) } {
-            @for (step, (here, parts)) in &rows {
+            @for (step, (here, parts)) in steps.into_iter().zip(&rows) {
                 li {
                     svg width=(width) viewBox={ "0 0 " (width) " 100" } preserveAspectRatio="none" aria-hidden="true" {
                         @for Part { colour, width, path } in parts {
@@ -134,65 +143,27 @@ pub(super) fn picture(steps: &[AssetTransaction], total: u128) -> Markup {
                         }
                         path.here d={ "M" (x(*here)) " 50h0" } {}
                     }
-                    div {
-                        p.head {
-                            b { (verb(step.operation)) }
-                            " " (layout::time(step.decided.time_ms)) ", " (layout::block(step.decided.height))
-                            " " (layout::transaction(&step.id))
-                        }
-                        (flow(step, total, PARTIES_MAX))
-                        @if step.metadata.is_some() { (data::shown(&step.metadata)) }
-                    }
+                    div { (text(reader, &mut events, &Effect::of(reader, step)?)?) }
                 }
             }
         }
-    }
+    })
 }
 
-/// What a transaction did to its asset. The votes of an election are an asset too.
-fn verb(operation: Operation) -> &'static str {
-    match operation {
-        Operation::Create => "Created",
-        Operation::Transfer
-        | Operation::ValidatorElection
-        | Operation::ChainMigrationElection
-        | Operation::Vote => "Transferred",
-    }
-}
-
-/// Who gave how much to whom in one transaction, with at most so many inputs and outputs. Amounts are left
-/// out of assets with a single share.
-pub(super) fn flow(step: &AssetTransaction, total: u128, most: usize) -> Markup {
-    let amount = |amount: Option<&str>| {
-        html! { @if let Some(amount) = amount.filter(|_| total > 1) { " " b.amount { (layout::grouped(amount)) } } }
+/// The row of a member of a group has the whole event.
+fn text(reader: &Reader, events: &mut Events, effect: &Effect) -> Result<Markup, ApiError> {
+    let AssetTransaction { id, decided, terms, metadata, .. } = &effect.step;
+    let place = Place { height: decided.height, index: decided.index };
+    let (title, sentences) = match terms.group.map(|_| events.next(reader, place)).transpose()? {
+        None => (effect.title(), effect.sentences(reader, PARTIES_MAX)?),
+        Some(Listed::Event(event)) => (event.title(), event.sentences(reader, PARTIES_MAX)?),
+        Some(Listed::Repeated) => ("Part of the event above", html! {}),
+        Some(Listed::Unread) => ("Part of a group", effect.sentences(reader, PARTIES_MAX)?),
     };
-    html! {
-        div.flow {
-            ul {
-                @for (input, owners) in step.inputs.iter().take(most) {
-                    li { (layout::owners(owners)) (amount(input.amount.as_deref())) }
-                }
-                (rest(step.inputs.len(), most, &step.id))
-            }
-            span.arrow { "→" }
-            ul {
-                @for (output, owners) in step.outputs.iter().take(most) {
-                    li { (layout::owners(owners)) (amount(Some(&output.amount))) (held(output)) }
-                }
-                (rest(step.outputs.len(), most, &step.id))
-            }
-        }
-    }
-}
-
-fn held(output: &StepOutput) -> Markup {
-    html! { @if output.spent_by.is_none() { " " span.held { "unspent" } } }
-}
-
-fn rest(all: usize, shown: usize, id: &TransactionId) -> Markup {
-    html! {
-        @if all > shown {
-            li { a href={ "/explorer/transactions/" (id) } { "and " (all - shown) " more" } }
-        }
-    }
+    Ok(html! {
+        p.head { b { (title) } " " (layout::time(decided.time_ms)) ", " (layout::block(decided.height)) " " (layout::transaction(id)) }
+        (sentences)
+        (data::metadata(metadata).unwrap_or_default())
+        (attestations::files(&terms.files))
+    })
 }

@@ -6,18 +6,20 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
-use cairn_api::{
-    ApiState, PathSegment,
-    pages::ApiError,
-    reads::{assets, stored::StoredTransaction},
-};
+use cairn_api::{ApiState, PathSegment, pages::ApiError};
 use cairn_base::text::bare;
-use cairn_ledger::{block::Place, ids::TransactionId};
-use cairn_query::{At, Decision, Query, StoreError};
+use cairn_ledger::{block::Place, ids::TransactionId, terms::Subject};
+use cairn_query::Decision;
 use maud::{Markup, html};
 use qrcode::{Color, QrCode};
 
-use crate::{PATH, Page, blocks, data, layout, lines, prefix, respond};
+use crate::{
+    PATH, Page, attestations, blocks, data,
+    event::Event,
+    layout, prefix,
+    reader::{self, Reader},
+    respond, transaction,
+};
 
 /// The white border that readers of QR codes need, in modules (ISO/IEC 18004).
 const QUIET_ZONE: usize = 4;
@@ -31,17 +33,20 @@ pub(super) async fn page(
         return respond(&api, Err(ApiError::NotFound));
     };
     let address = format!("{}{PATH}/receipts/{id}", prefix::root_url(&api.settings, &request));
-    let answer = api.read(move |query| {
-        let At { height, found } = query.decision(&id)?;
-        let found = found.map(|decision| facts(query, &id, &decision)).transpose()?;
-        Ok(At { height, found })
+    let page = reader::page(&api, api.query.height(), move |reader| {
+        let Some(decision) = reader.query().decision(&id)?.found else {
+            let is_pending = reader.api.mempool.is_pending(&id);
+            return Err(if is_pending { ApiError::StillPending(id) } else { ApiError::NotFound });
+        };
+        let (Decision::Committed(place) | Decision::Refused(place, _)) = &decision;
+        (reader.is_paper, reader.height) = (true, reader.height.max(place.height));
+        Ok(Page::new(
+            "Receipt",
+            reader.height,
+            sheet(&id, &facts(reader, &id, &decision)?, &address),
+        ))
     });
-    let page = answer.await.and_then(|At { height, found }| match found {
-        Some(facts) => Ok(Page::new("Receipt", height, sheet(&id, &facts, &address))),
-        None if api.mempool.is_pending(&id) => Err(ApiError::StillPending(id)),
-        None => Err(ApiError::NotFound),
-    });
-    respond(&api, page)
+    respond(&api, page.await)
 }
 
 /// A link that saves the receipt as a file.
@@ -71,15 +76,16 @@ fn sheet(id: &TransactionId, facts: &Markup, address: &str) -> Markup {
 }
 
 /// The entries of a description list. Ids and keys are whole, because paper has no links.
-fn facts(query: &Query, id: &TransactionId, decision: &Decision) -> Result<Markup, StoreError> {
+fn facts(reader: &Reader, id: &TransactionId, decision: &Decision) -> Result<Markup, ApiError> {
+    let query = reader.query();
     let (Decision::Committed(place) | Decision::Refused(place, _)) = decision;
     let block = query.stored_block(place.height)?;
     Ok(html! {
+        @if let Decision::Committed(place) = decision { (content(reader, *place)?) }
         dt { "Transaction" } dd { a href={ "/explorer/transactions/" (id) } { code { (id) } } }
         @match decision {
             Decision::Committed(_) => {
                 dt { "Status" } dd { span.good { "committed" } " in " (layout::block(place.height)) }
-                (content(query, *place)?)
             }
             Decision::Refused(_, why) => {
                 dt { "Status" } dd { span.bad { "refused" } " in " (layout::block(place.height)) }
@@ -96,27 +102,31 @@ fn facts(query: &Query, id: &TransactionId, decision: &Decision) -> Result<Marku
     })
 }
 
-/// What a committed transaction gives to whom.
-fn content(query: &Query, place: Place) -> Result<Markup, StoreError> {
-    let (stored, _) = StoredTransaction::at(query, place, None)?;
-    let (asset, step) = (stored.asset(), assets::transaction_at(query, place, place.height)?);
-    let (shown, rest) = step.outputs.split_at(step.outputs.len().min(layout::PARTIES_MAX));
+/// Who gave what to whom.
+fn content(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
+    let event = Event::at(reader, place)?;
+    let effect = event.member(place);
+    let step = &effect.step;
     Ok(html! {
-        dt { "Operation" } dd { (step.operation.name()) }
-        dt { "Asset" }
-        dd {
-            @if let Some(title) = lines::title_of(query, &asset, place.height)? { bdi { (title) } br; }
-            code { (asset) }
+        dt { (event.title()) }
+        dd { (event.sentences(reader, layout::PARTIES_MAX)?) (transaction::warnings(reader, &event)) }
+        @for asset in event.assets() {
+            dt { "Asset" }
+            dd { (reader.asset(&asset.id)?) br; code { (asset.id) } br; "issued by " (reader.keys(&asset.issuers)) }
         }
-        dt { "Outputs" }
-        dd {
-            @for (output, owners) in shown {
-                div {
-                    (layout::count(&output.amount, "share", "shares")) " to "
-                    code { (layout::owners_text(owners)) }
+        @if let Some(Subject::Asset(id)) = effect.asset.about { dt { "About" } dd { code { (id) } } }
+        @if !effect.has_shares() { dt { "Data" } dd { (data::shown(&effect.asset.data)) } }
+        dt { "Keys in full" } dd { @for key in reader.names.keys() { div { code { (key) } } } }
+        @if let Some(metadata) = data::metadata(&step.metadata) { dt { "Metadata" } dd { (metadata) } }
+        @if !step.terms.files.is_empty() { dt { "Attached" } dd { (attestations::files(&step.terms.files)) } }
+        @if event.0.len() > 1 {
+            dt { "Together with" }
+            dd {
+                @for other in event.0.iter().map(|it| it.step.id).filter(|id| *id != step.id) {
+                    div { a href={ "/explorer/receipts/" (other) } { code { (other) } } }
                 }
+                span.muted { "Each transaction has a receipt that proves its part." }
             }
-            @if !rest.is_empty() { "and " (rest.len()) " more" }
         }
     })
 }

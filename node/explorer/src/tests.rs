@@ -72,7 +72,23 @@ async fn pages_show_the_ledger() {
         ("/explorer/search?q=asset.note+%3D+%22Roadster%22".to_owned(), 200, "1 result"),
         ("/explorer/search?q=asset.note+%3D+3+and".to_owned(), 400, "at character"),
         (format!("/explorer/verify/{transfer}"),          200, "id=\"given\""),
-        (format!("/explorer/receipts/{transfer}"),        200, "7 shares to"),
+        (format!("/explorer/receipts/{transfer}"),        200, " gave <b class=\"amount\">7<"),
+        (format!("/explorer/receipts/{transfer}"),        200, "has no class"),
+        (format!("/explorer/transactions/{transfer}"),    200, "Change, kept by"),
+        (format!("/explorer/keys/{owner}?all=true"),      200, "Roadster"),
+        (format!("/explorer/keys/{owner}/statement"),     200, "Received from"),
+        (format!("/explorer/keys/{owner}/statement?since=9999-12-31&until=9999-12-31&asset="), 200, "none in this period"),
+        (format!("/explorer/keys/{owner}/statement?asset={transfer}"), 404, "Not found"),
+        ("/explorer/assets?since=&until=&class=&issuer=".to_owned(), 200, "Roadster"),
+        (format!("/explorer/assets?issuer={owner}"),      200, "There are none"),
+        ("/explorer/transactions?since=1970-01-01".to_owned(), 200, "Transferred"),
+        ("/explorer/transactions?since=2999-01-01".to_owned(), 200, "There are none"),
+        ("/explorer/transactions?since=01-02-03".to_owned(), 400, "a date such as"),
+        ("/explorer/transactions?since=2026-02-02&until=2026-02-01".to_owned(), 400, "before the first day"),
+        ("/explorer/classes".to_owned(),                  200, "need protocol 3"),
+        ("/explorer/classes/car".to_owned(),              404, "Not found"),
+        (format!("/explorer/search?q={:.8}", transfer.to_string().to_uppercase()), 200, "1 result"),
+        (format!("/explorer/search?q={:.8}...xxxx", transfer.to_string()), 200, "Nothing was found"),
         (format!("/explorer/receipts/{}", "0".repeat(64)), 404, "Not found"),
         ("/explorer/receipts/nothing".to_owned(),         404, "Not found"),
         ("/explorer/verify".to_owned(),                   200, "Verify a Cairn receipt"),
@@ -160,7 +176,7 @@ async fn long_histories_have_pages_with_few_lines() {
     let next = first.split("href=\"?after=").nth(1).unwrap().split('"').next().unwrap();
     let path = format!("/explorer/assets/{}?after={next}", made.id);
     let rest = browse(&world, &path, HTML).await.text;
-    assert_eq!((rest.matches("Transferred").count(), rest.matches("Created").count()), (10, 1));
+    assert_eq!((rest.matches("Transferred").count(), rest.matches(">Created<").count()), (10, 1));
 }
 
 #[tokio::test]

@@ -6,20 +6,25 @@ use axum::{extract::State, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, status_of},
-    reads::{
-        assets::{self, AssetTransaction},
-        stored::StoredTransaction,
-    },
 };
-use cairn_api_types::Raw;
+use cairn_api_types::AssetKind;
 use cairn_base::text::bare;
 use cairn_ledger::{
-    block::Place, ids::TransactionId, refusal::RecordedRefusal, transaction::Operation,
+    block::Place, ids::TransactionId, refusal::RecordedRefusal, terms::Subject,
+    transaction::Operation,
 };
-use cairn_query::{At, Decision, Query, StoreError};
+use cairn_query::{At, Decision};
 use maud::{Markup, html};
 
-use crate::{Page, data, elections, layout, lines, provenance, respond};
+use crate::{
+    Page, asset, attestations, data,
+    effect::{self, Effect},
+    elections,
+    event::Event,
+    layout,
+    reader::{self, Reader},
+    respond,
+};
 
 pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
     let page = transaction(&api, &id).await;
@@ -32,11 +37,8 @@ async fn transaction(api: &Arc<Api>, id: &str) -> Result<Page, ApiError> {
     let page = |title: &str, content| Page::new(title, height, content);
     match found {
         Some(Decision::Committed(place)) => {
-            let answer = api.read(move |query| {
-                Ok(At { height: query.height(), found: Committed::at(query, place)? })
-            });
-            let committed = answer.await?.found;
-            Ok(page(committed.title(), committed.shown()))
+            reader::page(api, height.max(place.height), move |reader| committed(reader, place))
+                .await
         }
         _ if pending => {
             let no_quorum_because = api.status.borrow().no_quorum_because.clone();
@@ -52,76 +54,82 @@ async fn transaction(api: &Arc<Api>, id: &str) -> Result<Page, ApiError> {
     }
 }
 
-struct Committed {
-    step: AssetTransaction,
-    asset: TransactionId,
-    asset_title: String,
-    total: u128,
-    /// The data of an election.
-    subject: Raw,
-    /// What became of the election that it proposes or votes in.
-    result: Option<Markup>,
+/// The page of a committed transaction. It begins with the whole event.
+pub(super) fn committed(reader: &Reader, place: Place) -> Result<Page, ApiError> {
+    let event = Event::at(reader, place)?;
+    let effect = event.member(place);
+    let Effect { step, asset, .. } = effect;
+    let has_result = match step.operation {
+        Operation::ValidatorElection | Operation::Vote => true,
+        Operation::Create | Operation::Transfer | Operation::ChainMigrationElection => false,
+    };
+    let content = html! {
+        h1 { (event.title()) }
+        (layout::copied(&step.id.to_string()))
+        div.event { (event.sentences(reader, usize::MAX)?) }
+        (warnings(reader, &event))
+        dl.facts {
+            dt { "Status" } dd { span.good { "committed" } " in " (layout::block(place.height)) }
+            dt { "Time" } dd { (layout::time(step.decided.time_ms)) }
+            @if let Some(until) = step.terms.until { dt { "Deadline" } dd { (layout::time(until)) } }
+            @if let Some(class) = asset.class.as_ref().filter(|_| !effect.has_shares()) { dt { "Class" } dd { (layout::class(&class.name)) } }
+            @if event.0.len() > 1 {
+                dt { "Group" }
+                dd {
+                    "These transactions could only be committed together:"
+                    @for member in &event.0 { div { (layout::transaction(&member.step.id)) @if member.step.id == step.id { ", shown below" } } }
+                }
+            }
+            @if has_result { (elections::result(reader.query(), &asset.id)) }
+        }
+        @if !effect.has_shares() { h2 { "Data" } (data::shown(&asset.data)) }
+        @if let Some(metadata) = data::metadata(&step.metadata) { h2 { "Metadata" } (metadata) }
+        @if !step.terms.files.is_empty() {
+            h2 { "Attached files" }
+            (attestations::files(&step.terms.files))
+            p.muted { "The ledger has only the hash. " code { "cairn verify file" } " checks a copy against it." }
+        }
+        @if asset.kind == AssetKind::Asset { h2 { "Inputs and outputs" } (flow(reader, effect)) }
+        (attestations::section(reader, Subject::Asset(step.id), None)?)
+        (receipt(&step.id))
+    };
+    Ok(Page::new(event.title(), reader.height, content))
 }
 
-impl Committed {
-    fn at(query: &Query, place: Place) -> Result<Self, StoreError> {
-        let (stored, _) = StoredTransaction::at(query, place, None)?;
-        let asset = stored.asset();
-        let title = lines::title_of(query, &asset, place.height)?;
-        let has_result = match stored.operation {
-            Operation::ValidatorElection | Operation::Vote => true,
-            Operation::Create | Operation::Transfer | Operation::ChainMigrationElection => false,
-        };
-        Ok(Self {
-            result: has_result.then(|| elections::result(query, &asset)),
-            step: assets::transaction_at(query, place, query.height())?,
-            asset,
-            asset_title: title.unwrap_or_else(|| layout::shortened(&asset.to_string())),
-            total: stored.amount(),
-            subject: stored.data(),
-        })
-    }
-
-    fn title(&self) -> &'static str {
-        match self.step.operation {
-            Operation::Create => "Creation of an asset",
-            Operation::Transfer => "Transfer",
-            Operation::Vote => "Vote in an election",
-            Operation::ValidatorElection | Operation::ChainMigrationElection => {
-                "Proposal of an election"
+/// Names the assets of an event that have no class, and its statements that are revoked by now.
+pub(super) fn warnings(reader: &Reader, event: &Event) -> Markup {
+    html! {
+        @for asset in event.assets() { (asset::warning(asset)) }
+        @for Effect { step, .. } in event.0.iter().filter(|it| it.step.terms.about.is_some()) {
+            @match step.outputs.first().and_then(|(output, _)| output.spent_by) {
+                Some(by) => p.warning { b { "The statement is revoked" } ": " (layout::transaction(&by)) },
+                None => p.muted { "The statement is not revoked at block " (reader.height) ". The ledger proves who made it, not that it is true." },
             }
         }
     }
+}
 
-    fn shown(&self) -> Markup {
-        let Self { step, asset, asset_title, total, subject, result } = self;
-        let is_asset = match step.operation {
-            Operation::Create | Operation::Transfer => true,
-            Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
-                false
-            }
-        };
-        html! {
-            h1 { (self.title()) }
-            (layout::copied(&step.id.to_string()))
-            dl.facts {
-                dt { "Status" } dd { span.good { "committed" } " in " (layout::block(step.decided.height)) }
-                dt { "Time" } dd { (layout::time(step.decided.time_ms)) }
-                @if is_asset {
-                    dt { "Asset" } dd { a href={ "/explorer/assets/" (asset) } { bdi { (asset_title) } } }
+fn flow(reader: &Reader, effect: &Effect) -> Markup {
+    html! {
+        div.flow {
+            ul {
+                @for (input, owners) in &effect.step.inputs {
+                    li { @if let Some(amount) = &input.amount { (reader.owners(owners)) " " (layout::amount(amount)) } @else { "New shares" } }
                 }
-                @if let Some(result) = result { (result) }
             }
-            h2 { "Inputs and outputs" }
-            (provenance::flow(step, *total, usize::MAX))
-            @if !is_asset {
-                h2 { "Data" }
-                (data::shown(subject))
-                @if step.operation == Operation::Vote { p { a href={ "/explorer/transactions/" (asset) } { "The election" } } }
+            span.arrow { "→" }
+            ul {
+                @for (output, owners) in &effect.step.outputs {
+                    li {
+                        @if output.retired { "Retired" }
+                        @else if let Some(escrow) = &output.escrow { "In " (effect::escrow(reader, escrow)) ":" }
+                        @else if effect.is_change(owners) { span.muted { "Change, kept by " } (reader.owners(owners)) }
+                        @else { (reader.owners(owners)) }
+                        " " (layout::amount(&output.amount))
+                        @if output.spent_by.is_none() { " " span.held { "unspent" } }
+                    }
+                }
             }
-            h2 { "Metadata" }
-            (data::shown(&step.metadata))
-            (receipt(&step.id))
         }
     }
 }

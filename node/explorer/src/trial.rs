@@ -1,17 +1,38 @@
 //! The page where people make a key, create an asset and give it away. The script signs in the browser, so
 //! the private key never leaves it.
 
-use axum::{extract::State, response::Response};
-use cairn_api::ApiState;
-use maud::html;
+use std::sync::Arc;
 
-use crate::{Page, respond};
+use axum::{extract::State, http::Uri, response::Response};
+use cairn_api::{
+    Api, ApiState,
+    pages::{ApiError, QueryParameters},
+};
+use maud::{Markup, html};
+
+use crate::{
+    Page, classes, data, filters, layout,
+    reader::{self, Reader},
+    respond, schema,
+};
 
 /// The data of the first asset, which people may change.
 const EXAMPLE: &str = "{\"name\": \"My first asset\"}";
 
-pub(super) async fn page(State(api): ApiState) -> Response {
-    let content = html! {
+pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
+    respond(&api, trial(&api, &uri).await)
+}
+
+async fn trial(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
+    let class = filters::class(&QueryParameters::ask(api, uri, &["class"]).await?)?;
+    reader::page(api, api.query.height(), move |reader| {
+        Ok(Page::new("Try it", reader.height, content(reader, class.as_deref())?))
+    })
+    .await
+}
+
+fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
+    Ok(html! {
         h1 { "Try it" }
         p {
             "Make a key, create an asset and transfer it. The private key stays in this browser, which signs "
@@ -20,7 +41,7 @@ pub(super) async fn page(State(api): ApiState) -> Response {
         noscript { p.warning { "Signing needs JavaScript. All other pages work without it." } }
         script type="module" src="/explorer/files/try.js" {}
         p.warning #unsupported role="alert" hidden {}
-        div #trial hidden {
+        div #trial data-chain=(reader.query().genesis().chain()) hidden {
             h2 { "Your key" }
             p.whole { code #public-key {} }
             p.pages {
@@ -31,8 +52,9 @@ pub(super) async fn page(State(api): ApiState) -> Response {
             div.columns {
                 section {
                     h2 { "Create an asset" }
+                    (choice(reader, class)?)
                     form #create {
-                        label { "Data, as JSON" textarea name="data" rows="4" spellcheck="false" { (EXAMPLE) } }
+                        (fields(reader, class)?)
                         label { "Shares" input name="amount" inputmode="numeric" pattern="[0-9]{1,19}" value="1" required; }
                         button { "Sign and send" }
                         p.outcome role="status" {}
@@ -43,6 +65,7 @@ pub(super) async fn page(State(api): ApiState) -> Response {
                     form #transfer {
                         label { "Asset" select name="output" required {} }
                         label { "To the public key" input name="to" required spellcheck="false" autocomplete="off"; }
+                        label { "Metadata as JSON, if its class needs any" input name="metadata" spellcheck="false" autocomplete="off"; }
                         label { "Shares" input name="amount" inputmode="numeric" pattern="[0-9]{1,19}" value="1" required; }
                         button { "Sign and send" }
                         p.outcome role="status" {}
@@ -52,6 +75,48 @@ pub(super) async fn page(State(api): ApiState) -> Response {
             h2 { "What is signed" }
             pre #signed { "The transaction appears here before it is sent." }
         }
+    })
+}
+
+/// Offers the newest classes. The page of any other class has a link to its form.
+fn choice(reader: &Reader, chosen: Option<&str>) -> Result<Markup, ApiError> {
+    let mut names: Vec<_> = chosen.iter().map(ToString::to_string).collect();
+    for row in classes::declarations(reader, None)?.iter().flat_map(|page| &page.rows) {
+        names.extend(data::member(&reader.created(&row.transaction)?.data, "name"));
+    }
+    names.sort_unstable();
+    names.dedup();
+    Ok(html! {
+        @if !names.is_empty() {
+            form.filters #choice autocomplete="off" {
+                label {
+                    "Class"
+                    select name="class" {
+                        option value="" { "No class" }
+                        @for name in &names { option selected[chosen == Some(name.as_str())] { (name) } }
+                    }
+                }
+                button { "Show its form" }
+            }
+        }
+    })
+}
+
+fn fields(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
+    let free = html! { label { "Data, as JSON" textarea name="data" rows="4" spellcheck="false" { (EXAMPLE) } } };
+    let Some(name) = class else {
+        return Ok(html! {
+            @if reader.query().policy()?.policy.classes_only { p.notice { "This federation refuses new assets without a class. Choose one." } }
+            (free)
+        });
     };
-    respond(&api, Ok(Page::new("Try it", api.query.height(), content)))
+    let (version, _) = classes::version(reader, name, None)?;
+    Ok(html! {
+        p.warning #not-issuer hidden {
+            "Your key is no issuer of " (layout::class(name)) ", so the validators will refuse the asset. An administrator of the class can add it: "
+            code { "cairn class update " (name) " --add-issuer " span {} }
+        }
+        fieldset #class-data data-class=(version.definition.get()) { legend { "Data" } (schema::inputs(&version, "data_schema").unwrap_or(free)) }
+        @if let Some(inputs) = schema::inputs(&version, "metadata_schema") { fieldset #class-metadata { legend { "Metadata" } (inputs) } }
+    })
 }

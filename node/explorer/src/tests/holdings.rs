@@ -1,6 +1,6 @@
 //! Sums and counts are exact, or the page says that it does not show them.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use cairn_ledger::{
     condition::Condition,
@@ -31,16 +31,12 @@ fn after<'a>(text: &'a str, start: &str) -> Option<&'a str> {
     text.split_once(start)?.1.split('"').next()
 }
 
-/// The holdings of a page and its continuations; `None` if it says that it does not show them.
-async fn shown(world: &World, path: &str) -> Option<Holdings> {
+/// The holdings of a page and its continuations.
+async fn shown(world: &World, path: &str) -> Holdings {
     let (mut holdings, mut path) = (Holdings::new(), path.to_owned());
     loop {
         let reply = browse(world, &format!("/explorer/{path}"), HTML).await;
         assert_eq!(reply.status, StatusCode::OK, "{}", reply.text);
-        if reply.text.contains("not-shown") {
-            assert!(!reply.text.contains("data-amount") && reply.text.contains("cairn asset "));
-            return None;
-        }
         for item in reply.text.split("<li data-").skip(1) {
             let [asset, owners, amount] =
                 ["asset=\"", "owners=\"", "amount=\""].map(|name| after(item, name).unwrap());
@@ -48,7 +44,7 @@ async fn shown(world: &World, path: &str) -> Option<Holdings> {
             assert_eq!(known, None, "{owners} are listed once");
         }
         let Some(more) = after(&reply.text, "class=\"more\" href=\"") else {
-            return Some(holdings);
+            return holdings;
         };
         path = format!("{}{}", path.split('?').next().unwrap(), more.replace("&amp;", "&"));
     }
@@ -72,26 +68,18 @@ fn paid(world: &World, payments: u64) -> Signed {
 }
 
 #[tokio::test]
-async fn sums_are_exact_or_not_shown() {
-    #[rustfmt::skip]
-    let table = [
-        // Payments, and whether the asset, the payer and the payee have sums.
-        (1,   [true, true, true]),
-        (100, [true, true, true]),
-        (200, [true, true, true]),
-        (300, [false, true, false]),
-        (600, [false, false, false]),
-    ];
-    for (payments, [of_asset, of_payer, of_payee]) in table {
+async fn sums_are_exact_for_a_history_of_any_length() {
+    // Payments, and whether the asset's outputs are found without the index.
+    for (payments, of_asset) in [(1, true), (200, true), (600, false)] {
         let world = world();
         let made = paid(&world, payments);
         let (payer, payee) = ((1, 1000 - payments), (2, 455 + payments));
-        for (path, rows, is_shown) in [
-            (format!("assets/{}", made.id), vec![payer, payee], of_asset),
-            (format!("keys/{}", public(1)), vec![payer], of_payer),
-            (format!("keys/{}", public(2)), vec![payee], of_payee),
+        for (path, rows) in [
+            (format!("assets/{}", made.id), vec![payer, payee]),
+            (format!("keys/{}", public(1)), vec![payer]),
+            (format!("keys/{}", public(2)), vec![payee]),
         ] {
-            let wanted = is_shown.then(|| holdings(&made, rows));
+            let wanted = holdings(&made, rows);
             assert_eq!(shown(&world, &path).await, wanted, "{payments} payments: {path}");
         }
         let state = world.get(&format!("/api/v2/assets/{}", made.id)).await.json();
@@ -99,6 +87,39 @@ async fn sums_are_exact_or_not_shown() {
         let sum: u64 = state["holders"].as_array().unwrap().iter().map(amount).sum();
         assert_eq!((&state["holders_complete"], sum == 1455), (&json!(of_asset), of_asset));
     }
+}
+
+#[tokio::test]
+async fn a_statement_has_pages_and_its_download_is_whole_or_refused() {
+    let world = world();
+    let made = paid(&world, 149);
+    let path = format!("/explorer/keys/{}/statement", public(2));
+    let first = browse(&world, &path, HTML).await.text;
+    let next = after(&first, "The period has <a href=\"").unwrap().replace("&amp;", "&");
+    store(&world, &[transfer(made.id, &[(&key(2), made.output(1))], &[(&[public(3)], 455)])]);
+    let second = browse(&world, &format!("{path}{next}"), HTML).await.text;
+    assert_eq!([&first, &second].map(|page| page.matches("Received from").count()), [99, 50]);
+    assert!(!second.contains("Sent to"), "all pages have one height");
+    let file = browse(&world, &format!("{path}.csv?as_of=1"), HTML).await.text;
+    let closing = format!(",1,closing,no class: coin,{},,,,,604,0,0,0,,,,", made.id);
+    assert_eq!((file.lines().count(), file.lines().last()), (152, Some(closing.as_str())));
+    let refused = browse(&world, &format!("{path}.csv"), HTML).await;
+    assert!(refused.status.is_client_error() && refused.text.contains("cairn statement"));
+}
+
+#[tokio::test]
+async fn pages_say_what_they_lack_while_the_index_is_behind() {
+    let settings = ApiSettings { height_timeout: Duration::ZERO, ..ApiSettings::default() };
+    let world = World::with_pages(&Explorer, settings);
+    world.stop_accounts();
+    let (made, key) = (paid(&world, 1), format!("/explorer/keys/{}", public(2)));
+    for path in [format!("/explorer/assets/{}", made.id), format!("{key}/statement"), key.clone()] {
+        let Reply { status, text, .. } = browse(&world, &path, HTML).await;
+        assert!(status == StatusCode::OK && text.contains("has built its index"), "{text}");
+        assert!(!text.contains("nothing"), "{text}");
+    }
+    let file = browse(&world, &format!("{key}/statement.csv"), HTML).await;
+    assert_eq!(file.status, StatusCode::SERVICE_UNAVAILABLE);
 }
 
 #[tokio::test]
@@ -112,11 +133,11 @@ async fn long_lists_of_holdings_have_pages_at_one_height() {
     store(&world, &many);
     store(&world, &[transfer(wide.id, &[(&key(1), wide.output(0))], &[(&[public(2)], 2)])]);
     let all = holdings(&wide, (1..=150).map(|owner| (owner, 2)));
-    assert_eq!(shown(&world, &format!("assets/{}?as_of=2", wide.id)).await, Some(all));
+    assert_eq!(shown(&world, &format!("assets/{}?as_of=2", wide.id)).await, all);
     let mut own = holdings(&wide, [(1, 2)]);
     own.extend(many.iter().flat_map(|made| holdings(made, [(1, 1)])));
-    assert_eq!(shown(&world, &format!("keys/{}?as_of=2", public(1))).await, Some(own));
-    assert_eq!(shown(&world, &format!("keys/{}", public(1))).await.unwrap().len(), 120);
+    assert_eq!(shown(&world, &format!("keys/{}?as_of=2", public(1))).await, own);
+    assert_eq!(shown(&world, &format!("keys/{}", public(1))).await.len(), 120);
 }
 
 #[tokio::test]
@@ -149,7 +170,7 @@ async fn joint_holdings_are_not_those_of_one_key() {
         let rows = rows.map(|(_, owners, amount)| {
             ((made.id.to_string(), owners.chars().map(named).collect()), *amount)
         });
-        Some(rows.collect::<Holdings>())
+        rows.collect::<Holdings>()
     };
     assert_eq!(shown(&world, &format!("assets/{}", made.id)).await, wanted(""));
     for (letter, key) in ["A", "B", "C"].into_iter().zip(keys) {

@@ -1,0 +1,45 @@
+// Reads what people type into forms. What is signed is permanent, so nothing is rounded or guessed.
+
+/** Refuses what a browser would change: digits of numbers, repeated names. */
+function readJson (typed) {
+  const data = JSON.parse(typed)
+  const tokens = typed.match(/"(?:\\.|[^"\\])*"|[^\s"]+/g).map((token) => token[0] === '"' ? JSON.stringify(JSON.parse(token)) : token)
+  const sorted = (text) => Array.from(text).sort().join('')
+  if (sorted(tokens.join('')) !== sorted(JSON.stringify(data))) {
+    throw new Error('A browser would change this data: write long numbers and numbers such as 1.50 as text, and each name once.')
+  }
+  return data
+}
+
+export function readObject (typed) {
+  const data = readJson(typed)
+  if (data === null || typeof data !== 'object' || Array.isArray(data)) throw new Error('The data must be an object, such as {"name": "Lamp"}.')
+  return data
+}
+
+function readNumber (typed) {
+  const [, sign, whole, fraction] = typed.match(/^(?=.*\d)([+-]?)0*(\d*)(?:\.(\d*?)0*)?$/) ?? []
+  if (whole === undefined) throw new Error('Write a number such as 1250.5, without commas and spaces.')
+  const digits = (whole || '0') + (fraction ? `.${fraction}` : '')
+  if (String(Number(digits)) !== digits) throw new Error('A browser would change the digits of this number.')
+  return Number(sign + digits)
+}
+
+function readInteger (typed) {
+  if (!/^[+-]?\d+$/.test(typed)) throw new Error('Write a whole number such as 1250, without points, commas and spaces.')
+  return readNumber(typed)
+}
+
+const READERS = { string: String, number: readNumber, integer: readInteger }
+
+/** The object that the inputs for a schema describe. Empty ones are left out. */
+export function readFields (fieldset) {
+  const filled = Array.from(fieldset?.elements ?? []).filter(({ value }) => value.trim())
+  return Object.fromEntries(filled.map(({ value, dataset: { field, type } }) => {
+    try {
+      return [field, (READERS[type] ?? readJson)(value.trim())]
+    } catch (error) {
+      throw new Error(`${field}: ${error.message}`)
+    }
+  }))
+}

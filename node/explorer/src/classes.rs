@@ -1,0 +1,199 @@
+//! The list of classes, a class with its versions, and the federation's policy.
+
+use std::sync::Arc;
+
+use axum::{extract::State, http::Uri, response::Response};
+use cairn_api::{
+    Api, ApiState, PathSegment,
+    pages::{ApiError, QueryParameters},
+    reads::catalog,
+};
+use cairn_api_types::{ClassVersion, PolicyInForce};
+use cairn_base::text::bare;
+use cairn_ledger::{class::Class, ids::PublicKey};
+use cairn_search::{Label, Mark, Rows, Selection};
+use maud::{Markup, html};
+
+use crate::{
+    Page, data, filters, layout, lines, lists,
+    reader::{self, Reader},
+    respond, schema,
+};
+
+/// Classes of a page.
+const ROWS: usize = 50;
+
+/// Assets on the page of a class, and versions on each side of the shown one.
+const NEAR: u32 = 10;
+
+pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
+    respond(&api, classes(&api, &uri).await)
+}
+
+pub(super) async fn one(
+    State(api): ApiState,
+    PathSegment(name): PathSegment,
+    uri: Uri,
+) -> Response {
+    respond(&api, class(&api, bare(&name).to_lowercase(), &uri).await)
+}
+
+/// A page of the first declarations of classes, newest first.
+pub(super) fn declarations(
+    reader: &Reader,
+    after: Option<Mark>,
+) -> Result<Option<cairn_search::Page>, ApiError> {
+    let all = Selection::all(Rows::Assets, reader.height);
+    reader.select(Selection {
+        labels: vec![Label::NewClass],
+        descending: true,
+        after,
+        most: ROWS,
+        ..all
+    })
+}
+
+/// A version of a class, by default the current one, with its rules.
+pub(super) fn version(
+    reader: &Reader,
+    name: &str,
+    number: Option<u32>,
+) -> Result<(ClassVersion, Class), ApiError> {
+    let version = reader.query().class(name, number, reader.height)?.ok_or(ApiError::NotFound)?;
+    let class = version.parse().map_err(|why| ApiError::Internal(why.to_string()))?;
+    Ok((version, class))
+}
+
+async fn classes(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
+    let after = filters::mark(&QueryParameters::ask(api, uri, &["after"]).await?)?;
+    reader::page(api, api.query.height(), move |reader| {
+        let content = html! {
+            h1 { "Classes" }
+            p.muted { "A class says who may issue its assets, and which data they have. The validators enforce both." }
+            @if !reader.has_terms() { p { "Classes need protocol 3, which this chain does not have yet." } }
+            @else if let Some(page) = declarations(reader, after)? {
+                @if page.rows.is_empty() { p { "There are none. " code { "cairn class create" } " makes one." } }
+                ul.lines {
+                    @for row in &page.rows {
+                        @let ClassVersion { name, definition, .. } = catalog::class_at(reader.query(), row, reader.height)?;
+                        @let first = reader.created(&row.transaction)?;
+                        @let who = html! { (description(&Some(definition))) "Declared by " (reader.keys(&first.issuers)) };
+                        (lines::line(&html! { a href={ "/explorer/classes/" (name) } { (name) } }, &who, first.created.time_ms, &first.id))
+                    }
+                }
+                @if let Some(Mark(mark)) = page.next { p.pages { a href={ "?after=" (hex::encode(mark)) } rel="next" { "Older" } } }
+            } @else { (reader::not_indexed("Classes")) }
+            (policy(reader)?)
+        };
+        Ok(Page::new("Classes", reader.height, content))
+    })
+    .await
+}
+
+fn description(definition: &cairn_api_types::Raw) -> Markup {
+    html! { @if let Some(text) = data::member(definition, "description") { div { (data::words(&text)) } } }
+}
+
+fn policy(reader: &Reader) -> Result<Markup, ApiError> {
+    let PolicyInForce { policy, id, .. } = reader.query().policy()?;
+    Ok(html! {
+        h2 #policy { "Policy of the federation" }
+        dl.facts {
+            dt { "New assets" }
+            dd { @if policy.classes_only { "Every new asset needs a class." } @else { "Anybody may create assets without a class." } }
+            @if reader.has_terms() {
+                dt { "New classes" }
+                dd {
+                    @match policy.class_makers.as_deref() {
+                        None => "Anybody may declare a class under a free name, so judge a class by the key that declared it.",
+                        Some([]) => "Nobody may declare a class.",
+                        Some(makers) => { "Only these keys may declare a class:" (keys(reader, makers)) }
+                    }
+                }
+            }
+            dt { "Election" }
+            dd {
+                @match id {
+                    Some(id) => { "The members elected policy " (policy.number) ": " (layout::transaction(&id)) }
+                    None => "The members have elected no policy.",
+                }
+            }
+        }
+    })
+}
+
+async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError> {
+    let parameters = QueryParameters::ask(api, uri, &["version"]).await?;
+    let number = filters::parsed(&parameters, "version", "a whole number")?;
+    reader::page(api, api.query.height(), move |reader| {
+        let (shown, class) = version(reader, &name, number)?;
+        let labels = vec![Label::Class(name.clone())];
+        let assets = Selection { labels, most: NEAR as usize, ..Selection::all(Rows::Assets, reader.height) };
+        let content = html! {
+            h1 { "Class " (name) }
+            (description(&Some(shown.definition.clone())))
+            @if shown.version < shown.current_version {
+                p.notice {
+                    "This is an earlier version. Its assets keep its fields, and "
+                    a href={ "/explorer/classes/" (name) } { "version " (shown.current_version) } " says who may issue now."
+                }
+            }
+            (rules(reader, &class, &reader.created(&shown.id)?.issuers))
+            (schema::table(&shown, "data_schema", "Data of an asset"))
+            (schema::table(&shown, "metadata_schema", "Metadata of each transaction"))
+            h2 { "Versions" }
+            (versions(reader, &shown)?)
+            h2 { "Latest of this class" }
+            (lists::newest(reader, assets, &format!("/explorer/assets?class={name}&"))?)
+            p.pages {
+                a href={ "/explorer/assets?class=" (name) } { "Assets by date" }
+                a href={ "/explorer/transactions?class=" (name) } { "Transactions by date" }
+                @if reader.api.settings.access.settings().explorer_try { a href={ "/explorer/try?class=" (name) } { "Create one" } }
+            }
+        };
+        Ok(Page::new(format!("Class {name}"), reader.height, content))
+    })
+    .await
+}
+
+/// A class can list keys without their consent, so its `signers` are first.
+fn rules(reader: &Reader, class: &Class, signers: &[String]) -> Markup {
+    let Class { version, administrators, threshold, issuers, unique, reissuable, .. } = class;
+    html! {
+        dl.facts {
+            dt { "Version" } dd { (version) ", declared by " (reader.keys(signers)) }
+            dt { "Issuers" } dd { @if issuers.is_empty() { "Nobody may issue." } (keys(reader, issuers)) }
+            dt { "Administrators" }
+            dd {
+                @if administrators.is_empty() { "Nobody can change this class." }
+                @if administrators.len() > 1 { "A change needs " (threshold) " of:" }
+                (keys(reader, administrators))
+            }
+            dt { "Unique fields" }
+            dd { @if unique.is_empty() { "None: two assets can have the same data." } bdi { (data::visible(&unique.join(", "))) } }
+            dt { "Supply" }
+            dd { @if *reissuable { "Issuers can issue more of an asset." } @else { "It is fixed when an asset is created." } }
+        }
+    }
+}
+
+fn versions(reader: &Reader, shown: &ClassVersion) -> Result<Markup, ApiError> {
+    let first = shown.version.saturating_sub(NEAR).max(1);
+    let last = shown.version.saturating_add(NEAR).min(shown.current_version);
+    Ok(html! {
+        ul.lines {
+            @for number in (first..=last).rev() {
+                @let declared = reader.created(&version(reader, &shown.name, Some(number))?.0.id)?;
+                @let what = html! {
+                    a href={ "?version=" (number) } { "Version " (number) } @if number == shown.current_version { ", current" }
+                };
+                (lines::line(&what, &html! { "Signed by " (reader.keys(&declared.issuers)) }, declared.created.time_ms, &declared.id))
+            }
+        }
+        @if first > 1 { p { a href={ "?version=" (first - 1) } { "Earlier versions" } } }
+    })
+}
+
+fn keys(reader: &Reader, keys: &[PublicKey]) -> Markup {
+    html! { @for key in keys { div { (reader.key(key)) } } }
+}

@@ -1,0 +1,229 @@
+//! The net effect of a transaction: who gave what to whom. Shares that return to their owners are change.
+
+use std::rc::Rc;
+
+use cairn_api::{
+    pages::ApiError,
+    reads::{
+        assets::{self, AssetTransaction},
+        owners::Owners,
+        stored::StoredTransaction,
+    },
+};
+use cairn_api_types::{Asset, AssetKind, OutputEscrow, StepInput};
+use cairn_ledger::{block::Place, transaction::Operation};
+use maud::{Markup, html};
+
+use crate::{
+    data,
+    layout::{self, PARTIES_MAX},
+    reader::Reader,
+};
+
+/// Where shares are before or after a transaction.
+#[derive(Clone, PartialEq)]
+enum Party {
+    Owners(Owners),
+    Escrow(OutputEscrow),
+    Retired,
+}
+
+/// What a committed transaction has done.
+pub(super) struct Effect {
+    pub(super) step: AssetTransaction,
+    pub(super) asset: Rc<Asset>,
+    /// The keys that signed a CREATE or an election.
+    signers: Vec<String>,
+    /// The parties that have fewer shares than before, and how many fewer.
+    givers: Vec<(Party, u128)>,
+    /// The parties that have more.
+    takers: Vec<(Party, u128)>,
+}
+
+impl Effect {
+    pub(super) fn at(reader: &Reader, place: Place) -> Result<Self, ApiError> {
+        Self::of(reader, assets::transaction_at(reader.query(), place, reader.height)?)
+    }
+
+    pub(super) fn of(reader: &Reader, step: AssetTransaction) -> Result<Self, ApiError> {
+        let mut net: Vec<(Party, i128)> = Vec::new();
+        let mut add = |party: Party, amount: &str, sign: i128| {
+            let amount = sign * amount.parse::<i128>().unwrap_or_default();
+            match net.iter_mut().find(|(known, _)| *known == party) {
+                Some((_, sum)) => *sum += amount,
+                None => net.push((party, amount)),
+            }
+        };
+        for (input, owners) in &step.inputs {
+            if let Some(amount) = &input.amount {
+                add(source(reader, input, owners)?, amount, -1);
+            }
+        }
+        for (output, owners) in &step.outputs {
+            let held = output.escrow.map_or_else(|| Party::Owners(owners.sorted()), Party::Escrow);
+            add(if output.retired { Party::Retired } else { held }, &output.amount, 1);
+        }
+        let [givers, takers] = [-1, 1].map(|sign| {
+            let side = net.iter().filter(|(_, sum)| sum.signum() == sign);
+            side.map(|(party, sum)| (party.clone(), sum.unsigned_abs())).collect()
+        });
+        let asset = reader.created(&step.asset)?;
+        // The input of a plain CREATE can list keys that have not signed.
+        let signers = match step.inputs.first() {
+            Some((input, _)) if step.id != asset.id => input.owners_before.clone(),
+            _ => asset.issuers.clone(),
+        };
+        Ok(Self { step, asset, signers, givers, takers })
+    }
+
+    /// Whether it concerns something to own: no statement, declaration or election.
+    pub(super) fn has_shares(&self) -> bool {
+        matches!(self.step.operation, Operation::Create | Operation::Transfer)
+            && self.asset.kind == AssetKind::Asset
+    }
+
+    /// Whether a giver of `other` gets shares here.
+    pub(super) fn pays(&self, other: &Self) -> bool {
+        self.takers.iter().any(|(taker, _)| other.givers.iter().any(|(giver, _)| giver == taker))
+    }
+
+    /// Whether an output of these owners is change.
+    pub(super) fn is_change(&self, owners: &Owners) -> bool {
+        let party = Party::Owners(owners.sorted());
+        self.givers.iter().any(|(giver, _)| *giver == party)
+    }
+
+    /// Its heading.
+    pub(super) fn title(&self) -> &'static str {
+        match (self.step.operation, self.asset.kind) {
+            (Operation::Vote, _) => "Vote in an election",
+            (Operation::ValidatorElection | Operation::ChainMigrationElection, _) => {
+                "Proposal of an election"
+            }
+            (Operation::Create, AssetKind::Statement) => "Statement",
+            (Operation::Transfer, AssetKind::Statement) => "Statement revoked",
+            (_, AssetKind::Class) => "Class declared",
+            (_, AssetKind::PolicyVote) => "Vote for a policy",
+            (_, AssetKind::Policy) => "Policy put in force",
+            (Operation::Create, _) if self.step.terms.issue.is_some() => "Issued more",
+            (Operation::Create, _) => "Created",
+            (Operation::Transfer, _) => match (&self.givers[..], &self.takers[..]) {
+                (_, [(Party::Retired, _)]) => "Retired",
+                (_, [(Party::Escrow(_), _)]) => "Put in escrow",
+                ([(Party::Escrow(_), _)], _) => "Taken out of escrow",
+                _ => "Transferred",
+            },
+        }
+    }
+
+    /// A sentence for each taker, for at most `most` of them.
+    pub(super) fn sentences(&self, reader: &Reader, most: usize) -> Result<Markup, ApiError> {
+        if !self.has_shares() {
+            return Ok(
+                html! { p.effect { (reader.keys(&self.signers)) (self.declared(reader)?) "." } },
+            );
+        }
+        let asset = reader.asset(&self.asset.id)?;
+        Ok(html! {
+            @for (taker, amount) in self.takers.iter().take(most) {
+                @let shares = html! {
+                    @if *amount > 1 || self.asset.amount != "1" { (layout::amount(amount)) "\u{a0}× " }
+                    (asset)
+                };
+                p.effect { (self.sentence(reader, taker, &shares)) "." }
+            }
+            @if self.takers.len() > most {
+                p.effect { a href={ "/explorer/transactions/" (self.step.id) } { "and " (self.takers.len() - most) " more" } }
+            }
+            @if self.takers.is_empty() {
+                p.effect { (reader.keys(&self.signers)) " kept " (asset) ": no share changed its owner." }
+            }
+        })
+    }
+
+    fn sentence(&self, reader: &Reader, taker: &Party, shares: &Markup) -> Markup {
+        let is_for = |keys: &[String]| *taker == Party::Owners(Owners::all_of(keys).sorted());
+        html! {
+            @match (&self.givers[..], taker) {
+                ([], _) => {
+                    (reader.keys(&self.signers)) " issued " @if self.step.terms.issue.is_some() { "another " } (shares)
+                    @if !is_for(&self.signers) { " to " (party(reader, taker)) }
+                }
+                ([(Party::Escrow(escrow), _)], _) if is_for(&[escrow.receiver.to_string()]) => {
+                    (reader.key(&escrow.receiver)) " claimed " (shares) " from the escrow of " (reader.key(&escrow.sender))
+                }
+                ([(Party::Escrow(escrow), _)], _) if is_for(&[escrow.sender.to_string()]) => {
+                    (reader.key(&escrow.sender)) " got " (shares) " back from the escrow for " (reader.key(&escrow.receiver))
+                }
+                ([(Party::Owners(Owners::Key { public_key }), _)], Party::Escrow(escrow)) if *public_key == escrow.sender.to_string() => {
+                    (reader.key(public_key)) " put " (shares) " in escrow for " (reader.key(&escrow.receiver))
+                    " until " (layout::time(escrow.until_ms))
+                }
+                (_, Party::Retired) => { (self.all_givers(reader)) " retired " (shares) }
+                _ => { (self.all_givers(reader)) " gave " (shares) " to " (party(reader, taker)) }
+            }
+        }
+    }
+
+    fn all_givers(&self, reader: &Reader) -> Markup {
+        html! {
+            @for (at, (giver, amount)) in self.givers.iter().take(PARTIES_MAX).enumerate() {
+                @if at > 0 { " and " }
+                (party(reader, giver))
+                @if self.givers.len() > 1 { " (with " (layout::amount(amount)) ")" }
+            }
+            @if self.givers.len() > PARTIES_MAX { " and " (self.givers.len() - PARTIES_MAX) " more" }
+        }
+    }
+
+    /// The predicate of a transaction without shares.
+    fn declared(&self, reader: &Reader) -> Result<Markup, ApiError> {
+        let Asset { id, kind, about, data, .. } = &*self.asset;
+        let link = |text: &str| html! { a href={ "/explorer/transactions/" (id) } { (text) } };
+        let is_new = self.step.id == *id;
+        Ok(html! {
+            @match (about, kind) {
+                (Some(subject), _) => {
+                    @if is_new { " made " } @else { " revoked " } (link("a statement")) " about " (reader.subject(subject)?)
+                    @if let Some(title) = data::title(data) { ": " q { bdi { (title) } } }
+                    @if is_new && self.step.outputs.iter().any(|(it, _)| it.spent_by.is_some()) { ", " span.bad { "revoked since" } }
+                }
+                (_, AssetKind::Class) => {
+                    " declared version " (data::member(data, "version").unwrap_or_default()) " of the class "
+                    (layout::class(&data::member(data, "name").unwrap_or_default()))
+                }
+                (_, AssetKind::PolicyVote) => { " voted for " (link("a policy")) }
+                (_, AssetKind::Policy) => { " put " (link("an elected policy")) " in force" }
+                _ => { @if is_new { " proposed " } @else { " voted in " } (link("an election")) }
+            }
+        })
+    }
+}
+
+/// An escrow, without an article.
+pub(super) fn escrow(reader: &Reader, escrow: &OutputEscrow) -> Markup {
+    html! {
+        "escrow from " (reader.key(&escrow.sender)) " for " (reader.key(&escrow.receiver)) " until " (layout::time(escrow.until_ms))
+    }
+}
+
+fn party(reader: &Reader, party: &Party) -> Markup {
+    match party {
+        Party::Owners(owners) => reader.owners(owners),
+        Party::Escrow(it) => html! { "an " (escrow(reader, it)) },
+        Party::Retired => html! { "nobody" },
+    }
+}
+
+/// The party from which an input takes shares. Only a joint output can be in escrow.
+fn source(reader: &Reader, input: &StepInput, owners: &Owners) -> Result<Party, ApiError> {
+    if let Some(output) = input.fulfills.as_ref().filter(|_| owners.is_joint())
+        && let Some(place) = reader.query().committed_at(&output.transaction_id, reader.height)?
+        && let (maker, _) = StoredTransaction::at(reader.query(), place, None)?
+        && let Some(escrow) =
+            maker.outputs.get(output.output_index as usize).and_then(|it| it.escrow)
+    {
+        return Ok(Party::Escrow(escrow));
+    }
+    Ok(Party::Owners(owners.sorted()))
+}

@@ -1,0 +1,100 @@
+//! The lists of assets and of transactions, by date, class and issuer.
+
+use std::sync::Arc;
+
+use axum::{extract::State, http::Uri, response::Response};
+use cairn_api::{
+    Api, ApiState,
+    pages::{ApiError, QueryParameters},
+    reads::assets::as_of,
+};
+use cairn_api_types::AssetKind;
+use cairn_ledger::ids::{PublicKey, TransactionId};
+use cairn_search::{Label, Mark, Rows, Selection};
+use maud::{Markup, html};
+
+use crate::{
+    Page,
+    filters::{self, Period},
+    lines,
+    reader::{self, Reader},
+    respond,
+};
+
+/// Rows of a page.
+const ROWS: usize = 50;
+
+const FILTERS: [&str; 5] = ["class", "issuer", "parent", "since", "until"];
+
+pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
+    respond(&api, list(&api, &uri, Rows::Assets).await)
+}
+
+pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
+    respond(&api, list(&api, &uri, Rows::Transactions).await)
+}
+
+async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
+    let parameters =
+        QueryParameters::ask(api, uri, &[&FILTERS[..], &["after", "as_of"]].concat()).await?;
+    let (period, class) = (Period::of(&parameters)?, filters::class(&parameters)?);
+    let issuer: Option<PublicKey> = filters::parsed(&parameters, "issuer", "a whole public key")?;
+    let parent: Option<TransactionId> =
+        filters::parsed(&parameters, "parent", "the id of an asset")?;
+    let height = as_of(api, parameters.height("as_of")?).await?;
+    reader::page(api, height, move |reader| {
+        let labels = [
+            // A class can be one of statements.
+            (rows == Rows::Assets && class.is_none()).then_some(Label::Kind(AssetKind::Asset)),
+            class.clone().map(Label::Class),
+            issuer.map(Label::Issuer),
+            parent.map(Label::Parent),
+        ];
+        let selection = Selection {
+            labels: labels.into_iter().flatten().collect(),
+            heights: reader.query().heights_between(
+                period.since_ms(),
+                period.until_ms(),
+                height,
+            )?,
+            after: filters::mark(&parameters)?,
+            most: ROWS,
+            ..Selection::all(rows, height)
+        };
+        let title = if rows == Rows::Assets { "Assets" } else { "Transactions" };
+        let content = html! {
+            h1 { (title) }
+            @if let Some(parent) = &parent { p { "Made from " (reader.asset(parent)?) "." } }
+            form.filters {
+                (period.fields())
+                label { "Class" input name="class" value=[&class] spellcheck="false"; }
+                label { "Key of the issuer" input name="issuer" value=[issuer] spellcheck="false"; }
+                @if let Some(parent) = parent { input type="hidden" name="parent" value=(parent); }
+                button { "Show" }
+            }
+            (newest(reader, selection, &filters::repeated(&parameters, &FILTERS))?)
+        };
+        Ok(Page::new(title, height, content))
+    })
+    .await
+}
+
+/// The newest rows of a selection. `address` begins the link to older ones, and ends with `?` or `&`.
+pub(super) fn newest(
+    reader: &Reader,
+    selection: Selection,
+    address: &str,
+) -> Result<Markup, ApiError> {
+    let has_assets = selection.rows == Rows::Assets;
+    let Some(page) = reader.select(Selection { descending: true, ..selection })? else {
+        return Ok(reader::not_indexed("Lists"));
+    };
+    Ok(html! {
+        @if page.rows.is_empty() { p { "There are none" @if page.next.is_some() { " on this page" } "." } }
+        @else if has_assets { ul.lines { @for row in &page.rows { (lines::asset(reader, &row.transaction)?) } } }
+        @else { (lines::list(reader, &page.rows.iter().map(|row| row.place).collect::<Vec<_>>())?) }
+        @if let Some(Mark(mark)) = page.next {
+            p.pages { a href={ (address) "after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "Older" } }
+        }
+    })
+}

@@ -1,0 +1,290 @@
+//! The account statement of a key: its movements in a period, between opening and closing balances.
+
+mod download;
+
+use std::sync::Arc;
+
+use axum::{extract::State, http::Uri, response::Response};
+use cairn_accounts::{AccountsAt, Listed, MovementRange};
+use cairn_api::{
+    Api, ApiState, PathSegment,
+    pages::{ApiError, QueryParameters},
+    reads::assets,
+};
+use cairn_api_types::accounts::{Amounts, Balance, Movement, MovementKind};
+use cairn_base::text::bare;
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, PublicKey, TransactionId},
+};
+use cairn_query::{At, StoreError};
+use maud::{Markup, html};
+
+pub(super) use download::download;
+
+use crate::{
+    Page,
+    event::{self, Events},
+    filters::{self, Period},
+    holdings::APART,
+    layout,
+    reader::{self, Reader},
+    respond,
+};
+
+/// Movements of a page, and balances.
+const ROWS: usize = 100;
+
+/// Counterparties of a row.
+const PARTIES: usize = 2;
+
+/// The statement that a request asks for.
+#[derive(Clone, Copy)]
+struct Scope {
+    owner: PublicKey,
+    asset: Option<TransactionId>,
+    period: Period,
+    /// The height of all its pages.
+    as_of: Height,
+    /// The last block before the period.
+    opening: Height,
+    /// The last block before the end of the period.
+    closing: Height,
+}
+
+struct AccountStatement {
+    opening: Listed<Balance>,
+    movements: Listed<Movement>,
+    closing: Listed<Balance>,
+}
+
+impl Scope {
+    async fn of(api: &Arc<Api>, key: &str, parameters: &QueryParameters) -> Result<Self, ApiError> {
+        let owner = bare(key).parse().map_err(|_| ApiError::NotFound)?;
+        let (asset, period) =
+            (filters::parsed(parameters, "asset", "the id of an asset")?, Period::of(parameters)?);
+        let as_of = assets::as_of(api, parameters.height("as_of")?).await?;
+        let answer = api.read(move |query| {
+            let last = |time_ms| query.heights_between(None, time_ms, as_of).map(|it| *it.end());
+            let before = period.since_ms().unwrap_or_default().saturating_sub(1);
+            let (opening, closing) = (last(Some(before))?, last(period.until_ms())?);
+            let is_known = asset
+                .map_or(Ok(true), |id| assets::made(query, &id, as_of).map(|it| it.is_some()))?;
+            Ok(At {
+                height: as_of,
+                found: is_known.then_some(Self { owner, asset, period, as_of, opening, closing }),
+            })
+        });
+        answer.await?.found.ok_or(ApiError::NotFound)
+    }
+
+    /// At most `most` rows of each list.
+    async fn read(
+        self,
+        api: &Arc<Api>,
+        from: Option<u64>,
+        most: usize,
+    ) -> Result<AccountStatement, ApiError> {
+        let Self { owner, asset, opening, .. } = self;
+        api.read_accounts(self.closing, move |accounts| {
+            Ok(AccountStatement {
+                opening: self.balances(&accounts.earlier(opening), most)?,
+                movements: accounts.movements(&MovementRange {
+                    owner,
+                    asset,
+                    opening,
+                    newest_first: false,
+                    from,
+                    most,
+                })?,
+                closing: self.balances(accounts, most)?,
+            })
+        })
+        .await
+    }
+
+    fn balances(self, accounts: &AccountsAt, most: usize) -> Result<Listed<Balance>, StoreError> {
+        let Some(asset_id) = self.asset else { return accounts.balances(&self.owner, 0, most) };
+        Ok(Listed {
+            items: vec![Balance { asset_id, amounts: accounts.balance(&self.owner, &asset_id)? }],
+            next: None,
+        })
+    }
+}
+
+impl AccountStatement {
+    /// The assets that it mentions, each once.
+    fn assets(&self) -> Vec<TransactionId> {
+        let held = self.opening.items.iter().chain(&self.closing.items).map(|it| it.asset_id);
+        let mut seen = std::collections::HashSet::new();
+        held.chain(self.movements.items.iter().map(|it| it.asset_id))
+            .filter(|id| seen.insert(*id))
+            .collect()
+    }
+
+    fn has_all_balances(&self) -> bool {
+        self.opening.next.is_none() && self.closing.next.is_none()
+    }
+}
+
+pub(super) async fn page(
+    State(api): ApiState,
+    PathSegment(key): PathSegment,
+    uri: Uri,
+) -> Response {
+    respond(&api, statement(&api, &key, &uri).await)
+}
+
+async fn statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
+    let parameters =
+        QueryParameters::ask(api, uri, &["asset", "since", "until", "as_of", "from"]).await?;
+    let (scope, from) =
+        (Scope::of(api, key, &parameters).await?, parameters.height("from")?.map(|it| it.0));
+    let statement = reader::available(scope.read(api, from, ROWS).await)?;
+    let query = format!(
+        "{}as_of={}",
+        filters::repeated(&parameters, &["asset", "since", "until"]),
+        scope.as_of
+    );
+    reader::page(api, scope.as_of, move |reader| {
+        let content = html! {
+            h1 { "Account statement" }
+            p { (reader.key(&scope.owner)) }
+            @if let Some(statement) = &statement {
+                (form(reader, scope, statement)?)
+                @if scope.closing == scope.as_of { p.muted { "It ends with " (layout::block(scope.as_of)) ". Later blocks can still fall into this period." } }
+                h2 { "Balances" }
+                (balances(reader, statement)?)
+                h2 { "Movements" @if from.is_some() { ", continued" } }
+                (table(reader, &statement.movements.items)?)
+                @if let Some(next) = statement.movements.next {
+                    p { "The period has " a href={ (query) "&from=" (next) } rel="next" { "more movements" } "." }
+                }
+                p.pages {
+                    a.button href={ "/explorer/keys/" (scope.owner) "/statement.csv" (query) } { "Download as CSV" }
+                    button type="button" data-print hidden { "Print" }
+                }
+            } @else { (reader::not_indexed("Balances and movements")) }
+        };
+        Ok(Page::new("Account statement", scope.as_of, content))
+    })
+    .await
+}
+
+fn form(reader: &Reader, scope: Scope, statement: &AccountStatement) -> Result<Markup, ApiError> {
+    Ok(html! {
+        form.filters {
+            (scope.period.fields())
+            label.wide {
+                "Asset"
+                select name="asset" {
+                    option value="" { "All assets" }
+                    @for id in statement.assets() {
+                        option value=(id) selected[scope.asset == Some(id)] { (reader::label(&*reader.created(&id)?)) ", " (layout::short_id(&id)) }
+                    }
+                }
+            }
+            button { "Show" }
+        }
+    })
+}
+
+fn balances(reader: &Reader, statement: &AccountStatement) -> Result<Markup, ApiError> {
+    let assets = statement.assets();
+    Ok(html! {
+        @if !statement.has_all_balances() {
+            p { "The account has more than " (ROWS) " assets. Choose one to see its opening and closing balance, or download all." }
+        } @else if assets.is_empty() { p { "It held nothing." } }
+        @else {
+            table.balances {
+                thead { tr { th { "Asset" } th.figure { "Opening" } th.figure { "Closing" } } }
+                tbody {
+                    @for id in &assets {
+                        tr {
+                            td { (reader.asset(id)?) }
+                            @for side in [&statement.opening, &statement.closing] {
+                                @let held = side.items.iter().find(|it| it.asset_id == *id);
+                                td.figure { (amounts(held.map(|it| it.amounts).unwrap_or_default(), "")) }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    })
+}
+
+pub(super) fn table(reader: &Reader, movements: &[Movement]) -> Result<Markup, ApiError> {
+    let mut events = Events::default();
+    Ok(html! {
+        @if movements.is_empty() { p { "There are none in this period." } }
+        @else {
+            table.movements {
+                thead { tr { th { "Time" } th { "Movement" } th.figure { "Amount" } th.figure { "Balance" } } }
+                tbody {
+                    // The movements of a group are one event.
+                    @for event in movements.chunk_by(|a, b| a.group.is_some() && a.group == b.group) {
+                        @for (at, movement) in event.iter().enumerate() {
+                            tr.continued[at + 1 < event.len()] {
+                                td { @if at == 0 { (heading(reader, &mut events, movement)?) } }
+                                td { (reader.asset(&movement.asset_id)?) br; (described(reader, movement)) }
+                                td.figure { b { (amounts(movement.net, "+")) } }
+                                td.figure { (amounts(movement.balance, "")) }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    })
+}
+
+/// The time of a movement, and the title of its group.
+fn heading(reader: &Reader, events: &mut Events, movement: &Movement) -> Result<Markup, ApiError> {
+    let Movement { transaction_id, decided, group, .. } = movement;
+    let place = Place { height: decided.height, index: decided.index };
+    Ok(html! {
+        a href={ "/explorer/transactions/" (transaction_id) } { (layout::time(decided.time_ms)) }
+        @if let Some(event::Listed::Event(event)) = group.map(|_| events.next(reader, place)).transpose()? { br; b { (event.title()) } }
+    })
+}
+
+fn described(reader: &Reader, movement: &Movement) -> Markup {
+    let (verb, preposition) = match movement.kind {
+        MovementKind::Issued => ("Issued", " by "),
+        MovementKind::Received => ("Received", " from "),
+        MovementKind::Sent => ("Sent", " to "),
+        MovementKind::Retired => ("Retired", ", with "),
+        MovementKind::Escrowed if movement.net.escrow_in > 0 => ("Put in escrow", " by "),
+        MovementKind::Escrowed => ("Put in escrow", " for "),
+        MovementKind::Claimed if movement.net.escrow_out < 0 => ("Escrow claimed", " by "),
+        MovementKind::Claimed => ("Escrow claimed", " from "),
+        MovementKind::Refunded if movement.net.escrow_in < 0 => ("Escrow taken back", " by "),
+        MovementKind::Refunded => ("Escrow taken back", " from "),
+        MovementKind::Moved => ("Moved", ", with "),
+    };
+    html! {
+        (verb)
+        @for (at, key) in movement.counterparties.iter().take(PARTIES).enumerate() {
+            @if at == 0 { (preposition) } @else { ", " }
+            (reader.key(key))
+        }
+        @if movement.counterparties.len() > PARTIES { " and others" }
+        @if movement.retired > 0 && movement.kind != MovementKind::Retired { "; " (layout::amount(movement.retired)) " retired" }
+    }
+}
+
+/// The own amount, and below it the others that are not 0.
+fn amounts(amounts: Amounts, plus: &str) -> Markup {
+    let [own, others @ ..] = <[i128; 4]>::from(amounts);
+    let number = |amount: i128| {
+        html! {
+            @if amount < 0 { "−" } @else if amount > 0 { (plus) }
+            (layout::breakable(&amount.unsigned_abs().to_string()))
+        }
+    };
+    html! {
+        (number(own))
+        @for (amount, how) in others.into_iter().zip(APART).filter(|(amount, _)| *amount != 0) { small { (number(amount)) " " (how) } }
+    }
+}

@@ -1,0 +1,166 @@
+//! The reads of one page, and how it mentions keys and assets.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::HashMap,
+    rc::Rc,
+    sync::Arc,
+};
+
+use cairn_api::{
+    Api,
+    pages::{ApiError, newest},
+    reads::{assets, owners::Owners},
+};
+use cairn_api_types::Asset;
+use cairn_ledger::{
+    ids::{Height, TransactionId},
+    terms::Subject,
+};
+use cairn_query::Query;
+use cairn_search::Selection;
+use maud::{Markup, html};
+
+use crate::{
+    Page, data,
+    layout::{self, PARTIES_MAX},
+    names::Names,
+};
+
+/// Reads the ledger at one height. Its calls block.
+pub(super) struct Reader {
+    pub(super) api: Arc<Api>,
+    pub(super) height: Height,
+    /// Whether all joint owners are shown, because paper has no links.
+    pub(super) is_paper: bool,
+    /// The height of the search index, at most `height`; `None` while the index is not available.
+    indexed: Option<Height>,
+    has_searched: Cell<bool>,
+    pub(super) names: Names,
+    assets: RefCell<HashMap<TransactionId, Rc<Asset>>>,
+}
+
+/// Makes a page on a thread that may block. The page says so if it lacks a part of the search index.
+pub(super) async fn page(
+    api: &Arc<Api>,
+    height: Height,
+    make: impl FnOnce(&mut Reader) -> Result<Page, ApiError> + Send + 'static,
+) -> Result<Page, ApiError> {
+    let indexed = available(newest(api).await)?.map(|indexed| indexed.min(height));
+    let api = Arc::clone(api);
+    let made = tokio::task::spawn_blocking(move || {
+        let (is_paper, has_searched, names, assets) = Default::default();
+        let mut reader = Reader { api, height, is_paper, indexed, has_searched, names, assets };
+        let page = make(&mut reader)?;
+        Ok(Page { notice: reader.notice(), ..page })
+    });
+    made.await.map_err(|_| ApiError::Internal("a read was given up".to_owned()))?
+}
+
+/// The answer of an index; `None` while the index is not complete.
+pub(super) fn available<T>(answer: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
+    match answer {
+        Err(ApiError::IndexBehind { .. } | ApiError::StoreUnavailable(_)) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// Replaces a part of a page whose index is not complete. `what` is a plural.
+pub(super) fn not_indexed(what: &str) -> Markup {
+    html! { p.notice { (what) " are not shown until this validator has built its index. Try again later, or on another validator." } }
+}
+
+impl Reader {
+    pub(super) fn query(&self) -> &Query {
+        &self.api.query
+    }
+
+    /// Whether the protocol has classes and statements.
+    pub(super) fn has_terms(&self) -> bool {
+        self.query().history().tip().rules().has_terms()
+    }
+
+    /// Rows of the search index, as far as it has come; `None` while it is not available.
+    pub(super) fn select(
+        &self,
+        selection: Selection,
+    ) -> Result<Option<cairn_search::Page>, ApiError> {
+        self.has_searched.set(true);
+        let Some(as_of) = self.indexed else { return Ok(None) };
+        let answer = self.api.search.select(&Selection { as_of, ..selection });
+        available(answer.map(|it| it.found).map_err(ApiError::from))
+    }
+
+    fn notice(&self) -> Option<String> {
+        let lack = match self.indexed {
+            Some(indexed) if indexed == self.height => return None,
+            Some(indexed) => format!("names, statements and lists are those of block {indexed}"),
+            None => "keys have no names yet".to_owned(),
+        };
+        self.has_searched
+            .get()
+            .then(|| format!("This validator is building its search index: {lack}."))
+    }
+
+    /// A key, with its name and the source of that name.
+    pub(super) fn key(&self, key: &impl ToString) -> Markup {
+        let key = key.to_string();
+        self.names.of(self, &key).map_or_else(|| layout::key(&key), |name| name.beside(&key))
+    }
+
+    /// Keys that have all signed.
+    pub(super) fn keys(&self, keys: &[String]) -> Markup {
+        self.owners(&Owners::all_of(keys))
+    }
+
+    /// The owners of an output, and how many of them have to sign.
+    pub(super) fn owners(&self, owners: &Owners) -> Markup {
+        let most = if self.is_paper { usize::MAX } else { PARTIES_MAX };
+        layout::owners_with(owners, &|key| self.key(&key), most)
+    }
+
+    /// What a committed CREATE has made.
+    pub(super) fn created(&self, id: &TransactionId) -> Result<Rc<Asset>, ApiError> {
+        if let Some(asset) = self.assets.borrow().get(id) {
+            return Ok(Rc::clone(asset));
+        }
+        let place = self.query().committed_at(id, self.height)?.ok_or(ApiError::NotFound)?;
+        let asset = Rc::new(assets::created_at(self.query(), place, None)?.0);
+        self.assets.borrow_mut().insert(*id, Rc::clone(&asset));
+        Ok(asset)
+    }
+
+    /// The title of an asset as a link. Anybody can copy a title, so its class is always beside it.
+    pub(super) fn asset(&self, id: &TransactionId) -> Result<Markup, ApiError> {
+        let asset = self.created(id)?;
+        Ok(html! {
+            a.asset href={ "/explorer/assets/" (id) } { bdi { (title(&asset)) } } " "
+            @match &asset.class {
+                Some(class) => (layout::class(&class.name)),
+                None => span.tag.none { "no class" },
+            }
+        })
+    }
+
+    /// What a statement is about.
+    pub(super) fn subject(&self, subject: &Subject) -> Result<Markup, ApiError> {
+        match subject {
+            Subject::Key(key) => Ok(self.key(key)),
+            Subject::Asset(id) if assets::made(self.query(), id, self.height)?.is_some() => {
+                self.asset(id)
+            }
+            Subject::Asset(id) => Ok(html! { "transaction " (layout::transaction(id)) }),
+        }
+    }
+}
+
+/// The title from the data of an asset, or from its id.
+pub(super) fn title(asset: &Asset) -> String {
+    data::title_of_asset(&asset.data, &asset.metadata)
+        .unwrap_or_else(|| format!("Asset {}", layout::short_id(&asset.id)))
+}
+
+/// The class and the title of an asset, where there is only text. No title can change its beginning.
+pub(super) fn label(asset: &Asset) -> String {
+    format!("{}: {}", asset.class.as_ref().map_or("no class", |class| &class.name), title(asset))
+}
