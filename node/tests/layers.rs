@@ -13,10 +13,10 @@ use std::{
 const LAYERS: &[&[&str]] = &[
     &["base", "ledger", "metrics", "testing", "verifier"],
     &["api-types", "consensus", "keys", "mesh", "tables", "telemetry", "tikv"],
-    &["client", "direct", "order", "signer", "store"],
+    &["client", "direct", "monitor", "order", "signer", "store"],
     &["history", "mempool"],
     &["archive", "chain", "query"],
-    &["search"],
+    &["accounts", "search"],
     &["api"],
     &["explorer"],
     &["server"],

@@ -9,6 +9,8 @@
 
 #[path = "processes/access.rs"]
 mod access;
+#[path = "processes/accounts.rs"]
+mod accounts;
 #[path = "processes/address.rs"]
 mod address;
 #[path = "processes/backup_claims.rs"]
@@ -19,6 +21,8 @@ mod backups;
 mod bigchaindb;
 #[path = "processes/claims.rs"]
 mod claims;
+#[path = "processes/class_imports.rs"]
+mod class_imports;
 #[path = "processes/client.rs"]
 mod client;
 #[path = "processes/clocks.rs"]
@@ -71,10 +75,14 @@ mod mock;
 mod old_machines;
 #[path = "processes/orders.rs"]
 mod orders;
+#[path = "processes/partial_copies.rs"]
+mod partial_copies;
 #[path = "processes/payments.rs"]
 mod payments;
 #[path = "sim/random.rs"]
 mod random;
+#[path = "processes/policies.rs"]
+mod policies;
 #[path = "processes/receipts.rs"]
 mod receipts;
 #[path = "processes/recovery.rs"]
@@ -91,8 +99,12 @@ mod start_errors;
 mod streams;
 #[path = "processes/tables.rs"]
 mod tables;
+#[path = "processes/terms.rs"]
+mod terms;
 #[path = "processes/traces.rs"]
 mod traces;
+#[path = "processes/trade.rs"]
+mod trade;
 #[path = "processes/upgrade.rs"]
 mod upgrade;
 #[path = "processes/voting.rs"]

@@ -18,6 +18,7 @@ const TARGET_LABELS: &[&str] =
 /// Metrics that are on no dashboard, with the reason.
 const NOT_SHOWN: &[(&str, &str)] = &[
     ("process_virtual_memory_bytes", "address space costs nothing and limits nothing"),
+    ("cairn_accounts_height", "by default the index is behind whenever nothing reads it"),
     ("cairn_reads_only", "the free space, which decides it, is shown"),
     (
         "cairn_search_repairs_total",

@@ -97,6 +97,9 @@ codes! {
         Forbidden = "FORBIDDEN", 403,
             "The API key or token does not grant the right that this request needs",
             "Use a key or token with that right: `read` or `write`";
+        GroupTooLarge = "GROUP_TOO_LARGE", 413,
+            "The members of a group do not fit into one batch: 512 KiB, and less with more than 8 validators",
+            "Use fewer members, or attach large data as files; `detail` has the limit";
         HeadTooLarge = "HEAD_TOO_LARGE", 431,
             "The request line and headers are larger than `api.limits.head_bytes`, or there are more than `api.limits.headers`",
             "Send a shorter query and fewer headers";
@@ -124,6 +127,9 @@ codes! {
         NotAValidator = "NOT_A_VALIDATOR", 503,
             "This member was removed from the validators, or is not admitted yet; it serves reads only",
             "Send writes to a validator";
+        NotCertifiable = "NOT_CERTIFIABLE", 409,
+            "With `certify=true`, the transaction is neither committed nor past a deadline",
+            "Ask again after its deadline; without one, no receipt can prove that it stays uncommitted";
         NotCurrent = "NOT_CURRENT", 503,
             "This validator may be behind the others and cannot answer reliably",
             "Retry after `Retry-After`, or ask another validator";
@@ -197,9 +203,42 @@ codes! {
         AssetMismatch = "ASSET_MISMATCH", 400,
             "An input belongs to another asset than `asset.id` or the other inputs",
             "Transfer each asset in a transaction of its own";
+        BodyDuplicate = "BODY_DUPLICATE", 409,
+            "The same body is committed with other signatures, and so under another id",
+            "Use the transaction that the message names";
         ChainMismatch = "CHAIN_MISMATCH", 400,
-            "An election or a registration of a consensus key names another chain, or none",
+            "The transaction names another chain; or it is an election or a registration of a consensus key, and names none",
             "Sign it for this chain: `detail` has the `chain_id`, which an election has in its metadata";
+        ClassAdministrator = "CLASS_ADMINISTRATOR", 400,
+            "Too few administrators of the class have signed its next version",
+            "Sign with the keys that the current version names";
+        ClassExists = "CLASS_EXISTS", 409,
+            "Another class has this name",
+            "Choose another name, or declare the next version";
+        ClassIssuer = "CLASS_ISSUER", 400,
+            "No signer is an issuer of the class",
+            "Sign with the key of an issuer, or ask the administrators of the class";
+        ClassMaker = "CLASS_MAKER", 400,
+            "The policy of the federation lets no signer make classes",
+            "Sign with a key that the policy names";
+        ClassMismatch = "CLASS_MISMATCH", 400,
+            "The unique fields or the asset are not those of the class",
+            "Correct the field that the message names";
+        ClassRequired = "CLASS_REQUIRED", 400,
+            "The policy of the federation allows only assets of classes",
+            "Name a class";
+        ClassSchema = "CLASS_SCHEMA", 400,
+            "Data or metadata do not fit the schema of the class",
+            "Correct the field that the message names";
+        ClassUnique = "CLASS_UNIQUE", 409,
+            "Another asset of the class has this value in a unique field",
+            "Use the asset that the message names";
+        ClassUnknown = "CLASS_UNKNOWN", 400,
+            "The chain has no class of this name",
+            "`cairn class list` shows the classes";
+        ClassVersion = "CLASS_VERSION", 409,
+            "The version is not the current one of the class, or in a declaration the next one",
+            "Read the class again, and sign anew";
         ConditionDupKey = "CONDITION_DUP_KEY", 400,
             "A condition names a public key twice",
             "Name each key once";
@@ -233,6 +272,15 @@ codes! {
         ElectionRate = "ELECTION_RATE", 409,
             "A member has proposed too many elections since the last one concluded",
             "Let another member propose the change, or wait for the block that `detail` names";
+        EscrowExpired = "ESCROW_EXPIRED", 409,
+            "The receiver spends an output in escrow after its deadline",
+            "Ask the sender, who can spend it now";
+        EscrowLocked = "ESCROW_LOCKED", 409,
+            "The sender spends an output in escrow before its deadline",
+            "Wait for the deadline, or sign together with the receiver";
+        Expired = "EXPIRED", 409,
+            "A block has reached the deadline of the transaction, which was not committed before",
+            "Sign a new one; `?certify=true` gives a receipt of the expiry";
         FieldMissing = "FIELD_MISSING", 400,
             "A required field is missing",
             "Add the field that `detail` names";
@@ -248,48 +296,6 @@ codes! {
         FulfillmentFormat = "FULFILLMENT_FORMAT", 400,
             "A fulfillment cannot be decoded",
             "Sign the transaction again; a driver or `cairn` writes the correct encoding";
-        BodyDuplicate = "BODY_DUPLICATE", 409,
-            "The same body is committed with other signatures, and so under another id",
-            "Use the transaction that the message names";
-        ClassAdministrator = "CLASS_ADMINISTRATOR", 400,
-            "Too few administrators of the class have signed its next version",
-            "Sign with the keys that the current version names";
-        ClassExists = "CLASS_EXISTS", 409,
-            "Another class has this name",
-            "Choose another name, or declare the next version";
-        ClassIssuer = "CLASS_ISSUER", 400,
-            "No signer is an issuer of the class",
-            "Sign with the key of an issuer, or ask the administrators of the class";
-        ClassMaker = "CLASS_MAKER", 400,
-            "The policy of the federation lets no signer make classes",
-            "Sign with a key that the policy names";
-        ClassMismatch = "CLASS_MISMATCH", 400,
-            "The unique fields or the asset are not those of the class",
-            "Correct the field that the message names";
-        ClassRequired = "CLASS_REQUIRED", 400,
-            "The policy of the federation allows only assets of classes",
-            "Name a class";
-        ClassSchema = "CLASS_SCHEMA", 400,
-            "Data or metadata do not fit the schema of the class",
-            "Correct the field that the message names";
-        ClassUnique = "CLASS_UNIQUE", 409,
-            "Another asset of the class has this value in a unique field",
-            "Use the asset that the message names";
-        ClassUnknown = "CLASS_UNKNOWN", 400,
-            "The chain has no class of this name",
-            "`cairn class list` shows the classes";
-        ClassVersion = "CLASS_VERSION", 409,
-            "The version is not the current one of the class, or in a declaration the next one",
-            "Read the class again, and sign anew";
-        EscrowExpired = "ESCROW_EXPIRED", 409,
-            "The receiver spends an output in escrow after its deadline",
-            "Ask the sender, who can spend it now";
-        EscrowLocked = "ESCROW_LOCKED", 409,
-            "The sender spends an output in escrow before its deadline",
-            "Wait for the deadline, or sign together with the receiver";
-        Expired = "EXPIRED", 409,
-            "A block has reached the deadline of the transaction, which was not committed before",
-            "Sign a new one; `?certify=true` gives a receipt of the expiry";
         GroupConflict = "GROUP_CONFLICT", 400,
             "Two members of a group have the same input, unique value or idempotency key",
             "Build the group anew";
@@ -299,30 +305,6 @@ codes! {
         GroupRefused = "GROUP_REFUSED", 409,
             "Another member of the group is refused",
             "See the refusal of the member that the message names";
-        NotTransferable = "NOT_TRANSFERABLE", 400,
-            "The asset is a statement or a declaration",
-            "Revoke the statement, or declare the next version";
-        OutputRetired = "OUTPUT_RETIRED", 409,
-            "An input refers to shares that were retired",
-            "Spend another output";
-        ParentNotRetired = "PARENT_NOT_RETIRED", 400,
-            "No member of the group retires shares of a parent",
-            "Add a TRANSFER that retires them";
-        PolicyNumber = "POLICY_NUMBER", 409,
-            "The number is not that of the next policy",
-            "Read the policy in force, and vote anew";
-        PolicyQuorum = "POLICY_QUORUM", 409,
-            "A policy is declared without the votes of more than two thirds of the power",
-            "Wait for the votes of the other members";
-        PolicyVoter = "POLICY_VOTER", 400,
-            "The signer of a vote for a policy is no member, or has voted for it",
-            "Vote once, with the member key of a validator";
-        SubjectUnknown = "SUBJECT_UNKNOWN", 400,
-            "A statement is about an asset that is not committed",
-            "Check the id, or wait until the asset is committed";
-        SupplyFixed = "SUPPLY_FIXED", 400,
-            "The class does not allow a further issue of the asset",
-            "Create a new asset";
         IdempotencyKeyUsed = "IDEMPOTENCY_KEY_USED", 409,
             "A transaction with the same payer and idempotency key is committed",
             "Send no further one: `GET /api/v2/idempotency-keys/{payer}/{key}` returns it";
@@ -353,15 +335,39 @@ codes! {
         Language = "LANGUAGE", 400,
             "The value of a field `language` is not a language of MongoDB's text search, in a chain of protocol 1",
             "Rename the field, for example to `lang`";
+        NotTransferable = "NOT_TRANSFERABLE", 400,
+            "The asset is a statement or a declaration",
+            "Revoke the statement, or declare the next version";
         OperationUnsupported = "OPERATION_UNSUPPORTED", 400,
             "The block that refused the transaction was decided by validators without support for elections",
             "Send the election again";
+        OutputRetired = "OUTPUT_RETIRED", 409,
+            "An input refers to shares that were retired",
+            "Spend another output";
         OwnerMismatch = "OWNER_MISMATCH", 400,
             "`owners_before` or `public_keys` are not the keys of the condition",
             "List each key of the condition once";
+        ParentNotRetired = "PARENT_NOT_RETIRED", 400,
+            "No member of the group retires shares of a parent",
+            "Add a TRANSFER that retires them";
+        PolicyNumber = "POLICY_NUMBER", 409,
+            "The number is not that of the next policy",
+            "Read the policy in force, and vote anew";
+        PolicyQuorum = "POLICY_QUORUM", 409,
+            "A policy is declared without the votes of more than two thirds of the power",
+            "Wait for the votes of the other members";
+        PolicyVoter = "POLICY_VOTER", 400,
+            "The signer of a vote for a policy is no member, or has voted for it",
+            "Vote once, with the member key of a validator";
         SigInvalid = "SIG_INVALID", 400,
             "A signature is invalid, or belongs to another condition than that of the output",
             "Sign the unchanged transaction with the key of the output's owner";
+        SubjectUnknown = "SUBJECT_UNKNOWN", 400,
+            "A statement is about an asset that is not committed",
+            "Check the id, or wait until the asset is committed";
+        SupplyFixed = "SUPPLY_FIXED", 400,
+            "The class does not allow a further issue of the asset",
+            "Create a new asset";
         TxDuplicate = "TX_DUPLICATE", 409,
             "The transaction is already in the ledger",
             "No action is needed; query it by its id";
@@ -388,6 +394,12 @@ pub fn all() -> Vec<&'static Code> {
 }
 
 impl ErrorCode {
+    /// Whether this refusal settles the fate of the transaction's body: it was committed before, or never
+    /// will be.
+    pub fn is_final(&self) -> bool {
+        matches!(self, Self::TxDuplicate | Self::BodyDuplicate | Self::Expired)
+    }
+
     /// Its status, cause and remedy; `None` for a code of a later version.
     pub fn description(&self) -> Option<&'static Code> {
         OF_REQUESTS.iter().chain(OF_REFUSALS).find(|code| code.name == self.as_str())

@@ -7,9 +7,11 @@
 //!
 //! The comments of types with `ToSchema` are the text of `docs/openapi.json`.
 
+pub mod accounts;
 mod admin;
 mod assets;
 mod blocks;
+mod catalog;
 pub mod codes;
 mod events;
 mod federation;
@@ -33,9 +35,15 @@ pub use blocks::{
     BlockSummary, CertificateFields, DecidedTransaction, HeaderFields, ProvenHeader,
     SignatureFields, WholeBlock,
 };
+pub use catalog::{
+    Action, AssetClass, AssetKind, AssetOrigin, AttachedFile, Attestation, ClassVersion, Count,
+    OutputEscrow, PolicyFields, PolicyInForce, PolicyVoter, PolicyVotes, Revocation,
+    UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues,
+};
 pub use codes::ErrorCode;
 pub use events::{
-    BlockEvent, Event, EventId, EventKind, InvalidEventId, ProgressEvent, TransactionEvent,
+    BlockEvent, Event, EventId, EventKind, EventTransaction, InvalidEventId, ProgressEvent,
+    TransactionEvent,
 };
 pub use federation::{ElectionFields, Elections, Links, ValidatorFields, Validators};
 pub use operation::{OperationName, operation_named};

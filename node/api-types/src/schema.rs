@@ -30,6 +30,11 @@ pub struct PublicKey(String);
 #[schema(pattern = "^[1-9][0-9]{0,18}$", example = "1")]
 pub struct Amount(String);
 
+/// A sum or a difference of shares, as decimal digits in a string. It can exceed 64 bits.
+#[derive(ToSchema)]
+#[schema(pattern = "^(0|-?[1-9][0-9]{0,38})$", example = "5000")]
+pub struct Total(String);
+
 /// Bytes in hexadecimal.
 #[derive(ToSchema)]
 #[schema(pattern = "^([0-9a-f]{2})*$")]

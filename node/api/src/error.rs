@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::{Api, access::log::request_id, admission::Behind};
-use cairn_mempool::Busy;
+use cairn_mempool::{Busy, GroupError};
 use cairn_query::StoreError;
 
 const LOG_TARGET: &str = "cairn_node::api::error";
@@ -57,6 +57,10 @@ pub enum ApiError {
     StillPending(TransactionId),
     #[error("{0}")]
     Busy(Busy),
+    #[error("{0}")]
+    Group(GroupError),
+    #[error("the transaction is not committed, and {0}")]
+    NotCertifiable(&'static str),
     #[error("more requests arrive than can be checked; try again in 1 s")]
     Overloaded,
     #[error("this validator is stopping")]
@@ -132,6 +136,8 @@ pub enum ApiError {
     Cursor,
     #[error("height {wanted} is not stored here yet: this validator stands at {stands}")]
     HeightNotReached { wanted: Height, stands: Height },
+    #[error("the index of accounts is being built: it has {stands} of {wanted} blocks")]
+    IndexBehind { wanted: Height, stands: Height },
     #[error("this validator may be behind the others: {0}; try again in 1 s, or ask another one")]
     NotCurrent(String),
     #[error("{0}")]
@@ -207,6 +213,10 @@ impl ApiError {
     /// The failure for a transaction without a decision within the time limit.
     pub(super) fn undecided(api: &Api, id: TransactionId, waited: Duration) -> Self {
         let why = match &api.status.borrow().no_quorum_because {
+            _ if api.mempool.is_held(&id) => {
+                "it waits for the other members of its group, which must reach this validator"
+                    .to_owned()
+            }
             Some(why) => format!("there is no quorum: {why}"),
             None => format!("none came within {} s", waited.as_secs()),
         };
@@ -229,7 +239,9 @@ impl ApiError {
             Self::Decided(_, why) => ErrorCode::named(why.code()),
             Self::Undecided { .. } => ErrorCode::NoQuorum,
             Self::StillPending(_) => ErrorCode::TxNotDecided,
-            Self::Busy(_) => ErrorCode::PoolFull,
+            Self::Group(GroupError::TooLarge { .. }) => ErrorCode::GroupTooLarge,
+            Self::Busy(_) | Self::Group(_) => ErrorCode::PoolFull,
+            Self::NotCertifiable(_) => ErrorCode::NotCertifiable,
             Self::Overloaded | Self::RateLimited { .. } => ErrorCode::RateLimited,
             Self::Stopping => ErrorCode::Stopping,
             Self::Internal(_) => ErrorCode::InternalError,
@@ -257,6 +269,7 @@ impl ApiError {
             Self::Filter { .. } => ErrorCode::FilterSyntax,
             Self::Cursor => ErrorCode::CursorInvalid,
             Self::HeightNotReached { .. } => ErrorCode::HeightNotReached,
+            Self::IndexBehind { .. } => ErrorCode::IndexBehind,
             Self::NotCurrent(_) => ErrorCode::NotCurrent,
             Self::Unauthorized(_) | Self::BadToken(_) => ErrorCode::Unauthorized,
             Self::IssuerAway => ErrorCode::IssuerUnreachable,
@@ -307,7 +320,9 @@ impl ApiError {
                 (StatusCode::BAD_REQUEST, format!("Invalid transaction ({class}): {reason}"))
             }
             // BigchainDB's clients expect 429 for back-pressure of any kind.
-            Self::Busy(_) => (StatusCode::TOO_MANY_REQUESTS, self.to_string()),
+            Self::Busy(_) | Self::Group(GroupError::Busy(_) | GroupError::Crowded) => {
+                (StatusCode::TOO_MANY_REQUESTS, self.to_string())
+            }
             other => (other.status(), other.to_string()),
         };
         self.json(status, &json!({"message": message, "status": status.as_u16()}))
@@ -333,6 +348,7 @@ impl ApiError {
             status: status.as_u16(),
             code: self.code(),
             detail: self.detail(),
+            field: self.field(),
             request_id: request_id().to_string(),
             outcome: None,
             id: None,
@@ -346,7 +362,9 @@ impl ApiError {
         if let Self::Refused(Refusal::DoubleSpend { by, .. }) = self {
             problem.spent_by = Some(*by);
         }
-        if let Self::HeightNotReached { wanted, stands } = self {
+        if let Self::HeightNotReached { wanted, stands } | Self::IndexBehind { wanted, stands } =
+            self
+        {
             (problem.wanted_height, problem.height) = (Some(*wanted), Some(*stands));
         }
         (status, json!(problem))
@@ -354,7 +372,16 @@ impl ApiError {
 
     /// The failure as the reason in a report.
     pub(super) fn reason(&self) -> Reason {
-        Reason { code: self.code(), message: self.detail() }
+        Reason { code: self.code(), message: self.detail(), field: self.field() }
+    }
+
+    /// The field of a transaction that breaks a rule.
+    fn field(&self) -> Option<String> {
+        match self {
+            Self::Refused(Refusal::Rule { field, .. }) => Some(field.clone()),
+            Self::Decided(_, why) => Reason::of(why).field,
+            _ => None,
+        }
     }
 
     /// The name, status, cause and remedy of its code.

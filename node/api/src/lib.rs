@@ -36,6 +36,7 @@ use cairn_ledger::ids::Height;
 use parking_lot::RwLock;
 use tokio::{sync::watch, time::timeout};
 
+use cairn_accounts::{Accounts, AccountsAt, NotIndexed};
 use cairn_mempool::Mempool;
 use cairn_query::{
     At, Query, StoreError,
@@ -152,6 +153,8 @@ pub struct ApiParts {
     pub query: Arc<Query>,
     /// The search index.
     pub search: Arc<Search>,
+    /// The index of accounts.
+    pub accounts: Arc<Accounts>,
     /// The mempool.
     pub mempool: Arc<Mempool>,
     /// The validator's metrics.
@@ -184,6 +187,7 @@ pub struct Api {
     pub status: watch::Receiver<NodeStatus>,
     /// Settings.
     pub settings: ApiSettings,
+    accounts: Arc<Accounts>,
     metrics: Arc<Metrics>,
     traces: Arc<Traces>,
     highest_stored_height: Height,
@@ -193,6 +197,7 @@ pub struct Api {
     streams: Arc<Streams>,
     /// Transactions for whose decision a client of API v1 waits.
     awaited: v1::Awaited,
+    certify_limit: v2::certify::CertifyLimit,
 }
 
 /// The state as routes receive it.
@@ -216,6 +221,7 @@ impl Api {
         let ApiParts {
             query,
             search,
+            accounts,
             mempool,
             metrics,
             traces,
@@ -237,6 +243,7 @@ impl Api {
         Arc::new(Self {
             query,
             search,
+            accounts,
             mempool,
             metrics,
             traces,
@@ -248,6 +255,7 @@ impl Api {
             bodies,
             streams,
             awaited: v1::Awaited::default(),
+            certify_limit: v2::certify::CertifyLimit::default(),
         })
     }
 
@@ -279,6 +287,20 @@ impl Api {
     pub async fn body(&self, request: Request, bytes_max: usize) -> Result<Vec<u8>, ApiError> {
         let (head, body) = request.into_parts();
         Ok(self.bodies.read(&head, body, bytes_max).await?.bytes)
+    }
+
+    /// Reads the accounts after a stored block, on a thread that may block. Waits shortly for their index.
+    pub async fn read_accounts<T: Send + 'static>(
+        self: &Arc<Self>,
+        height: Height,
+        read: impl FnOnce(&AccountsAt) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let accounts = self.accounts.at(height, self.settings.height_timeout).await;
+        let accounts = accounts.map_err(|why| match why {
+            NotIndexed::Behind(stands) => ApiError::IndexBehind { wanted: height, stands },
+            NotIndexed::Blocked(why) => ApiError::StoreUnavailable(why),
+        })?;
+        Ok(self.read(move |_| Ok(At { height, found: read(&accounts)? })).await?.found)
     }
 
     /// Runs a read of the store on a thread that may block.

@@ -15,6 +15,7 @@ use axum::{
     body::{Body, to_bytes},
     http::{HeaderMap, Request, StatusCode},
 };
+use cairn_accounts::{Accounts, AccountsSettings};
 use cairn_ledger::{
     ids::{Height, Position, TransactionId},
     json::Strictness,
@@ -67,16 +68,22 @@ pub struct World {
 impl World {
     /// A ledger without blocks, with these pages.
     pub fn with_pages(pages: &'static dyn Pages, settings: ApiSettings) -> Self {
-        Self::open(MempoolLimits::default(), settings, Traces::off(), pages)
+        Self::open(Federation::new(4), MempoolLimits::default(), settings, Traces::off(), pages)
+    }
+
+    /// The same with default settings, on a chain of the newest protocol.
+    pub fn newest(pages: &'static dyn Pages) -> Self {
+        let (limits, settings) = Default::default();
+        Self::open(Federation::newest(4), limits, settings, Traces::off(), pages)
     }
 
     pub(crate) fn open(
+        federation: Federation,
         limits: MempoolLimits,
         settings: ApiSettings,
         traces: Arc<Traces>,
         pages: &'static dyn Pages,
     ) -> Self {
-        let federation = Federation::new(4);
         let genesis = Arc::clone(&federation.genesis);
         let store = Arc::new(MemoryStore::new(&genesis));
         let order = Arc::new(Instant {
@@ -94,11 +101,13 @@ impl World {
         let query = Arc::new(query.with_list_max(LIST_MAX));
         let status = watch::Sender::new(NodeStatus::default());
         let search = Arc::new(Search::over(Arc::clone(&store) as Arc<dyn Store>));
+        let accounts = Accounts::open(AccountsSettings::default(), store.clone(), metrics.clone());
         let status_read = status.subscribe();
         let others = Arc::new(Others(Mutex::new(Some(Height(0)))));
         let api = Api::open(ApiParts {
             query,
             search,
+            accounts: Arc::new(accounts.unwrap()),
             mempool,
             metrics,
             traces,
@@ -117,6 +126,11 @@ impl World {
         let request = Request::builder().method(method).uri(path);
         let request = if kind.is_empty() { request } else { request.header("content-type", kind) };
         ask(&self.router, request.body(body.into()).unwrap()).await
+    }
+
+    /// Stops the index of accounts, so that it stays behind later blocks.
+    pub fn stop_accounts(&self) {
+        self.api.accounts.stop();
     }
 
     /// Sends a `GET`.

@@ -28,6 +28,7 @@ mod outages;
 mod reads;
 mod receipts;
 mod streams;
+mod submitted_terms;
 mod v1_table;
 
 /// Serves only the API.
@@ -74,7 +75,7 @@ impl World {
     }
 
     fn traced(limits: MempoolLimits, settings: ApiSettings, traces: Arc<Traces>) -> Self {
-        Self::open(limits, settings, traces, &NoPages)
+        Self::open(Federation::new(4), limits, settings, traces, &NoPages)
     }
 
     /// Sets how long requests wait for a height.
@@ -89,6 +90,7 @@ impl World {
         self.api = Api::open(ApiParts {
             query: Arc::clone(query),
             search: Arc::clone(search),
+            accounts: Arc::clone(&self.api.accounts),
             mempool: Arc::clone(mempool),
             metrics: Arc::clone(metrics),
             traces: Arc::clone(traces),

@@ -4,6 +4,8 @@
 //! key; `assets` serves one
 //! asset; `select` finds assets and outputs; `blocks`, `federation`, `receipts` and `stream` serve
 //! the rest. `parameters` parses queries, and `page` and `cursor` implement lists.
+//! `filters` and `lists` implement those of the search index. `classes`, `policy` and `related` serve what
+//! the terms of transactions add.
 //! `openapi` generates the OpenAPI document. The crate `cairn-api-types` declares the responses.
 
 use std::sync::Arc;
@@ -16,16 +18,23 @@ use axum::{
 
 use super::{Api, both, error::ApiError};
 
+mod accounts;
 mod assets;
 pub(super) mod batch;
 pub(super) mod blocks;
+pub(crate) mod certify;
+mod classes;
 mod cursor;
 mod federation;
+mod filters;
 mod idempotency;
+pub(super) mod lists;
 pub(crate) mod openapi;
 mod page;
 pub(super) mod parameters;
+mod policy;
 mod receipts;
+mod related;
 pub(super) mod select;
 mod slices;
 mod stream;
@@ -35,16 +44,32 @@ pub(super) mod transactions;
 pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
     vec![
         ("/api/v2", get(federation::index)),
-        ("/api/v2/transactions", post(batch::post)),
+        ("/api/v2/transactions", post(batch::post).get(select::transactions)),
+        ("/api/v2/transactions/count", get(select::count_transactions)),
         ("/api/v2/transactions/{id}", get(transactions::one)),
         ("/api/v2/transactions/{id}/receipt", get(transactions::receipt)),
+        ("/api/v2/transactions/{id}/group", get(related::group)),
+        ("/api/v2/bodies/{hash}", get(related::body)),
         ("/api/v2/idempotency-keys/{payer}/{key}", get(idempotency::one)),
         ("/api/v2/receipts/verify", post(receipts::verify)),
         ("/api/v2/trust", get(receipts::trust)),
         ("/api/v2/assets", get(select::assets)),
+        ("/api/v2/assets/count", get(select::count_assets)),
         ("/api/v2/assets/{id}", get(assets::one)),
         ("/api/v2/assets/{id}/history", get(assets::history)),
         ("/api/v2/outputs", get(select::outputs)),
+        ("/api/v2/statements", get(select::statements)),
+        ("/api/v2/classes", get(classes::list)),
+        ("/api/v2/classes/{name}", get(classes::one)),
+        ("/api/v2/unique-values", get(classes::unique_value).post(classes::unique_values)),
+        ("/api/v2/policy", get(policy::in_force)),
+        ("/api/v2/policy/votes", get(policy::votes)),
+        ("/api/v2/policy/proposals", get(policy::proposals)),
+        ("/api/v2/assets/{id}/holders", get(accounts::holders)),
+        ("/api/v2/assets/{id}/supply", get(accounts::supply)),
+        ("/api/v2/accounts/{key}/balances", get(accounts::balances)),
+        ("/api/v2/accounts/{key}/statement", get(accounts::statement)),
+        ("/api/v2/accounts/{key}/escrows", get(accounts::escrows)),
         ("/api/v2/blocks", get(blocks::list)),
         ("/api/v2/blocks/{height}", get(blocks::one)),
         ("/api/v2/blocks/{height}/receipts/{index}", get(receipts::at_place)),

@@ -1,14 +1,20 @@
 //! `cairn asset`: create, transfer and show assets.
 
+pub(super) mod cells;
+mod circulation;
 mod create;
-mod history;
+pub(super) mod history;
 mod idempotency;
 mod import;
 mod list;
+mod quantity;
 mod recipient;
+mod relations;
 mod sending;
 mod show;
+mod split;
 pub(super) mod transfer;
+mod writing;
 
 use std::{io::Read, path::Path};
 
@@ -22,8 +28,11 @@ use cairn_ledger::{
 use clap::Subcommand;
 
 pub(super) use self::{
-    sending::{Sending, Wait, send, send_advising},
-    show::{owners, required_signers},
+    idempotency::{Idempotency, not_blank},
+    quantity::Quantity,
+    sending::{Sending, Wait, send, send_advising, sent_as},
+    show::{owners, required_signers, signers_of},
+    writing::{Annotations, Delivery},
 };
 use super::{
     Context,
@@ -41,6 +50,7 @@ pub(super) enum Command {
     #[command(after_help = "Examples:\n  \
         cairn asset create --key alice.key --data '{\"bicycle\": {\"serial\": \"A-17\"}}'\n  \
         cairn asset create --key alice.key --data @car.json --metadata '{\"km\": 0}'\n  \
+        cairn asset create --key mine-a.key --class diamond --data @stone.json --attach report.pdf\n  \
         cairn asset create --key mint.key --data '{\"token\": \"T\"}' --to ALICE:70 --to BOB:30\n  \
         cairn asset create --key alice.key --data '{}' --to ALICE+BOB    both must sign to spend it\n  \
         cairn asset create --key alice.key --data '{}' --dry-run > signed.json; cairn tx send signed.json")]
@@ -57,15 +67,26 @@ pub(super) enum Command {
         Each call pays once, also beside others. Only with --idempotency-key or --spend can it be repeated.\n\
         The remainder goes back to the owners of the spent outputs.")]
     Transfer(transfer::Arguments),
-    /// Show an asset: its data, the transaction that created it and its current owners
-    #[command(after_help = "Example:\n  cairn asset show ID")]
-    Show {
-        /// The asset's id, which is the id of its CREATE transaction
-        #[arg(value_parser = pasted::<TransactionId>)]
-        id: TransactionId,
-        #[command(flatten)]
-        connection: Connection,
-    },
+    /// Issue more of an asset whose class is reissuable
+    #[command(after_help = "Example:\n  \
+        cairn asset issue KWH 5000 --to wind-park --key agency.key --idempotency-key meter-7-december\n\n\
+        Each call issues once. Only with --idempotency-key can it be repeated.")]
+    Issue(circulation::Issue),
+    /// Take shares of yours out of circulation, for ever
+    #[command(after_help = "Example:\n  \
+        cairn asset retire KWH 1200 --key buyer.key\n\n\
+        Each call retires once. Only with --idempotency-key can it be repeated.")]
+    Retire(circulation::Retire),
+    /// Retire an asset and create others from it, all or nothing
+    #[command(after_help = "Example:\n  \
+        cairn asset split rough/R-1 --class diamond --part @a.json --part @b.json --key cutter.key\n\n\
+        If the owner is no issuer of the class, a second --key is that of an issuer.")]
+    Split(split::Arguments),
+    /// Show an asset: class, issuers, data, owners, parents, children and statements about it
+    #[command(
+        after_help = "Examples:\n  cairn asset show ID\n  cairn asset show diamond/A-17 --statements-by lab"
+    )]
+    Show(show::Arguments),
     /// Show all transactions of an asset, oldest first
     #[command(after_help = "Examples:\n  \
         cairn asset history ID\n  \
@@ -76,6 +97,12 @@ pub(super) enum Command {
         cairn asset list --key alice.key\n  \
         cairn asset list --owner PUBLICKEY --output json")]
     List(list::Arguments),
+    /// List who has an asset, and how much
+    #[command(after_help = "Example:\n  cairn asset holders KWH --at 2026-12-31 -o csv")]
+    Holders(crate::accounts::AssetArguments),
+    /// Show how much of an asset is issued, retired and in circulation
+    #[command(after_help = "Example:\n  cairn asset supply KWH")]
+    Supply(crate::accounts::AssetArguments),
     /// Fetch the receipt of a transaction, which proves the federation's decision to anyone
     #[command(after_help = "Example:\n  \
         cairn asset receipt ID > receipt.json\n  \
@@ -112,12 +139,15 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
     match command {
         Command::Create(arguments) => create::run(&arguments, context),
         Command::Import(arguments) => import::run(&arguments, context),
+        Command::Issue(arguments) => circulation::issue(&arguments, context),
+        Command::Retire(arguments) => circulation::retire(&arguments, context),
+        Command::Split(arguments) => split::run(&arguments, context),
         Command::Transfer(arguments) => transfer::run(&arguments, context),
-        Command::Show { id, connection } => {
-            show::run(&Client::new(&connection, context)?, &id, context)
-        }
+        Command::Show(arguments) => show::run(&arguments, context),
         Command::History(arguments) => history::run(&arguments, context),
         Command::List(arguments) => list::run(&arguments, context),
+        Command::Holders(arguments) => crate::accounts::holders(&arguments, context),
+        Command::Supply(arguments) => crate::accounts::supply(&arguments, context),
         Command::Receipt(arguments) => receipt(&arguments, context),
     }
 }
@@ -151,8 +181,15 @@ pub(super) fn signers(signer: &Signer, context: &Context) -> Result<Vec<SigningK
     context.profile.keys(signer)?.iter().map(|file| crate::key::private(file)).collect()
 }
 
+/// The key of a command that one key signs.
+pub(super) fn only_signer(signer: &Signer, context: &Context) -> Result<SigningKey, Failure> {
+    let keys = <[SigningKey; 1]>::try_from(signers(signer, context)?);
+    keys.map(|[key]| key)
+        .map_err(|_| Failure::general("this command takes one key: give one --key"))
+}
+
 /// Reads a JSON object from a flag: the text itself, or the content of the file after an `@`; `@-` is stdin.
-fn json_text(flag: &str, value: &str) -> Result<String, Failure> {
+pub(super) fn json_text(flag: &str, value: &str) -> Result<String, Failure> {
     let (name, text) = match value.strip_prefix('@') {
         None => (flag.to_owned(), value.to_owned()),
         Some(path) => {
@@ -213,7 +250,7 @@ fn typographic(text: &str, error: &JsonError) -> Option<String> {
 pub(super) fn asset_of(transaction: &Json) -> Option<&str> {
     match &transaction["asset"]["id"] {
         Json::String(id) => Some(id),
-        _ => transaction["id"].as_str(),
+        _ => transaction["metadata"]["$cairn"]["issue"].as_str().or(transaction["id"].as_str()),
     }
 }
 

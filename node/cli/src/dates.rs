@@ -45,12 +45,11 @@ pub(super) fn block_time(tip: &Tip) -> String {
 }
 
 impl Moment {
-    /// Says on stderr how the value of a flag is read, if it has no zone.
+    /// Says on stderr which moment a flag means, if it has no zone. Only `--since` means the beginning of a day.
     pub(super) fn note_zone(self, flag: &str) {
         if !self.has_zone {
-            let (first, last) = (self.ms, self.end_ms - 1);
-            let until = if first == last { String::new() } else { format!(" to {}", utc(last)) };
-            note!("{flag} has no zone, and is read as UTC: {}{until}", utc(first));
+            let ms = if flag == "--since" { self.ms } else { self.end_ms - 1 };
+            note!("{flag} has no zone, and is read as UTC: {}", utc(ms));
         }
     }
 
@@ -62,6 +61,16 @@ impl Moment {
     /// The last block that is not after it; for a day, the last one of the day.
     pub(super) fn height_until(self, client: &Client) -> Result<u64, Failure> {
         last_before(client, self.end_ms())
+    }
+
+    /// The moment itself, or the first millisecond after the day.
+    pub(super) fn deadline_ms(self) -> u64 {
+        if self.end_ms == self.ms + 1 { self.ms } else { self.end_ms }
+    }
+
+    /// Its first millisecond.
+    pub(super) fn start_ms(self) -> u64 {
+        self.ms
     }
 
     /// The first millisecond after it, or after the day.

@@ -10,18 +10,24 @@ macro_rules! note {
     }};
 }
 
+mod accounts;
 mod admin_port;
 mod archive;
 mod asset;
+mod attest;
 mod backup;
 mod bigchaindb;
 mod bulk;
+mod class;
 mod client;
 mod dates;
+mod deadline;
 mod dev;
 mod doctor;
+mod escrow;
 mod federation;
 mod genesis;
+mod group;
 mod interrupt;
 mod key;
 mod ledger;
@@ -33,12 +39,14 @@ mod number;
 mod openapi;
 mod pages;
 mod pasted;
+mod policy;
 mod print;
 mod profile;
 mod progress;
 mod query;
 mod status;
 mod support;
+mod swap;
 mod top;
 mod transactions;
 mod trust;
@@ -83,7 +91,7 @@ struct Cli {
         env = "CAIRN_OUTPUT",
         hide_env = true
     )]
-    output: Option<Output>,
+    output: Option<Format>,
     /// File with default settings; see cairn profile
     #[arg(long, global = true, value_name = "FILE", env = "CAIRN_PROFILE", hide_env = true)]
     profile: Option<PathBuf>,
@@ -91,7 +99,18 @@ struct Cli {
     command: Command,
 }
 
-/// Format of results.
+/// The values of `--output`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Format {
+    /// For people.
+    Table,
+    /// For programs: one JSON value on stdout; for lists, one value a line.
+    Json,
+    /// For spreadsheets; only balance, statement, asset holders and asset supply.
+    Csv,
+}
+
+/// The formats that every command has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Output {
     /// For people.
@@ -113,6 +132,8 @@ impl Output {
 /// Settings that apply to every command.
 struct Context {
     output: Output,
+    /// Whether CSV takes the place of the table.
+    is_csv: bool,
     profile: Profile,
     /// The file that `--profile` names; it may not exist yet.
     profile_flag: Option<PathBuf>,
@@ -130,6 +151,25 @@ enum Command {
     /// Create, transfer and show assets
     #[command(subcommand)]
     Asset(asset::Command),
+    /// Declare classes: who may create assets of a kind, and which shape they have
+    #[command(subcommand)]
+    Class(class::Command),
+    /// Exchange assets with another key, all or nothing
+    #[command(subcommand)]
+    Swap(swap::Command),
+    /// Set an amount aside that its receiver can claim until a deadline
+    #[command(subcommand)]
+    Escrow(escrow::Command),
+    /// Make, revoke and list statements about assets and keys
+    #[command(subcommand)]
+    Attest(attest::Command),
+    /// Commit several transactions together, all or none
+    #[command(subcommand)]
+    Group(group::Command),
+    /// Show what a key has of each asset, now or at a date
+    Balance(accounts::BalanceArguments),
+    /// Show the movements of a key between two dates, with opening and closing balance
+    Statement(accounts::statement::Arguments),
     /// Send transactions and show their state
     #[command(name = "tx", subcommand)]
     Transactions(transactions::Command),
@@ -161,10 +201,13 @@ enum Command {
     /// Show the validators of a chain, and change them
     #[command(subcommand)]
     Federation(federation::Command),
+    /// Show and elect who may create assets and classes
+    #[command(subcommand)]
+    Policy(policy::Command),
     /// Make and check a trust file: the recoveries and the checkpoint that you have confirmed
     #[command(subcommand)]
     Trust(trust::Command),
-    /// Verify proofs offline
+    /// Verify receipts, attached files and exported ledgers
     #[command(subcommand)]
     Verify(verify::Command),
     /// Print the OpenAPI document of API v2
@@ -247,8 +290,18 @@ fn run(cli: Cli) -> Result<(), Failure> {
         | Command::Profile(profile::Command::Init { .. }) => Profile::default(),
         _ => Profile::load(profile_flag.as_deref())?,
     };
-    let output = output.or(profile.output()).unwrap_or(Output::Table);
-    let context = Context { output, profile, profile_flag };
+    let is_csv = output == Some(Format::Csv);
+    let output = match output {
+        None => profile.output().unwrap_or(Output::Table),
+        Some(Format::Csv) if !has_csv(&command) => {
+            let why = "only cairn balance, cairn statement, cairn asset holders and cairn asset supply \
+                       print CSV: use --output json or table";
+            return Err(Failure::new(ExitCode::Usage, why));
+        }
+        Some(Format::Table | Format::Csv) => Output::Table,
+        Some(Format::Json) => Output::Json,
+    };
+    let context = Context { output, is_csv, profile, profile_flag };
     let printed = execute(command, &context)?;
     let text = printed.text(output);
     // The command may have changed the ledger, so the error contains its result.
@@ -256,6 +309,14 @@ fn run(cli: Cli) -> Result<(), Failure> {
         message: format!("{failure}:\n{}", text.trim_end()),
         ..failure
     })
+}
+
+fn has_csv(command: &Command) -> bool {
+    use asset::Command::{Holders, Supply};
+    matches!(
+        command,
+        Command::Balance(_) | Command::Statement(_) | Command::Asset(Holders(_) | Supply(_))
+    )
 }
 
 fn version() -> Printed {
@@ -271,6 +332,13 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         Command::Genesis(command) => genesis::run(command),
         Command::Federation(command) => federation::run(command, context),
         Command::Asset(command) => asset::run(command, context),
+        Command::Class(command) => class::run(&command, context),
+        Command::Swap(command) => swap::run(&command, context),
+        Command::Escrow(command) => escrow::run(&command, context),
+        Command::Attest(command) => attest::run(&command, context),
+        Command::Group(command) => group::run(&command, context),
+        Command::Balance(arguments) => accounts::balance(&arguments, context),
+        Command::Statement(arguments) => accounts::statement::run(&arguments, context),
         Command::Transactions(command) => transactions::run(&command, context),
         Command::Status(arguments) => status::run(&arguments, context),
         Command::Top(arguments) => top::run(&arguments, context),
@@ -289,8 +357,9 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
             ledger::import(&ledger.expect("required without a subcommand"))
         }
         Command::Backup(command) => backup::run(&command, context),
+        Command::Policy(command) => policy::run(&command, context),
         Command::Trust(command) => trust::run(&command, context),
-        Command::Verify(command) => verify::run(&command, context.output),
+        Command::Verify(command) => verify::run(&command, context),
         Command::Profile(command) => profile::run(&command, context),
         Command::Completions(arguments) => Ok(manual::completions(&arguments)),
         Command::Man(arguments) => manual::man(&arguments),
@@ -331,6 +400,14 @@ mod tests {
         ("cairn asset create --key k",                                       false, "no data"),
         ("cairn asset create --data {}",                                     true,  "the key is the profile's"),
         ("cairn asset transfer --key k --asset zz --to x",                   false, "no id"),
+        ("cairn class create KWH --reissuable",                                true,  "a name in any case"),
+        ("cairn class create a/b",                                             false, "no name of a class"),
+        ("cairn class create a --immutable --threshold 1",                     false, "of whom?"),
+        ("cairn asset issue KWH 5000 --until 1h",                              true,  "by its class"),
+        ("cairn asset issue KWH",                                              false, "how much?"),
+        ("cairn asset create --data {} --parent ore/7",                        false, "only in a group"),
+        ("cairn swap accept o.json --give EUR:9000",                           false, "for what?"),
+        ("cairn attest asset diamond/A-17",                                    false, "states nothing"),
         ("cairn federation members --at-height 7",                           true,  "who votes"),
         ("cairn federation propose remove a --key k",                        true,  "one less"),
         ("cairn federation propose power a 0 --key k",                       false, "that removes it"),
@@ -349,9 +426,15 @@ mod tests {
         ("cairn trust add t.json --recovery 76",                             false, "without the block's id"),
         ("cairn verify receipt r.json",                                      false, "against what?"),
         ("cairn verify receipt a.json b.json - --genesis g.json",            true,  "several, one of them piped"),
+        ("cairn verify file a.pdf --trust t.json --receipt r.json",          true,  "a file, offline"),
+        ("cairn verify file a.pdf --trust t --receipt r --asset kwh",        false, "two sources"),
+        ("cairn tx certify signed.json --trust t.json",                      true,  "the receipt of an expiry"),
         ("cairn verify receipt --genesis g.json",                            false, "no receipt"),
         ("cairn asset transfer --key k --asset 0101010101010101010101010101010101010101010101010101010101010101", false, "to nobody"),
         ("cairn asset list",                                                 true,  "what the profile's key holds"),
+        ("cairn balance --asset KWH --at 2026-12-31 -o csv",                  true,  "at the end of a day"),
+        ("cairn asset holders KWH --at 2026-12-31 --as-of 7",                 false, "a date, or a height"),
+        ("cairn statement --since 2026-12-01 --until 2026-12-31",             true,  "a month"),
         ("cairn tx send - --wait accepted --batch 10",                       true,  "from a pipe"),
         ("cairn tx send f --batch 1001",                                     false, "more than the API takes"),
         ("cairn tx send f --wait forever",                                   false, "no such thing to wait for"),
@@ -367,6 +450,11 @@ mod tests {
         ("cairn dev --validators 7 stop",                                    false, "start, or stop?"),
         ("cairn logs validator-1 --follow",                                  true,  "of one"),
         ("cairn asset import a.csv --key k --field a=b.c --dry-run",         true,  "a table"),
+        ("cairn asset import a.csv --class c --amount-column n",             true,  "amounts by row"),
+        ("cairn asset import a.csv --amount-column n --amount 2",            false, "which amount?"),
+        ("cairn policy vote --assets any --nobody-makes-classes",            true,  "both parts"),
+        ("cairn policy vote --anybody-makes-classes --nobody-makes-classes", false, "who?"),
+        ("cairn policy vote --key k",                                        false, "for what?"),
         ("cairn query text assets words",                                    true,  "by words"),
         ("cairn query text blocks words",                                    false, "blocks have none"),
         ("cairn watch --from 3:1 --operation create --operation TRANSFER",   true,  "two kinds"),

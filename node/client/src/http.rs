@@ -10,7 +10,7 @@ use std::{io, thread, time::Duration};
 use ureq::{RequestBuilder, Timeout, http::header};
 
 pub use self::response::Response;
-use crate::{Client, ConnectionError, Result, Transient};
+use crate::{Client, ConnectionError, ErrorCode, Notice, Result, Transient};
 
 /// The longest delay of `Retry-After` that is accepted.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
@@ -85,6 +85,11 @@ impl Client {
             };
             *is_lost |= answer.hides_outcome();
             let is_unserved_read = request.body.is_none() && answer.is_unavailable();
+            if let Some(error) = is_unserved_read.then(|| answer.error_answer())
+                && error.code == Some(ErrorCode::IndexBehind)
+            {
+                self.notify(&Notice::IndexBehind(&error));
+            }
             let delay = match answer.retry_after {
                 Some(delay) if retries < self.0.limits.retries => {
                     retries += 1;
@@ -198,7 +203,7 @@ mod tests {
     use cairn_testing::stub::Stub;
 
     use super::*;
-    use crate::{ErrorCode, client_of};
+    use crate::client_of;
 
     #[test]
     fn a_server_error_becomes_one_sentence() {

@@ -1,12 +1,20 @@
 #![doc = include_str!("../README.md")]
 
+mod accounts;
+mod attest;
 mod batches;
 mod builder;
+mod catalog;
+mod classes;
 mod client;
 mod create;
 mod error;
+mod escrow;
+mod exchange;
+mod groups;
 pub mod http;
 mod idempotency;
+mod names;
 mod notice;
 mod pages;
 mod reads;
@@ -14,6 +22,7 @@ mod receipts;
 mod second_opinions;
 mod sending;
 mod stream;
+mod terms;
 mod transfer;
 mod unspent;
 
@@ -23,24 +32,30 @@ pub use cairn_ledger::{
     condition::Condition,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     signature::SigningKey,
+    terms::Subject,
     transaction::{Operation, Parsed, build::Share, prepared::Prepared},
 };
 pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError};
 
 pub use self::{
-    batches::{BATCH_BYTES_MAX, BATCH_MAX, batches},
+    batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
     builder::Builder,
+    classes::{ClassDefinition, schema},
     client::Client,
     create::Create,
     error::{
         AuthoritiesFault, ConnectionError, Difference, Error, ErrorAnswer, Fault, InvalidAnswer,
-        NotFound, PaymentError, Result, SettingsError, Transient,
+        NotFound, PaymentError, Result, SettingsError, TermsError, Transient,
     },
+    escrow::Escrowed,
+    exchange::{Group, GroupState, Party, Review, Split, Swap},
+    names::{AssetName, InvalidAssetName, Origin},
     notice::Notice,
     pages::{Pages, Query},
     receipts::Receipt,
     sending::{Sent, Signed, Wait},
     stream::{RawEvent, Stream, Subscription},
+    terms::{attachment, terms_in},
     transfer::Transfer,
     unspent::{Unspent, condition_of},
 };

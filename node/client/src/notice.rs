@@ -1,6 +1,6 @@
 //! What a client reports while a call is in progress.
 
-use crate::{Error, TransactionId};
+use crate::{Error, ErrorAnswer, TransactionId};
 
 /// A step of a call, for logs and progress displays: see [`crate::Builder::on_notice`].
 #[derive(Debug)]
@@ -14,8 +14,12 @@ pub enum Notice<'a> {
     Merging(usize),
     /// A transfer of everything leaves this amount, because other keys have to sign for it.
     JointAmountStays(u64),
+    /// A transfer cannot use this amount, because it is in escrow.
+    EscrowedAmountStays(u128),
     /// A transfer spends outputs of this amount that other keys can spend too.
     SpendsSharedAmount(u64),
+    /// A validator is still building its index of accounts. Its answer has the progress.
+    IndexBehind(&'a ErrorAnswer),
     /// A stream was interrupted, and connects again.
     Reconnecting {
         /// Why it was interrupted.

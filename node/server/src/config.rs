@@ -131,6 +131,8 @@ pub struct Config {
     pub streams: usize,
     /// The time in which everything that this validator keeps is read once, to find damage.
     pub scrub_every: Duration,
+    /// Whether the index of accounts follows the chain also while nothing reads it.
+    pub accounts_always_current: bool,
     /// The number of outputs from which a ledger is joined from a snapshot; `None` if it never is.
     pub snapshot_min_outputs: Option<u64>,
     /// The trust file, through whose blocks the chain must pass.
@@ -233,6 +235,8 @@ struct ConfigFile {
     #[serde(default)]
     scrub: WrittenScrub,
     #[serde(default)]
+    accounts: WrittenAccounts,
+    #[serde(default)]
     join: WrittenJoin,
     #[serde(default)]
     traces: traces::TracesSection,
@@ -289,6 +293,13 @@ struct WrittenStreams {
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
+struct WrittenAccounts {
+    #[serde(default)]
+    always_current: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
 struct WrittenScrub {
     every_s: Option<u64>,
 }
@@ -335,6 +346,7 @@ impl Config {
             mempool,
             streams,
             scrub,
+            accounts,
             join,
             traces,
             log,
@@ -375,6 +387,7 @@ impl Config {
             mempool: mempool.checked()?,
             streams: streams.checked()?,
             scrub_every: scrub.checked()?,
+            accounts_always_current: accounts.always_current,
             snapshot_min_outputs: join.min_outputs(),
             trust: join.trust.map(|file| base.join(file)),
             traces: traces.checked(base, overrides)?,

@@ -32,6 +32,8 @@ pub enum Problem {
     Store(cairn_store::Problem),
     /// With the search index.
     Search(IndexProblem),
+    /// The index of accounts is damaged or of another branch. It is removed, and built at its next use.
+    UnusableAccounts,
     /// The ordered log cannot be read. It is set aside, and the next start fetches it.
     DamagedOrderedLog,
     /// The chain has replaced the consensus key, which is set aside.
@@ -139,6 +141,11 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
         std::thread::sleep(Duration::from_millis(20));
     }
     search.stop();
+    let directory = config.data.join(cairn_accounts::DIRECTORY);
+    if let Some(why) = cairn_accounts::remove_if_unusable(&directory, &**store)? {
+        found.others.add(Problem::UnusableAccounts, directory, why);
+        found.others.mark_repaired(Problem::UnusableAccounts);
+    }
     if config.order == OrderKind::Raft {
         let (name, chain) = raft_of(&opened.history);
         let directory = config.data.join(name);

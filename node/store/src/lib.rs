@@ -23,7 +23,7 @@ mod pending;
 mod recent;
 pub mod retrying;
 mod rows;
-mod sorted;
+pub mod sorted;
 mod threads;
 pub mod tikv;
 mod traits;

@@ -16,14 +16,14 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::{StoreError, files::io_error};
 
 /// Opens a tree, or creates an empty one.
-pub(super) fn open(path: &Path, cache_bytes: u64) -> Result<Database, fjall::Error> {
+pub fn open(path: &Path, cache_bytes: u64) -> Result<Database, fjall::Error> {
     let builder = Database::builder(path).cache_size(cache_bytes);
     builder.max_cached_files(Some(64)).worker_threads(1).open()
 }
 
 /// Writes all rows or none. They are durable when this returns. Of several rows with the same key,
 /// one is kept.
-pub(super) fn ingest(
+pub fn ingest(
     tree: &Keyspace,
     mut rows: Vec<(UserKey, UserValue)>,
 ) -> Result<(), fjall::Error> {
@@ -34,6 +34,24 @@ pub(super) fn ingest(
         ingestion.write(key, value)?;
     }
     ingestion.finish()
+}
+
+/// Compares the files of a tree with their checksums.
+pub fn check(tree: &Keyspace, pace: &Pace<'_>) -> io::Result<()> {
+    // Keeps a compaction from removing the files.
+    let _version = tree.tree.current_version();
+    for file in files(tree)? {
+        match file.check(pace) {
+            Err(_) if !files(tree)?.contains(&file) => {}
+            checked => checked?,
+        }
+    }
+    Ok(())
+}
+
+/// Whether an error of the tree means that its files are damaged.
+pub fn is_damaged(error: &fjall::Error) -> bool {
+    io_cause(error).is_none_or(crate::files::is_damage)
 }
 
 /// The size of a read.
@@ -114,7 +132,7 @@ pub(super) fn io_cause(error: &fjall::Error) -> Option<&io::Error> {
 }
 
 /// Adds the failed action and the path to an error of the tree.
-pub(super) fn failed(doing: &'static str, path: &Path, error: fjall::Error) -> StoreError {
+pub fn failed(doing: &'static str, path: &Path, error: fjall::Error) -> StoreError {
     let full = io_cause(&error).filter(|cause| is_full(cause)).map(|cause| {
         cause.raw_os_error().map_or_else(|| cause.kind().into(), io::Error::from_raw_os_error)
     });

@@ -26,7 +26,7 @@ const TRANSACTIONS: &[f64] = &[1.0, 4.0, 16.0, 64.0, 128.0, 256.0, 512.0, 1024.0
 const ROUNDS: &[f64] = &[1.0, 2.0, 3.0, 4.0, 6.0, 10.0];
 
 /// Maximum number of routes of all ports, including "other".
-const ROUTES: usize = 30;
+const ROUTES: usize = 90;
 
 const VALIDATOR: Label = ("validator", Values::UpTo(31, "name of a validator"));
 const CODE: Label = ("code", Values::UpTo(40, "code of the refusal, see docs/reference/errors.md"));
@@ -166,6 +166,8 @@ cairn_metrics::metrics! {
     reads_only: Gauge = gauge("cairn_reads_only", "boolean");
     /// Height up to which the search index has the blocks; 0 while it is checked at the start.
     search_height: Gauge = gauge("cairn_search_height", "blocks");
+    /// Height up to which the index of accounts has the blocks. By default it advances only while it is in use.
+    accounts_height: Gauge = gauge("cairn_accounts_height", "blocks");
     /// 1 while the store responds, else 0; always 1 for the embedded store.
     store_reachable: Gauge = gauge("cairn_store_reachable", "boolean");
     /// Blocks that were read to find damage, and in TiKV compared with their rows.
@@ -307,7 +309,7 @@ mod tests {
         cairn_metrics::assert_sound(metrics.described(), "cairn_");
         // With 31 validators, every route with every status, and every kind of failure of TiKV.
         let series: usize = metrics.described().iter().map(Described::series_max).sum();
-        assert!(series < 2200, "{series} series");
+        assert!(series < 4300, "{series} series");
     }
 
     #[test]

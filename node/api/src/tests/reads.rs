@@ -10,7 +10,9 @@ use sha2::{Digest, Sha256};
 
 use super::*;
 
+mod accounts;
 mod assets;
+mod catalog;
 mod openapi;
 
 /// A chain with an asset of ten shares that is split and partly transferred, a second asset, and a

@@ -16,9 +16,9 @@ use utoipa::{IntoResponses, OpenApi};
 
 use super::{
     super::{ApiState, PathSegment, error::ApiError},
-    assets, batch, blocks, federation, idempotency,
+    accounts, assets, batch, blocks, classes, federation, idempotency,
     parameters::QueryParameters,
-    receipts, select, stream, transactions,
+    policy, receipts, related, select, stream, transactions,
 };
 
 /// It does not exist.
@@ -58,7 +58,9 @@ pub(super) enum CommonFailures {
     tags(
         (name = "transactions", description = "Submit transactions, and read their status and receipts"),
         (name = "assets", description = "Assets and their provenance"),
+        (name = "classes", description = "Classes of assets, and the policy on who may create"),
         (name = "outputs", description = "Outputs and their owners"),
+        (name = "accounts", description = "Balances, account statements, holders and supply"),
         (name = "blocks", description = "Blocks, headers and certificates"),
         (name = "federation", description = "Validators, and the status of this one"),
         (name = "receipts", description = "Proofs that transactions were decided"),
@@ -74,6 +76,24 @@ pub(super) enum CommonFailures {
         assets::one,
         assets::history,
         select::outputs,
+        select::count_assets,
+        select::transactions,
+        select::count_transactions,
+        select::statements,
+        related::group,
+        related::body,
+        classes::list,
+        classes::one,
+        classes::unique_value,
+        classes::unique_values,
+        policy::in_force,
+        policy::votes,
+        policy::proposals,
+        accounts::holders,
+        accounts::supply,
+        accounts::balances,
+        accounts::statement,
+        accounts::escrows,
         blocks::list,
         blocks::one,
         blocks::header,

@@ -2,11 +2,11 @@
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{
-    Error, Fault, NotFound, Notice, PaymentError, PublicKey, SettingsError, TransactionId,
-    Transient, Unspent,
+    Error, ErrorCode, Fault, NotFound, Notice, PaymentError, PublicKey, SettingsError, TermsError,
+    TransactionId, Transient, Unspent,
 };
 
-use crate::{interrupt, print::harmless};
+use crate::{dates::utc, interrupt, names, print::harmless};
 
 /// The number of outputs that a message names.
 const NAMED_MAX: usize = 10;
@@ -28,13 +28,14 @@ fn sentence(error: &Error) -> String {
             let hint = match answer.status {
                 401 => "; --api-key, CAIRN_API_KEY or `api_key` in the profile sets the API key",
                 301 | 302 | 307 | 308 => "; redirects are not followed: use the URL that it names",
-                _ => "",
+                _ => answer.code.as_ref().map_or("", remedy),
             };
             format!("{}{hint}", harmless(&answer.to_string()))
         }
         Error::OutcomeUnknown { id, cause } => outcome_unknown(id, cause),
         Error::NotFound(NotFound::Refused(id)) => format!("{error}: cairn tx show {id} says why"),
-        Error::Payment(error) => payment(error),
+        Error::Payment(error) => harmless(&payment(error)),
+        Error::Terms(error) => harmless(&terms(error)),
         Error::Transient(Transient::NoStream(_)) | Error::InvalidAnswer(_) => {
             harmless(&error.to_string())
         }
@@ -90,6 +91,48 @@ fn payment(error: &PaymentError) -> String {
     }
 }
 
+/// The command or the flag that helps after a refusal.
+fn remedy(code: &ErrorCode) -> &'static str {
+    match code {
+        ErrorCode::ClassExists => {
+            "; cairn class show prints its definition, and cairn class update changes it"
+        }
+        ErrorCode::ClassIssuer => "; cairn class show lists the issuers",
+        ErrorCode::ClassRequired => "; add --class with one of cairn class list",
+        _ => "",
+    }
+}
+
+fn terms(error: &TermsError) -> String {
+    match error {
+        TermsError::Protocol(_) => {
+            format!("{error}. Its members can upgrade it: cairn federation upgrade")
+        }
+        TermsError::UnknownClass(_) => format!("{error}: cairn class list shows the classes"),
+        TermsError::EmptyClass(name) => {
+            format!(
+                "{error}: cairn asset create --class {name} --data JSON --amount N creates the first"
+            )
+        }
+        TermsError::Administrators { .. } => {
+            format!(
+                "{error}. Give a --key for each, or a --cosigner who signs later with cairn tx sign"
+            )
+        }
+        TermsError::DeadlinePassed(until) => format!("the deadline, {}, has passed", utc(*until)),
+        TermsError::Unsigned(keys) => {
+            format!(
+                "signatures are missing, by {}: cairn group sign adds them",
+                names::all_shown(keys)
+            )
+        }
+        TermsError::NoSwap(_) => {
+            format!("{error}; nothing was signed. cairn group shows and signs any group")
+        }
+        _ => error.to_string(),
+    }
+}
+
 fn spend_flags(outputs: &[Unspent]) -> String {
     let flags = outputs.iter().take(NAMED_MAX).map(|Unspent { amount, spend, .. }| {
         let owners: Vec<_> = spend.owners.iter().map(PublicKey::to_string).collect();
@@ -114,8 +157,15 @@ pub(super) fn notice(notice: &Notice<'_>) {
         Notice::JointAmountStays(amount) => {
             note!("{amount} stay: they are held jointly, and others have to sign");
         }
+        Notice::EscrowedAmountStays(amount) => {
+            note!("{amount} are in escrow, and stay there: cairn escrow list shows them");
+        }
         Notice::SpendsSharedAmount(amount) => {
             note!("it spends outputs of {amount} that other keys can spend too");
+        }
+        Notice::IndexBehind(answer) => {
+            let progress = harmless(answer.detail.as_deref().unwrap_or_default());
+            note!("waiting for {}: {progress:.200}", answer.url);
         }
         Notice::Reconnecting { cause, after, url } => {
             let (why, behind) = (harmless(&cause.to_string()), after.unwrap_or("nothing yet"));

@@ -28,6 +28,8 @@ impl<'a> Wording<'a> {
                 self.says("the search index is damaged").path("path").cause("why"),
             Problem::Search(IndexProblem::IndexingFailed) =>
                 self.says("the search index takes no blocks, and tries again").path("path").cause("error"),
+            Problem::UnusableAccounts =>
+                self.says("the index of accounts was removed: its next use builds it from the blocks").path("path").cause("why"),
             Problem::DamagedOrderedLog =>
                 self.says("the ordered log is damaged: the next start fetches it from the others").cause("why"),
             Problem::ReplacedKey =>

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_accounts::Accounts;
 use cairn_api::{
     self as api, Admin, Api, ApiParts, Identity, NodeStatus, access::authorities_of, serve,
 };
@@ -18,7 +19,11 @@ use cairn_store::{Located, Store};
 use cairn_telemetry::{metrics::Metrics, traces::Traces};
 use tokio::sync::watch;
 
-use super::{Listeners, OpenedNode, ShutdownSignal, http::settings, store::open_search};
+use super::{
+    Listeners, OpenedNode, ShutdownSignal,
+    http::settings,
+    store::{open_accounts, open_search},
+};
 use crate::{
     LOG_TARGET,
     config::Config,
@@ -33,6 +38,7 @@ pub(super) struct Running {
     epoch: EpochRuntime,
     epochs: EpochOpener,
     search: Arc<Search>,
+    accounts: Arc<Accounts>,
     traces: Arc<Traces>,
     stop_serving: watch::Sender<bool>,
     servers: Vec<tokio::task::JoinHandle<()>>,
@@ -80,6 +86,7 @@ impl Running {
             recovery: Some(Arc::clone(&epochs.recovery) as Arc<dyn api::Recovery>),
         };
         let search = open_search(config, store, metrics)?;
+        let accounts = open_accounts(config, store, metrics)?;
         store.scrub_every(config.scrub_every).map_err(store_failure)?;
         search.scrub_every(config.scrub_every).map_err(store_failure)?;
         if traces.are_on() {
@@ -88,6 +95,7 @@ impl Running {
         let api = Api::open(ApiParts {
             query: Arc::clone(query),
             search: Arc::clone(&search),
+            accounts: Arc::clone(&accounts),
             mempool: Arc::clone(mempool),
             metrics: Arc::clone(metrics),
             traces: Arc::clone(&traces),
@@ -125,7 +133,7 @@ impl Running {
             api = %config.listen.api,
             "serving"
         );
-        Ok(Self { epoch, epochs, search, traces, stop_serving, servers })
+        Ok(Self { epoch, epochs, search, accounts, traces, stop_serving, servers })
     }
 
     /// Waits for a reason to end, then ends in order.
@@ -133,7 +141,7 @@ impl Running {
         self,
         mut shutdown: ShutdownSignal,
     ) -> Result<(), Failure> {
-        let Self { mut epoch, epochs, search, traces, stop_serving, servers } = self;
+        let Self { mut epoch, epochs, search, accounts, traces, stop_serving, servers } = self;
         let (reason, last) = loop {
             if let Some(reason) = reason_to_end(&epoch, &mut shutdown).await {
                 break (reason, Some(epoch));
@@ -172,6 +180,7 @@ impl Running {
         };
         tokio::task::block_in_place(|| {
             search.stop();
+            accounts.stop();
             epochs.node.store.stop();
             traces.stop();
         });

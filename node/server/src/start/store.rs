@@ -1,7 +1,8 @@
-//! Opens the store, and what is read from it: the history of the validators and the search index.
+//! Opens the store, and what is read from it: the history of the validators and the indexes.
 
 use std::sync::Arc;
 
+use cairn_accounts::{Accounts, AccountsSettings};
 use cairn_base::exit::Failure;
 use cairn_history::History;
 use cairn_ledger::genesis::Genesis;
@@ -74,6 +75,17 @@ pub(crate) fn read_history(
     let history = trust::apply(config, history, store)?;
     history.keep_missing(store);
     Ok(Arc::new(history))
+}
+
+pub(super) fn open_accounts(
+    config: &Config,
+    store: &Arc<dyn Store>,
+    metrics: &Arc<Metrics>,
+) -> Result<Arc<Accounts>, Failure> {
+    let directory = Some(config.data.join(cairn_accounts::DIRECTORY));
+    let settings = AccountsSettings { directory, always_current: config.accounts_always_current };
+    let accounts = Accounts::open(settings, store.clone(), Arc::clone(metrics));
+    Ok(Arc::new(accounts.map_err(store_failure)?))
 }
 
 pub(super) fn open_search(

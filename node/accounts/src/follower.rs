@@ -1,0 +1,254 @@
+//! The thread that opens the index and adds stored blocks to it while it is in use.
+
+use std::{
+    fs,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread,
+    time::Duration,
+};
+
+use cairn_base::{clock::Stopwatch, pace::pause};
+use cairn_ledger::ids::Height;
+use cairn_store::{StoreError, StoreReader, sorted};
+use cairn_telemetry::metrics::{Metrics, value_of};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::{
+    AccountsAt, AccountsSettings, NotIndexed,
+    rows::{FORMAT, LastBlock},
+    table::{FREE_BYTES_MIN, IndexError, Result, Table},
+    writer::{LAST_BLOCK, add_block},
+};
+
+const LOG_TARGET: &str = "cairn_node::accounts";
+
+/// How long the index follows the chain after a request.
+const IN_USE: Duration = Duration::from_secs(60);
+
+/// The pause between two looks for new blocks, and before a retry. A request ends the former.
+const POLL: Duration = Duration::from_millis(500);
+
+/// Lets the threads of the commit path run first.
+const NICE: i32 = 5;
+
+/// The state that requests and the thread share.
+#[derive(Default)]
+pub(crate) struct Shared {
+    pub(crate) demand: Mutex<Option<Demand>>,
+    pub(crate) progress: watch::Sender<Progress>,
+    pub(crate) is_stopping: AtomicBool,
+}
+
+/// The greatest requested height, and the time since the last request.
+pub(crate) struct Demand {
+    pub(crate) height: Height,
+    pub(crate) since: Stopwatch,
+}
+
+#[derive(Default)]
+pub(crate) struct Progress {
+    table: Option<Arc<Table>>,
+    /// The last block of which the table has all rows.
+    height: Height,
+    blocked_because: Option<String>,
+}
+
+impl Progress {
+    pub(crate) fn at(&self, height: Height) -> std::result::Result<AccountsAt, NotIndexed> {
+        match (self.table.as_ref().filter(|table| table.check().is_ok()), &self.blocked_because) {
+            (Some(table), _) if height <= self.height => {
+                Ok(AccountsAt { table: Arc::clone(table), height })
+            }
+            (_, Some(why)) => Err(NotIndexed::Blocked(why.clone())),
+            (table, None) => Err(NotIndexed::Behind(table.map_or(Height(0), |_| self.height))),
+        }
+    }
+}
+
+/// Checks the index of a validator that does not run. An unusable index is removed, and the reason returned.
+///
+/// # Errors
+/// When it cannot be removed.
+pub fn remove_if_unusable(
+    directory: &Path,
+    store: &dyn StoreReader,
+) -> std::result::Result<Option<String>, StoreError> {
+    match catching(|| open(Some(directory), store).map(drop)) {
+        Err(IndexError::Unusable(why)) => remove(directory).map(|()| Some(why)),
+        // The first use checks it again.
+        Err(IndexError::Transient(_)) | Ok(()) => Ok(None),
+    }
+}
+
+pub(crate) struct Follower {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) settings: AccountsSettings,
+    pub(crate) store: Arc<dyn StoreReader>,
+    pub(crate) metrics: Arc<Metrics>,
+}
+
+impl Follower {
+    pub(crate) fn run(self) {
+        // On Linux it applies to this thread alone. Without permission, the priority stays as it is.
+        let _ = rustix::process::setpriority_process(None, NICE);
+        let mut last_rebuild: Option<Stopwatch> = None;
+        while self.goes_on() {
+            if !self.is_in_use() {
+                thread::park();
+                continue;
+            }
+            let ended = catching(|| self.follow());
+            self.close();
+            match ended {
+                Ok(()) => {}
+                Err(IndexError::Transient(error)) => self.back_off(&error),
+                Err(IndexError::Unusable(why)) => {
+                    tracing::warn!(target: LOG_TARGET, why, "the index of accounts is built again from the blocks");
+                    if let Some(Err(error)) = self.settings.directory.as_deref().map(remove) {
+                        self.back_off(&error);
+                    } else if last_rebuild
+                        .replace(Stopwatch::start())
+                        .is_some_and(|it| it.elapsed() < IN_USE)
+                    {
+                        self.back_off(&StoreError::Unreachable(why));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Opens the table and adds blocks, until the validator stops or the table must be opened again.
+    fn follow(&self) -> Result<()> {
+        let (table, mut height) = open(self.settings.directory.as_deref(), &*self.store)?;
+        let table = Arc::new(table);
+        self.publish(&table, height);
+        while self.goes_on() {
+            table.check()?;
+            let is_in_use = self.is_in_use();
+            let is_wanted = self.shared.demand.lock().as_ref().is_some_and(|it| it.height > height);
+            if !is_in_use && !is_wanted {
+                flush_unless_full(&table)?;
+                // The flush may have consumed the wake-up of a request.
+                if self.goes_on() && !self.is_in_use() {
+                    thread::park();
+                }
+            } else if height >= self.store.tip().0.height {
+                thread::park_timeout(POLL);
+            } else if let Some(obstacle) = self.add(&table, height.next())? {
+                self.back_off(&obstacle);
+            } else {
+                height = height.next();
+                self.publish(&table, height);
+            }
+        }
+        flush_unless_full(&table).map(drop)
+    }
+
+    /// Adds a block, or returns an obstacle that leaves the table usable.
+    fn add(&self, table: &Table, height: Height) -> Result<Option<StoreError>> {
+        if table.needs_flush()
+            && let Some(full) = flush_unless_full(table)?
+        {
+            return Ok(Some(full));
+        }
+        match self.store.block_to_index(height) {
+            Ok(Some(block)) => add_block(table, &block).map(|()| None),
+            Ok(None) => Ok(Some(StoreError::Damaged { height })),
+            Err(error) => Ok(Some(error)),
+        }
+    }
+
+    fn publish(&self, table: &Arc<Table>, height: Height) {
+        self.metrics.accounts_height.set(value_of(height.0));
+        let table = Some(Arc::clone(table));
+        self.shared.progress.send_replace(Progress { table, height, blocked_because: None });
+    }
+
+    /// Withdraws the table, and waits until its readers have finished.
+    fn close(&self) {
+        let mut table = None;
+        self.shared.progress.send_modify(|progress| table = progress.table.take());
+        self.metrics.accounts_height.set(0);
+        while table.as_ref().is_some_and(|it| Arc::strong_count(it) > 1) && self.goes_on() {
+            thread::park_timeout(Duration::from_millis(5));
+        }
+    }
+
+    /// Publishes why no block can be added, and pauses. Clients get the text, so it names no file.
+    fn back_off(&self, error: &StoreError) {
+        let why = match (error, self.store.incomplete_because()) {
+            (StoreError::Full { .. }, _) => {
+                format!("needs {} MiB of free disk space", FREE_BYTES_MIN >> 20)
+            }
+            (_, Some(why)) => format!("needs all blocks, and {why}"),
+            (StoreError::Damaged { height }, _) => {
+                format!("waits for the repair of block {height}")
+            }
+            _ => "cannot advance; the validator's log has the reason".to_owned(),
+        };
+        let why = format!("the index of accounts {why}");
+        let mut is_new = false;
+        self.shared.progress.send_modify(|it| is_new = it.blocked_because.replace(why).is_none());
+        if is_new {
+            tracing::warn!(target: LOG_TARGET, %error, "the index of accounts takes no blocks, and tries again");
+        }
+        pause(POLL, || self.goes_on());
+    }
+
+    fn is_in_use(&self) -> bool {
+        self.settings.always_current
+            || self.shared.demand.lock().as_ref().is_some_and(|it| it.since.elapsed() < IN_USE)
+    }
+
+    fn goes_on(&self) -> bool {
+        !self.shared.is_stopping.load(Ordering::Relaxed)
+    }
+}
+
+/// Opens a table whose last block is a block of the store, and returns that height.
+fn open(directory: Option<&Path>, store: &dyn StoreReader) -> Result<(Table, Height)> {
+    let table = Table::open(directory)?;
+    let Some(last) = table.get::<LastBlock>(LAST_BLOCK)? else {
+        // Every flush writes the last block.
+        return match directory.is_some_and(Path::exists) {
+            true => Err(table.unusable("it names no block")),
+            false => Ok((table, Height(0))),
+        };
+    };
+    if last.format != FORMAT {
+        return Err(table.unusable(format_args!("it has format {}, not {FORMAT}", last.format)));
+    }
+    if store.header(last.height)?.is_none_or(|it| (it.chain, it.id()) != (last.chain, last.block)) {
+        return Err(table.unusable(format_args!("its block {} is not in this ledger", last.height)));
+    }
+    Ok((table, last.height))
+}
+
+/// Returns the error of a full disk as a value, because the rows in memory still answer.
+fn flush_unless_full(table: &Table) -> Result<Option<StoreError>> {
+    match table.flush() {
+        Err(IndexError::Transient(full @ StoreError::Full { .. })) => Ok(Some(full)),
+        flushed => flushed.map(|()| None),
+    }
+}
+
+/// The tree is a library, which may panic on damaged files.
+fn catching(work: impl FnOnce() -> Result<()>) -> Result<()> {
+    catch_unwind(AssertUnwindSafe(work))
+        .unwrap_or_else(|_| Err(IndexError::Unusable("it cannot be read".to_owned())))
+}
+
+fn remove(path: &Path) -> std::result::Result<(), StoreError> {
+    let removed = match fs::metadata(path) {
+        Ok(found) if found.is_dir() => fs::remove_dir_all(path),
+        Ok(_) => fs::remove_file(path),
+        Err(_) => Ok(()),
+    };
+    removed.map_err(|error| sorted::failed("removing", path, error.into()))
+}

@@ -1,0 +1,131 @@
+//! The index of accounts: balances, account statements, holders, supply and open escrows, at any height.
+//!
+//! It follows the stored blocks behind the commit path, and is rebuilt from them when it is lost, damaged or
+//! of another branch. Adding a block changes no answer about an earlier height, so a reader needs no snapshot,
+//! and no row is ever removed.
+//!
+//! Read in this order:
+//!
+//! * `table`: sorted rows, the newest in memory; `rows`: their keys and values.
+//! * `series`: a value at any height. `roster`: a list at any height.
+//! * `posting`: what a transaction means for each key. `writer` turns that into rows, and `reader` reads them.
+//! * `follower`: the thread that opens the table and adds blocks.
+
+use std::{
+    path::PathBuf,
+    sync::{Arc, atomic::Ordering},
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::ids::Height;
+use cairn_store::{StoreError, StoreReader};
+use cairn_telemetry::metrics::Metrics;
+use parking_lot::Mutex;
+
+pub mod csv;
+mod follower;
+mod posting;
+mod reader;
+mod roster;
+mod rows;
+mod series;
+mod table;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+pub use follower::remove_if_unusable;
+use follower::{Demand, Follower, Progress, Shared};
+pub use reader::{AccountsAt, Listed, MovementRange};
+
+/// The name of the index in a validator's data directory.
+pub const DIRECTORY: &str = "accounts";
+
+/// The settings of the index.
+#[derive(Clone, Debug, Default)]
+pub struct AccountsSettings {
+    /// A directory that belongs to the index alone. Without one, all rows stay in memory.
+    pub directory: Option<PathBuf>,
+    /// Whether it follows the chain also while nothing reads it.
+    pub always_current: bool,
+}
+
+/// Why the index cannot answer at a height.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NotIndexed {
+    /// It is reading blocks, and has reached this height.
+    Behind(Height),
+    /// It cannot read further blocks at present, for this reason.
+    Blocked(String),
+}
+
+/// The index of accounts.
+pub struct Accounts {
+    shared: Arc<Shared>,
+    follower: Mutex<Option<JoinHandle<()>>>,
+}
+
+impl Accounts {
+    /// Starts the thread of the index. It touches no file before it is needed.
+    ///
+    /// # Errors
+    /// When the thread cannot be started.
+    pub fn open(
+        settings: AccountsSettings,
+        store: Arc<dyn StoreReader>,
+        metrics: Arc<Metrics>,
+    ) -> Result<Self, StoreError> {
+        let shared = Arc::new(Shared::default());
+        let follower = Follower { shared: Arc::clone(&shared), settings, store, metrics };
+        let started =
+            thread::Builder::new().name("accounts".to_owned()).spawn(move || follower.run());
+        let failed = |source| StoreError::Io {
+            doing: "starting a thread",
+            path: DIRECTORY.to_owned(),
+            source,
+        };
+        Ok(Self { shared, follower: Mutex::new(Some(started.map_err(failed)?)) })
+    }
+
+    /// The accounts after a stored block.
+    ///
+    /// # Errors
+    /// When the index does not have the block within `timeout`. It keeps working towards it.
+    pub async fn at(&self, height: Height, timeout: Duration) -> Result<AccountsAt, NotIndexed> {
+        {
+            let mut demand = self.shared.demand.lock();
+            let height = demand.as_ref().map_or(height, |it| it.height.max(height));
+            *demand = Some(Demand { height, since: Stopwatch::start() });
+        }
+        if let Some(follower) = &*self.follower.lock() {
+            follower.thread().unpark();
+        }
+        let mut progress = self.shared.progress.subscribe();
+        let has_height = |progress: &Progress| progress.at(height).is_ok();
+        drop(tokio::time::timeout(timeout, progress.wait_for(has_height)).await);
+        progress.borrow().at(height)
+    }
+
+    /// Writes the newest rows to disk, and ends the thread.
+    pub fn stop(&self) {
+        self.shared.is_stopping.store(true, Ordering::Relaxed);
+        let Some(follower) = self.follower.lock().take() else { return };
+        follower.thread().unpark();
+        // Ignore a panic: the next start checks the files.
+        let _ = follower.join();
+    }
+}
+
+impl Drop for Accounts {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+impl std::fmt::Debug for Accounts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Accounts").finish_non_exhaustive()
+    }
+}

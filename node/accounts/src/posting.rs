@@ -1,0 +1,206 @@
+//! What a committed transaction means for each key. Nothing here reads or writes a row.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cairn_api_types::{
+    DecisionTime, Reference,
+    accounts::{Amounts, Movement, MovementKind},
+};
+use cairn_ledger::{
+    ids::{Hash, PublicKey, TransactionId},
+    terms::{Escrow, Terms},
+    transaction::{Operation, Parsed},
+};
+
+use crate::rows::{Owners, Shares};
+
+/// The most counterparties of one movement. Without a limit, the rows of a transaction would grow with the
+/// square of its keys.
+const COUNTERPARTIES_MAX: usize = 16;
+
+/// The parts of a transaction that concern accounts.
+#[derive(Default)]
+pub(crate) struct Posting {
+    pub(crate) id: TransactionId,
+    pub(crate) asset: TransactionId,
+    pub(crate) group: Option<Hash>,
+    /// The signers of a CREATE.
+    pub(crate) issuers: Vec<PublicKey>,
+    /// The spent outputs, each with its signers.
+    pub(crate) inputs: Vec<(Reference, Vec<PublicKey>)>,
+    /// The new outputs with their indexes, except a retired one.
+    pub(crate) outputs: Vec<(u32, Shares)>,
+    pub(crate) escrows: Vec<Escrow>,
+    pub(crate) retired: u64,
+}
+
+/// The part of one key in a transaction.
+#[derive(Default)]
+struct Part {
+    net: Amounts,
+    has_input: bool,
+    /// The other parties of its escrows.
+    partners: BTreeSet<PublicKey>,
+    /// What happens to its escrows.
+    escrow: Option<MovementKind>,
+}
+
+impl Posting {
+    /// `None` for elections, statements and declarations, whose outputs are not shares.
+    pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
+        let (operation, terms) = (transaction.operation(), transaction.terms());
+        if operation.makes_asset() && operation != Operation::Create
+            || !terms.is_none_or(Terms::has_shares)
+        {
+            return None;
+        }
+        let mut posting = Self {
+            id: transaction.id(),
+            asset: transaction.asset(),
+            group: transaction.group().map(|group| group.hash),
+            escrows: terms.map(|terms| terms.escrow.clone()).unwrap_or_default(),
+            ..Self::default()
+        };
+        for (at, input) in transaction.inputs().iter().enumerate() {
+            let signers = transaction.signers(at).copied();
+            match input.spends {
+                Some(it) => {
+                    let spent =
+                        Reference { transaction_id: it.transaction, output_index: it.index };
+                    posting.inputs.push((spent, signers.collect()));
+                }
+                None => posting.issuers.extend(signers),
+            }
+        }
+        for (index, output) in (0..).zip(transaction.outputs()) {
+            if transaction.retired().is_some_and(|it| it.index == index) {
+                posting.retired = output.amount;
+                continue;
+            }
+            let mut keys = output.condition.keys();
+            keys.sort_unstable();
+            keys.dedup();
+            let signatures = u8::try_from(output.condition.signatures_needed())
+                .expect("a condition has at most 32 keys");
+            let receiver =
+                posting.escrows.iter().find(|it| it.output == index).map(|it| it.receiver);
+            let owners = Owners { keys, signatures, receiver };
+            posting.outputs.push((index, Shares { owners, amount: output.amount }));
+        }
+        Some(posting)
+    }
+
+    /// What each holder gains or loses. `spent` has the outputs of the inputs.
+    pub(crate) fn net<'a>(&'a self, spent: &'a [Shares]) -> BTreeMap<&'a Owners, i128> {
+        let mut net = BTreeMap::new();
+        let created = self.outputs.iter().map(|(_, it)| (it, 1));
+        for (Shares { owners, amount }, sign) in spent.iter().map(|it| (it, -1)).chain(created) {
+            *net.entry(owners).or_default() += sign * i128::from(*amount);
+        }
+        net.retain(|_, amount| *amount != 0);
+        net
+    }
+
+    /// The movement of each key whose balance changes. The caller sets `balance`.
+    pub(crate) fn movements(
+        &self,
+        spent: &[Shares],
+        decided: DecisionTime,
+    ) -> Vec<(PublicKey, Movement)> {
+        let mut parts = self.parts(spent);
+        parts.retain(|_, part| part.net != Amounts::default());
+        let keys =
+            |is: fn(&Part) -> bool| parts.iter().filter(move |(_, it)| is(it)).map(|(key, _)| key);
+        let payers: Vec<_> = keys(Part::loses).chain(&self.issuers).collect();
+        let payees: Vec<_> = keys(Part::gains).collect();
+        let movement = |(key, part): (&PublicKey, &Part)| {
+            let payers = payers.iter().take_while(|_| part.gains());
+            let payees = payees.iter().take_while(|_| part.loses());
+            let mut seen = BTreeSet::from([key]);
+            let mut others = part
+                .partners
+                .iter()
+                .chain(payers.chain(payees).copied())
+                .filter(|it| seen.insert(*it));
+            let counterparties = others.by_ref().take(COUNTERPARTIES_MAX).copied().collect();
+            let movement = Movement {
+                transaction_id: self.id,
+                asset_id: self.asset,
+                decided,
+                kind: self.kind(part),
+                net: part.net,
+                balance: Amounts::default(),
+                retired: if part.has_input { self.retired } else { 0 },
+                counterparties,
+                counterparties_complete: others.next().is_none(),
+                group: self.group,
+            };
+            (*key, movement)
+        };
+        parts.iter().map(movement).collect()
+    }
+
+    fn parts(&self, spent: &[Shares]) -> BTreeMap<PublicKey, Part> {
+        let mut parts = BTreeMap::<PublicKey, Part>::new();
+        for (owners, amount) in self.net(spent) {
+            for key in &owners.keys {
+                let part = parts.entry(*key).or_default();
+                match owners.receiver {
+                    Some(receiver) if receiver == *key => part.net.escrow_in += amount,
+                    Some(_) => part.net.escrow_out += amount,
+                    None if owners.keys.len() == 1 => part.net.own += amount,
+                    None => part.net.joint += amount,
+                }
+                part.partners.extend(owners.parties().into_iter().flatten());
+                if owners.receiver.is_some() && amount > 0 {
+                    part.escrow = Some(MovementKind::Escrowed);
+                }
+            }
+        }
+        for (Shares { owners, .. }, (_, signers)) in spent.iter().zip(&self.inputs) {
+            let ending = owners.parties().map(|[sender, receiver]| {
+                // If both sign, the destination of the shares decides.
+                let gains = |key| parts.get(key).is_some_and(Part::gains);
+                let returns = gains(&sender) && !gains(&receiver);
+                match signers.contains(&sender) && (returns || !signers.contains(&receiver)) {
+                    true => MovementKind::Refunded,
+                    false => MovementKind::Claimed,
+                }
+            });
+            for key in &owners.keys {
+                let part = parts.entry(*key).or_default();
+                part.has_input = true;
+                part.escrow = part.escrow.or(ending);
+            }
+        }
+        parts
+    }
+
+    fn kind(&self, part: &Part) -> MovementKind {
+        let held = part.net.own + part.net.joint;
+        match part.escrow {
+            _ if self.inputs.is_empty() && held > 0 => MovementKind::Issued,
+            Some(kind) => kind,
+            None if held > 0 => MovementKind::Received,
+            None if held == 0 => MovementKind::Moved,
+            None if -held <= i128::from(self.retired) => MovementKind::Retired,
+            None => MovementKind::Sent,
+        }
+    }
+}
+
+impl Part {
+    fn gains(&self) -> bool {
+        self.net.own > 0 || self.net.joint > 0
+    }
+
+    /// Whether it parts with shares: its own, joint ones, or those of an escrow that it could take.
+    fn loses(&self) -> bool {
+        let taken = match self.escrow {
+            Some(MovementKind::Claimed) => self.net.escrow_in,
+            Some(MovementKind::Refunded) => self.net.escrow_out,
+            _ => 0,
+        };
+        self.net.own + taken < 0 || self.net.joint < 0
+    }
+}

@@ -1,0 +1,209 @@
+//! Sorted rows with one writer. The newest are in memory, until a flush adds all of them to an LSM tree in one
+//! atomic step. There is no journal: after a crash, the blocks since the last flush are read again.
+
+use std::{
+    collections::BTreeMap,
+    fmt::Display,
+    ops::RangeInclusive,
+    path::{Path, PathBuf},
+    sync::{
+        OnceLock,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+};
+
+use cairn_base::{
+    files::{RESERVE_BYTES, check_room},
+    pace::Pace,
+};
+use cairn_ledger::encoding::Reader;
+use cairn_store::{StoreError, sorted};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Slice, config::PinningPolicy};
+use parking_lot::RwLock;
+
+use crate::rows::{Row, encode};
+
+const CACHE_BYTES: u64 = 8 << 20;
+
+/// The memory of new rows from which a flush is due.
+const FLUSH_BYTES: usize = 32 << 20;
+
+/// The memory of a row besides its key and value.
+const ROW_OVERHEAD_BYTES: usize = 100;
+
+/// The free space that a flush needs, so that the index does not make the validator refuse transactions.
+pub(crate) const FREE_BYTES_MIN: u64 = 4 * RESERVE_BYTES;
+
+/// Why a read or a write of the index failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum IndexError {
+    /// The index must be rebuilt.
+    #[error("{0}")]
+    Unusable(String),
+    /// The same call may succeed later.
+    #[error(transparent)]
+    Transient(#[from] StoreError),
+}
+
+impl From<IndexError> for StoreError {
+    fn from(error: IndexError) -> Self {
+        match error {
+            IndexError::Unusable(_) => {
+                Self::Unreachable("the index of accounts is damaged, and is built again".to_owned())
+            }
+            IndexError::Transient(error) => error,
+        }
+    }
+}
+
+pub(crate) type Result<T> = std::result::Result<T, IndexError>;
+
+#[derive(Default)]
+pub(crate) struct Table {
+    directory: Option<PathBuf>,
+    /// The first flush creates it.
+    tree: OnceLock<(Keyspace, Database)>,
+    recent: RwLock<BTreeMap<Vec<u8>, Slice>>,
+    recent_bytes: AtomicUsize,
+    damage: OnceLock<String>,
+    /// The number of rows that were requested.
+    #[cfg(test)]
+    pub(crate) reads: AtomicUsize,
+}
+
+impl Table {
+    /// Opens a table, and compares its files with their checksums.
+    pub(crate) fn open(directory: Option<&Path>) -> Result<Self> {
+        let table = Self { directory: directory.map(Path::to_owned), ..Self::default() };
+        if let Some(directory) = directory.filter(|it| it.exists()) {
+            // Damaged files make the tree fail with errors of many kinds.
+            let (rows, _) = table.open_tree(directory).map_err(|error| match error {
+                IndexError::Transient(StoreError::Full { .. }) => error,
+                _ => table.unusable(error),
+            })?;
+            sorted::check(rows, &Pace::at_once()).map_err(|error| table.unusable(error))?;
+        }
+        Ok(table)
+    }
+
+    pub(crate) fn get<T: Row>(&self, key: &[u8]) -> Result<Option<T>> {
+        #[cfg(test)]
+        self.reads.fetch_add(1, Relaxed);
+        // Memory comes first, so that a concurrent flush hides no row.
+        let recent = self.recent.read().get(key).cloned();
+        let value = match (recent, self.tree.get()) {
+            (None, Some((rows, _))) => rows.get(key).map_err(|it| self.failed("reading", it))?,
+            (recent, _) => recent,
+        };
+        value.map(|bytes| self.decode(&bytes)).transpose()
+    }
+
+    /// A row to which another row refers.
+    pub(crate) fn required<T: Row>(&self, key: &[u8]) -> Result<T> {
+        self.get(key)?.ok_or_else(|| self.unusable("a row is missing"))
+    }
+
+    /// The values of the first or the last `most` rows of a range.
+    pub(crate) fn scan<T: Row>(
+        &self,
+        keys: RangeInclusive<Vec<u8>>,
+        backwards: bool,
+        most: usize,
+    ) -> Result<Vec<T>> {
+        #[cfg(test)]
+        self.reads.fetch_add(most, Relaxed);
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut found: BTreeMap<_, _> =
+            take(self.recent.read().range(keys.clone()), backwards, most)
+                .map(|(key, value)| (key.clone(), value.clone()))
+                .collect();
+        if let Some((rows, _)) = self.tree.get() {
+            for row in take(rows.range(keys), backwards, most) {
+                let (key, value) = row.into_inner().map_err(|it| self.failed("reading", it))?;
+                found.entry(key.to_vec()).or_insert(value);
+            }
+        }
+        take(found.values(), backwards, most).map(|bytes| self.decode(bytes)).collect()
+    }
+
+    pub(crate) fn put(&self, key: Vec<u8>, value: &impl Row) {
+        let value = encode(value);
+        let bytes = key.capacity() + value.len() + ROW_OVERHEAD_BYTES;
+        if self.recent.write().insert(key, value.into()).is_none() {
+            self.recent_bytes.fetch_add(bytes, Relaxed);
+        }
+    }
+
+    pub(crate) fn needs_flush(&self) -> bool {
+        self.recent_bytes.load(Relaxed) >= FLUSH_BYTES
+    }
+
+    /// Moves the rows in memory to the disk. After an error they stay in memory.
+    pub(crate) fn flush(&self) -> Result<()> {
+        let has_rows = !self.recent.read().is_empty();
+        let Some(directory) = self.directory.as_deref().filter(|_| has_rows) else { return Ok(()) };
+        let volume = directory.ancestors().find(|it| it.exists()).unwrap_or(directory);
+        check_room(volume, FREE_BYTES_MIN).map_err(|it| self.failed("writing", it.into()))?;
+        let (rows, database) = self.open_tree(directory)?;
+        // After a failed compaction the tree compacts nothing until it is opened again.
+        database
+            .persist(PersistMode::Buffer)
+            .map_err(|it| sorted::failed("compacting", directory, it))?;
+        let recent =
+            self.recent.read().iter().map(|(key, it)| (key[..].into(), it.clone())).collect();
+        sorted::ingest(rows, recent).map_err(|it| self.failed("writing", it))?;
+        // The rows are freed after the lock is released.
+        let _flushed = std::mem::take(&mut *self.recent.write());
+        self.recent_bytes.store(0, Relaxed);
+        Ok(())
+    }
+
+    /// Fails if any thread has found damage.
+    pub(crate) fn check(&self) -> Result<()> {
+        self.damage.get().map_or(Ok(()), |why| Err(IndexError::Unusable(why.clone())))
+    }
+
+    /// Records that the index must be rebuilt.
+    pub(crate) fn unusable(&self, why: impl Display) -> IndexError {
+        IndexError::Unusable(self.damage.get_or_init(|| why.to_string()).clone())
+    }
+
+    fn open_tree(&self, directory: &Path) -> Result<&(Keyspace, Database)> {
+        if let Some(tree) = self.tree.get() {
+            return Ok(tree);
+        }
+        // Filters and indexes of the files stay in memory, so that a row costs one read from disk.
+        let options = || {
+            KeyspaceCreateOptions::default()
+                .filter_block_pinning_policy(PinningPolicy::all(true))
+                .index_block_pinning_policy(PinningPolicy::all(true))
+        };
+        let failed = |error| self.failed("opening", error);
+        let database = sorted::open(directory, CACHE_BYTES).map_err(failed)?;
+        let rows = database.keyspace("rows", options).map_err(failed)?;
+        Ok(self.tree.get_or_init(|| (rows, database)))
+    }
+
+    fn decode<T: Row>(&self, bytes: &[u8]) -> Result<T> {
+        let mut reader = Reader::new("row of the index of accounts", bytes);
+        let row = T::read(&mut reader).and_then(|row| reader.finish().map(|()| row));
+        row.map_err(|error| self.unusable(error))
+    }
+
+    fn failed(&self, doing: &'static str, error: fjall::Error) -> IndexError {
+        match &self.directory {
+            Some(path) if !sorted::is_damaged(&error) => sorted::failed(doing, path, error).into(),
+            _ => self.unusable(error),
+        }
+    }
+}
+
+fn take<I: DoubleEndedIterator>(
+    mut rows: I,
+    backwards: bool,
+    most: usize,
+) -> impl Iterator<Item = I::Item> {
+    std::iter::from_fn(move || if backwards { rows.next_back() } else { rows.next() }).take(most)
+}

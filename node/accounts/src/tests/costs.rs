@@ -1,0 +1,112 @@
+//! The cost of reads after a long history. The index is fed postings, without JSON and signatures.
+
+use cairn_api_types::{DecisionTime, Reference};
+use cairn_ledger::ids::TransactionId;
+
+use super::*;
+use crate::{
+    posting::Posting,
+    roster::Roster,
+    rows::{Owners, Shares},
+    writer::post,
+};
+
+const OWNER: PublicKey = PublicKey([1; 32]);
+
+/// Spreads numbers as hashes are spread.
+fn id(number: u64) -> TransactionId {
+    let mut id = [7; 32];
+    id[..8].copy_from_slice(&number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes());
+    TransactionId(id)
+}
+
+/// Adds a block with one transaction, whose id is that of its height.
+fn add(accounts: &mut AccountsAt, posting: Posting) {
+    accounts.height = accounts.height.next();
+    let decided = DecisionTime { height: accounts.height, index: 0, time_ms: 0 };
+    post(&accounts.table, &Posting { id: id(accounts.height.0), ..posting }, decided).unwrap();
+    if accounts.table.needs_flush() {
+        accounts.table.flush().unwrap();
+    }
+}
+
+fn issue(asset: TransactionId, outputs: u32) -> Posting {
+    let owners = Owners { keys: vec![OWNER], signatures: 1, receiver: None };
+    let outputs = (0..outputs).map(|index| (index, Shares { owners: owners.clone(), amount: 1 }));
+    Posting { asset, outputs: outputs.collect(), ..Posting::default() }
+}
+
+#[test]
+fn the_rows_that_a_read_needs_do_not_grow_with_the_history() {
+    let mut now = AccountsAt { table: Arc::default(), height: Height(0) };
+    for _ in 0..1000 {
+        add(&mut now, issue(id(1), 1));
+        let asset = id(now.height.0 + 1);
+        add(&mut now, issue(asset, 1));
+        let inputs = vec![(Reference { transaction_id: asset, output_index: 0 }, vec![OWNER])];
+        add(&mut now, Posting { asset, inputs, retired: 1, ..Posting::default() });
+    }
+    let rows = || now.table.reads.swap(0, Ordering::Relaxed);
+    for height in (2..3000).step_by(3) {
+        let then = now.earlier(Height(height));
+        rows();
+        assert_eq!(then.balance(&OWNER, &id(1)).unwrap().own, i128::from(height / 3 + 1));
+        assert!(rows() <= 2);
+        let balances = then.balances(&OWNER, 0, 100).unwrap().items;
+        assert_eq!(balances.iter().map(|it| it.asset_id).collect::<Vec<_>>(), [id(1), id(height)]);
+        assert!(rows() <= 14);
+        then.movements(&MovementRange {
+            asset: Some(id(1)),
+            opening: Height(height / 2),
+            most: 3,
+            ..all_of(OWNER)
+        })
+        .unwrap();
+        assert!(rows() <= 8);
+    }
+}
+
+#[test]
+#[ignore = "measures for docs/internals/benchmarks.md"]
+fn figures() {
+    const MILLION: u64 = 1_000_000;
+    let chain = Chain::new();
+    let open = || Arc::new(Table::open(Some(&chain.directory)).unwrap());
+    let mut now = AccountsAt { table: open(), height: Height(0) };
+    let assets = Family::Assets.key(&OWNER);
+    for block in 1..=MILLION / 10 {
+        add(&mut now, issue(id(1), 10));
+        // Of a former asset, a list of balances reads only the roster.
+        for former in 0..10 {
+            let roster = || Roster(&now.table, assets.clone());
+            let number = roster().enter(id(MILLION + 10 * block + former), now.height).unwrap();
+            roster().leave(number, now.height).unwrap();
+        }
+        if block % 1010 == 0 {
+            add(&mut now, issue(id(block), 1));
+        }
+    }
+    now.table.flush().unwrap();
+    let height = now.height;
+    drop(now);
+    let now = AccountsAt { table: open(), height };
+    let measure = |name: &str, read: &dyn Fn(&AccountsAt)| {
+        let time = |number: u64| {
+            let watch = Stopwatch::start();
+            read(&now.earlier(Height(1 + number * 7919 % height.0)));
+            watch.elapsed()
+        };
+        let mut times: Vec<_> = (0..500).map(time).collect();
+        times.sort();
+        println!("{name}: p50 {:?}, p99 {:?}", times[250], times[494]);
+    };
+    measure("a balance now", &|_| {
+        assert_eq!(now.balance(&OWNER, &id(1)).unwrap().own, i128::from(MILLION))
+    });
+    measure("a balance earlier", &|then| assert!(then.balance(&OWNER, &id(1)).unwrap().own > 0));
+    measure("100 balances", &|_| {
+        assert_eq!(now.balances(&OWNER, 0, 100).unwrap().items.len(), 100)
+    });
+    let range = MovementRange { asset: Some(id(1)), newest_first: true, ..all_of(OWNER) };
+    measure("100 movements", &|then| assert!(!then.movements(&range).unwrap().items.is_empty()));
+}

@@ -1,0 +1,256 @@
+//! Balances, account statements, holders, supply and open escrows.
+
+use cairn_ledger::ids::{Hash, Height, PublicKey, TransactionId};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{DecisionTime, Reference, schema};
+
+/// The shares of one asset in the outputs that list a key, or a change of them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Amounts {
+    /// In outputs of this key alone.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub own: i128,
+    /// In outputs that other keys own too. Each of them has the whole amount here.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub joint: i128,
+    /// In unspent escrows that name this key as their receiver, also after their deadline.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub escrow_in: i128,
+    /// In unspent escrows that this key can take back from their deadline on.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub escrow_out: i128,
+}
+
+impl From<Amounts> for [i128; 4] {
+    fn from(Amounts { own, joint, escrow_in, escrow_out }: Amounts) -> Self {
+        [own, joint, escrow_in, escrow_out]
+    }
+}
+
+impl From<[i128; 4]> for Amounts {
+    fn from([own, joint, escrow_in, escrow_out]: [i128; 4]) -> Self {
+        Self { own, joint, escrow_in, escrow_out }
+    }
+}
+
+/// What a key has of one asset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Balance {
+    /// The asset.
+    #[schema(value_type = schema::Id)]
+    pub asset_id: TransactionId,
+    /// The shares.
+    #[serde(flatten)]
+    pub amounts: Amounts,
+}
+
+/// The sum of an asset's unspent outputs that have the same owners.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Holding {
+    /// The owners.
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub public_keys: Vec<PublicKey>,
+    /// The smallest number of them that can fulfil the condition.
+    pub signatures: u8,
+    /// The receiver, if the outputs are in escrow.
+    #[schema(value_type = Option<schema::PublicKey>)]
+    pub escrow_receiver: Option<PublicKey>,
+    /// The shares.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub amount: u128,
+}
+
+/// The shares of an asset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Supply {
+    /// The asset.
+    #[schema(value_type = schema::Id)]
+    pub asset_id: TransactionId,
+    /// The shares of its creation and of all further issues.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub issued: u128,
+    /// The shares that were retired.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub retired: u128,
+    /// The shares in unspent outputs, including escrows.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub circulating: u128,
+    /// The number of rows in the list of its holders.
+    pub holders: u64,
+}
+
+/// An unspent output in escrow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OpenEscrow {
+    /// The output.
+    pub output: Reference,
+    /// The asset.
+    #[schema(value_type = schema::Id)]
+    pub asset_id: TransactionId,
+    /// The shares.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Amount)]
+    pub amount: u64,
+    /// The key that can spend it from the deadline on.
+    #[schema(value_type = schema::PublicKey)]
+    pub sender: PublicKey,
+    /// The key that can spend it before the deadline.
+    #[schema(value_type = schema::PublicKey)]
+    pub receiver: PublicKey,
+    /// The deadline, in Unix milliseconds.
+    pub until_ms: u64,
+}
+
+/// The net effect of one transaction on the balance of a key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Movement {
+    /// The transaction.
+    #[schema(value_type = schema::Id)]
+    pub transaction_id: TransactionId,
+    /// The asset.
+    #[schema(value_type = schema::Id)]
+    pub asset_id: TransactionId,
+    /// Its block and time.
+    pub decided: DecisionTime,
+    /// What it means for this key.
+    pub kind: MovementKind,
+    /// The key's outputs that it creates, less those that it spends.
+    pub net: Amounts,
+    /// The balance after it.
+    pub balance: Amounts,
+    /// The shares that the transaction retires, if it spends an output of this key.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub retired: u64,
+    /// Up to 16 keys on the other side: issuers, payers, payees, the other party of an escrow.
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub counterparties: Vec<PublicKey>,
+    /// Whether these are all.
+    pub counterparties_complete: bool,
+    /// The hash of its group, which all legs of a swap share.
+    #[schema(value_type = Option<schema::Hash>)]
+    pub group: Option<Hash>,
+}
+
+/// What a transaction means for a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MovementKind {
+    /// New shares were issued to it.
+    Issued,
+    /// It got shares from others.
+    Received,
+    /// It gave shares to others.
+    Sent,
+    /// It retired shares.
+    Retired,
+    /// Shares went into an escrow of which it is a party.
+    Escrowed,
+    /// The receiver took such an escrow.
+    Claimed,
+    /// The sender took such an escrow back.
+    Refunded,
+    /// Shares moved between its own and its joint outputs.
+    Moved,
+}
+
+impl MovementKind {
+    /// The word in JSON.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Issued => "issued",
+            Self::Received => "received",
+            Self::Sent => "sent",
+            Self::Retired => "retired",
+            Self::Escrowed => "escrowed",
+            Self::Claimed => "claimed",
+            Self::Refunded => "refunded",
+            Self::Moved => "moved",
+        }
+    }
+}
+
+/// The height of an answer about accounts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Cutoff {
+    /// The height at which the answer and all its pages are valid.
+    #[schema(value_type = u64)]
+    pub as_of: Height,
+    /// False if a time was requested that later blocks can still fall before.
+    #[serde(rename = "final")]
+    pub is_final: bool,
+}
+
+/// A page of a list about accounts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AccountPage<T> {
+    /// The height.
+    #[serde(flatten)]
+    pub cutoff: Cutoff,
+    /// The rows.
+    pub items: Vec<T>,
+    /// The cursor for the next page; null on the last.
+    #[schema(value_type = Option<schema::Cursor>)]
+    pub next_cursor: Option<String>,
+}
+
+/// The shares of an asset at a height.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SupplyAt {
+    /// The height.
+    #[serde(flatten)]
+    pub cutoff: Cutoff,
+    /// The shares.
+    #[serde(flatten)]
+    pub supply: Supply,
+}
+
+/// A page of an account statement. Each page has the balances of the whole period.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AccountStatement {
+    /// The last block of the period.
+    #[serde(flatten)]
+    pub cutoff: Cutoff,
+    /// The last block before the period.
+    #[schema(value_type = u64)]
+    pub opening_height: Height,
+    /// The balance at `opening_height`; null in a statement of all assets.
+    pub opening: Option<Amounts>,
+    /// The balance at `as_of`; null in a statement of all assets.
+    pub closing: Option<Amounts>,
+    /// The movements.
+    pub items: Vec<Movement>,
+    /// The cursor for the next page; null on the last.
+    #[schema(value_type = Option<schema::Cursor>)]
+    pub next_cursor: Option<String>,
+}
+
+/// An integer as a string, because a double cannot represent large ones.
+mod decimal {
+    use std::{fmt::Display, str::FromStr};
+
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+
+    pub(super) fn serialize<S: Serializer>(
+        number: &impl Display,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        to.collect_str(number)
+    }
+
+    pub(super) fn deserialize<'de, T: FromStr<Err: Display>, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<T, D::Error> {
+        String::deserialize(from)?.parse().map_err(D::Error::custom)
+    }
+}

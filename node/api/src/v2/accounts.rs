@@ -1,0 +1,314 @@
+//! Routes that read the index of accounts: balances, account statements, escrows, holders and supply.
+
+use std::sync::Arc;
+
+use axum::{extract::State, http::Uri, response::Response};
+use cairn_accounts::{Listed, MovementRange};
+use cairn_api_types::{
+    accounts::{
+        AccountPage, AccountStatement, Balance, Cutoff, Holding, OpenEscrow, Supply, SupplyAt,
+    },
+    schema,
+};
+use cairn_base::text::bare;
+use cairn_ledger::ids::{Height, PublicKey, TransactionId};
+use cairn_query::At;
+use serde::Serialize;
+use utoipa::IntoParams;
+
+use super::{
+    cursor::{Cursor, CursorScope},
+    filters::dates,
+    openapi::{CommonFailures, NotFound},
+    parameters::QueryParameters,
+    respond,
+};
+use crate::{
+    Api, ApiState, PathSegment, at,
+    error::ApiError,
+    reads::assets::{as_of, made},
+};
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "only its schema is used")]
+struct CutoffParameters {
+    /// The height of the response; by default the latest
+    as_of: Option<u64>,
+    /// Instead of `as_of`: the last day (UTC) or time that counts, as in RFC 3339 or in Unix milliseconds
+    until: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "only its schema is used")]
+struct PageParameters {
+    /// Maximum number of rows in a page
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u32>,
+    /// `next_cursor` of the previous page
+    cursor: Option<schema::Cursor>,
+}
+
+/// The balances of a key
+///
+/// One row for each asset of which it has shares, the oldest holding first.
+#[utoipa::path(
+    get,
+    path = "/api/v2/accounts/{key}/balances",
+    operation_id = "get_balances",
+    tag = "accounts",
+    params(
+        ("key" = schema::PublicKey, Path, description = "The owner"),
+        ("asset_id" = Option<schema::Id>, Query, description = "Only the row of this asset, also if it is zero"),
+        CutoffParameters,
+        PageParameters,
+    ),
+    responses((status = 200, description = "A page", body = AccountPage<Balance>), NotFound, CommonFailures),
+)]
+pub(super) async fn balances(
+    State(api): ApiState,
+    PathSegment(key): PathSegment,
+    uri: Uri,
+) -> Response {
+    let answer = async {
+        let request = AccountRequest::parse(&api, &uri, &["asset_id", "limit", "cursor"]).await?;
+        let (owner, asset) = (public_key(&key)?, request.asset(&api).await?);
+        let (from, most) = (request.from.unwrap_or(0), request.most);
+        let listed = api.read_accounts(request.cutoff.as_of, move |accounts| {
+            let Some(asset_id) = asset else { return accounts.balances(&owner, from, most) };
+            let amounts = accounts.balance(&owner, &asset_id)?;
+            Ok(Listed { items: vec![Balance { asset_id, amounts }], next: None })
+        });
+        Ok(request.page(listed.await?))
+    };
+    respond(answer.await)
+}
+
+/// An account statement
+///
+/// The net effect of each transaction of a period on the balances of a key. Change is not a movement.
+#[utoipa::path(
+    get,
+    path = "/api/v2/accounts/{key}/statement",
+    operation_id = "get_account_statement",
+    tag = "accounts",
+    params(
+        ("key" = schema::PublicKey, Path, description = "The owner"),
+        ("asset_id" = Option<schema::Id>, Query, description = "Only this asset, with its opening and closing balance"),
+        ("opening_height" = Option<u64>, Query, description = "The last block before the period; by default 0"),
+        ("since" = Option<String>, Query, description = "Instead of `opening_height`: the first day or time of the period"),
+        ("order" = Option<String>, Query, description = "`asc` (default): the oldest first; `desc`: the newest first", pattern = "^(asc|desc)$"),
+        CutoffParameters,
+        PageParameters,
+    ),
+    responses((status = 200, description = "A page", body = AccountStatement), NotFound, CommonFailures),
+)]
+pub(super) async fn statement(
+    State(api): ApiState,
+    PathSegment(key): PathSegment,
+    uri: Uri,
+) -> Response {
+    let answer = async {
+        let known = ["asset_id", "opening_height", "since", "order", "limit", "cursor"];
+        let request = AccountRequest::parse(&api, &uri, &known).await?;
+        let AccountRequest { mut cutoff, from, most, .. } = request;
+        let newest_first =
+            request.parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
+        let (owner, asset) = (public_key(&key)?, request.asset(&api).await?);
+        let opening = request.opening_height(&api).await?;
+        // Without a block in the period, the next one can still fall before its beginning.
+        let has = |name| request.parameters.text(name).is_some();
+        if opening == cutoff.as_of && has("since") && !has("until") && !has("as_of") {
+            cutoff.is_final = false;
+        }
+        let range = MovementRange { owner, asset, opening, newest_first, from, most };
+        let statement = api.read_accounts(cutoff.as_of, move |accounts| {
+            let balance =
+                |height| asset.map(|it| accounts.earlier(height).balance(&owner, &it)).transpose();
+            let Listed { items, next } = accounts.movements(&range)?;
+            Ok(AccountStatement {
+                cutoff,
+                opening_height: opening,
+                opening: balance(opening)?,
+                closing: balance(cutoff.as_of)?,
+                items,
+                next_cursor: request.cursor(next),
+            })
+        });
+        Ok(at(cutoff.as_of, axum::Json(statement.await?)))
+    };
+    respond(answer.await)
+}
+
+/// The open escrows of a key
+///
+/// The unspent outputs in escrow of which it is the sender or the receiver, the oldest first.
+#[utoipa::path(
+    get,
+    path = "/api/v2/accounts/{key}/escrows",
+    operation_id = "get_escrows",
+    tag = "accounts",
+    params(("key" = schema::PublicKey, Path, description = "The sender or the receiver"), CutoffParameters, PageParameters),
+    responses((status = 200, description = "A page", body = AccountPage<OpenEscrow>), CommonFailures),
+)]
+pub(super) async fn escrows(
+    State(api): ApiState,
+    PathSegment(key): PathSegment,
+    uri: Uri,
+) -> Response {
+    let answer = async {
+        let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
+        let (party, from, most) = (public_key(&key)?, request.from.unwrap_or(0), request.most);
+        let listed =
+            api.read_accounts(request.cutoff.as_of, move |it| it.escrows(&party, from, most));
+        Ok(request.page(listed.await?))
+    };
+    respond(answer.await)
+}
+
+/// The holders of an asset
+///
+/// The oldest holding comes first. Joint owners have one row together, so the amounts add up to the
+/// circulating shares.
+#[utoipa::path(
+    get,
+    path = "/api/v2/assets/{id}/holders",
+    operation_id = "get_holders",
+    tag = "accounts",
+    params(("id" = schema::Id, Path, description = "The asset's id"), CutoffParameters, PageParameters),
+    responses((status = 200, description = "A page", body = AccountPage<Holding>), NotFound, CommonFailures),
+)]
+pub(super) async fn holders(
+    State(api): ApiState,
+    PathSegment(id): PathSegment,
+    uri: Uri,
+) -> Response {
+    let answer = async {
+        let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
+        let asset = existing(&api, bare(&id).parse().map_err(|_| ApiError::NotFound)?).await?;
+        let (from, most) = (request.from.unwrap_or(0), request.most);
+        let listed =
+            api.read_accounts(request.cutoff.as_of, move |it| it.holders(&asset, from, most));
+        Ok(request.page(listed.await?))
+    };
+    respond(answer.await)
+}
+
+/// The supply of an asset
+///
+/// Its issued, retired and circulating shares. All are zero before its creation, and for statements,
+/// declarations and elections.
+#[utoipa::path(
+    get,
+    path = "/api/v2/assets/{id}/supply",
+    operation_id = "get_supply",
+    tag = "accounts",
+    params(("id" = schema::Id, Path, description = "The asset's id"), CutoffParameters),
+    responses((status = 200, description = "The supply", body = SupplyAt), NotFound, CommonFailures),
+)]
+pub(super) async fn supply(
+    State(api): ApiState,
+    PathSegment(id): PathSegment,
+    uri: Uri,
+) -> Response {
+    let answer = async {
+        let AccountRequest { cutoff, .. } = AccountRequest::parse(&api, &uri, &[]).await?;
+        let asset_id = existing(&api, bare(&id).parse().map_err(|_| ApiError::NotFound)?).await?;
+        let supply = api.read_accounts(cutoff.as_of, move |it| it.supply(&asset_id)).await?;
+        let none = Supply { asset_id, issued: 0, retired: 0, circulating: 0, holders: 0 };
+        Ok(at(cutoff.as_of, axum::Json(SupplyAt { cutoff, supply: supply.unwrap_or(none) })))
+    };
+    respond(answer.await)
+}
+
+/// The height and the page that a request selects.
+struct AccountRequest {
+    parameters: QueryParameters,
+    scope: CursorScope,
+    cutoff: Cutoff,
+    from: Option<u64>,
+    most: usize,
+}
+
+impl AccountRequest {
+    async fn parse(api: &Arc<Api>, uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
+        let known = [known, &["as_of", "until"]].concat();
+        let parameters = QueryParameters::ask(api, uri, &known).await?;
+        let (most, wanted) = (parameters.limit()?, parameters.height("as_of")?);
+        let path = uri.path().trim_end_matches('/');
+        let scope = CursorScope::to(api.query.genesis().chain(), path, &parameters);
+        let (mut from, mut is_final) = (None, true);
+        let height = match (Cursor::of(&parameters, &scope, wanted)?, dates(&parameters)?.1) {
+            (Some(cursor), _) => {
+                let Some((next, [flag])) = cursor.mark.split_first_chunk() else {
+                    return Err(ApiError::Cursor);
+                };
+                (from, is_final) = (Some(u64::from_be_bytes(*next)), *flag != 0);
+                as_of(api, Some(cursor.as_of)).await?
+            }
+            (None, Some(_)) if wanted.is_some() => {
+                return Err(invalid("until", "excludes `as_of`"));
+            }
+            (None, Some(until_ms)) => {
+                let tip = api.query.height();
+                let height = last_block(api, until_ms, tip).await?;
+                is_final = height < tip;
+                height
+            }
+            (None, None) => as_of(api, wanted).await?,
+        };
+        Ok(Self { parameters, scope, cutoff: Cutoff { as_of: height, is_final }, from, most })
+    }
+
+    async fn asset(&self, api: &Arc<Api>) -> Result<Option<TransactionId>, ApiError> {
+        let Some(id) = self.parameters.transaction("asset_id")? else { return Ok(None) };
+        existing(api, id).await.map(Some)
+    }
+
+    async fn opening_height(&self, api: &Arc<Api>) -> Result<Height, ApiError> {
+        let end = self.cutoff.as_of;
+        match (self.parameters.height("opening_height")?, dates(&self.parameters)?.0) {
+            (Some(_), Some(_)) => Err(invalid("since", "excludes `opening_height`")),
+            (Some(height), None) if height > end => {
+                Err(invalid("opening_height", "must not be after the end of the period"))
+            }
+            (Some(height), None) => Ok(height),
+            (None, None | Some(0)) => Ok(Height(0)),
+            (None, Some(since_ms)) => last_block(api, since_ms - 1, end).await,
+        }
+    }
+
+    fn cursor(&self, next: Option<u64>) -> Option<String> {
+        let mark = [&next?.to_be_bytes()[..], &[self.cutoff.is_final.into()]].concat();
+        Some(Cursor { as_of: self.cutoff.as_of, mark }.text(&self.scope))
+    }
+
+    fn page<T: Serialize>(&self, Listed { items, next }: Listed<T>) -> Response {
+        let page = AccountPage { cutoff: self.cutoff, items, next_cursor: self.cursor(next) };
+        at(self.cutoff.as_of, axum::Json(page))
+    }
+}
+
+/// The last block up to `height` whose time is at most `until_ms`.
+async fn last_block(api: &Arc<Api>, until_ms: u64, height: Height) -> Result<Height, ApiError> {
+    let heights = api.read(move |query| {
+        Ok(At { height, found: query.heights_between(None, Some(until_ms), height)? })
+    });
+    Ok(*heights.await?.found.end())
+}
+
+/// Fails for an id of no asset, so that a typing error is not answered with zero.
+async fn existing(api: &Arc<Api>, id: TransactionId) -> Result<TransactionId, ApiError> {
+    let height = api.query.height();
+    let place = api.read(move |query| Ok(At { height, found: made(query, &id, height)? })).await?;
+    place.found.map(|_| id).ok_or(ApiError::NotFound)
+}
+
+fn public_key(text: &str) -> Result<PublicKey, ApiError> {
+    bare(text).parse().map_err(|_| invalid("key", "must be a public key (32 bytes in base58)"))
+}
+
+fn invalid(name: &'static str, text: &'static str) -> ApiError {
+    ApiError::Parameter { name, text }
+}

@@ -1,0 +1,105 @@
+//! Prints lists about accounts as a table, as JSON or as CSV.
+
+use std::collections::HashMap;
+
+use cairn_accounts::csv;
+use cairn_base::exit::Failure;
+use cairn_client::{Pages, TransactionId};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::when_indexed;
+use crate::{
+    Context, Output,
+    client::{Client, failure},
+    json::Json,
+    print::{self, Row, Rows},
+};
+
+/// The cells of a row, and its JSON.
+pub(super) type Line = (Vec<String>, Value);
+
+/// So many rows are aligned with each other.
+const ROWS_HELD: usize = 1000;
+
+/// One list. A short one is printed by [`Sheet::flush`] alone, so a failure prints no part of it.
+pub(super) struct Sheet<'a> {
+    client: &'a Client,
+    context: &'a Context,
+    rows: Rows,
+    held: Vec<Line>,
+    asset_names: HashMap<TransactionId, String>,
+    /// Whether stdout still has a reader.
+    is_read: bool,
+}
+
+impl<'a> Sheet<'a> {
+    pub(super) fn new(client: &'a Client, context: &'a Context, head: &[&str]) -> Self {
+        let rows = Rows::new(context.output, head);
+        let head = (head.iter().map(|it| (*it).to_owned()).collect(), Value::Null);
+        let held = if context.is_csv { vec![head] } else { Vec::new() };
+        Self { client, context, rows, held, asset_names: HashMap::new(), is_read: true }
+    }
+
+    /// Adds a row for each item of all pages.
+    pub(super) fn add<T: DeserializeOwned>(
+        &mut self,
+        pages: impl Fn() -> Pages<T>,
+        mut line: impl FnMut(&mut Self, &T) -> Result<Line, Failure>,
+    ) -> Result<(), Failure> {
+        let mut items = when_indexed(|| {
+            let mut items = pages().items();
+            Ok(items.next().transpose()?.map(Ok).into_iter().chain(items))
+        })?;
+        while self.is_read
+            && let Some(item) = items.next()
+        {
+            let line = line(self, &item.map_err(failure)?)?;
+            self.held.push(line);
+            if self.held.len() >= ROWS_HELD {
+                self.flush()?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn flush(&mut self) -> Result<(), Failure> {
+        let held = self.held.drain(..);
+        self.is_read = match self.context.is_csv {
+            true => print::out(&held.map(|(cells, _)| csv::line(&cells)).collect::<String>())?,
+            false => {
+                self.rows.print(held.map(|(cells, json)| Row::line(cells, &json)).collect())?
+            }
+        };
+        self.asset_names.clear();
+        Ok(())
+    }
+
+    /// The class of an asset, with its first unique value. Other data could imitate those. JSON has no names.
+    pub(super) fn asset_name(&mut self, id: &TransactionId) -> Result<String, Failure> {
+        if self.context.output == Output::Json {
+            return Ok(String::new());
+        }
+        if let Some(name) = self.asset_names.get(id) {
+            return Ok(name.clone());
+        }
+        let create = self.client.transaction(id)?;
+        let name = match create
+            .terms()
+            .and_then(|terms| terms.class.as_ref())
+            .map(|it| (&it.name, it.unique.first()))
+        {
+            None => "(no class)".to_owned(),
+            Some((class, None)) => class.clone(),
+            Some((class, Some(field))) => {
+                let json = Json::parse(create.bytes()).unwrap_or_default();
+                format!(
+                    "{class}/{}",
+                    print::clip(&print::cell(&json["asset"]["data"][field.as_str()]))
+                )
+            }
+        };
+        self.asset_names.insert(*id, name.clone());
+        Ok(name)
+    }
+}
