@@ -1,5 +1,7 @@
 //! Contract tests that every implementation of [`super::Store`] must pass.
 
+mod terms;
+
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
@@ -19,6 +21,7 @@ use cairn_ledger::{
     state::{Changes, StateHash},
 };
 
+pub(super) use self::terms::TermsChain;
 use super::{AssetRange, Located, Spent, Store};
 use crate::testing::{Federation, Signed, create, create_once, key, transfer};
 
@@ -35,6 +38,7 @@ pub(super) fn suite(make: Make<'_>) {
     the_latest_refusal_counts_until_it_is_committed(make);
     elections_are_stored_like_assets(make);
     an_idempotency_key_stays_used(make);
+    terms::terms_are_enforced_after_reopening_and_a_scrub(make);
     readers_see_complete_blocks(make);
     a_block_that_does_not_follow_panics(make);
 }

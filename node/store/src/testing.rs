@@ -3,6 +3,9 @@
 //! Everything is generated from small seeds, so that two runs give the same bytes.
 #![expect(clippy::unwrap_used, reason = "only tests use this module")]
 
+mod draft;
+mod terms;
+
 use std::sync::Arc;
 
 use cairn_ledger::{
@@ -26,6 +29,10 @@ use cairn_ledger::{
 };
 use sha3::{Digest, Sha3_256};
 
+pub use self::{
+    draft::Draft,
+    terms::{Step, TermsScenario},
+};
 use crate::Store;
 
 /// A client's key. The same seed gives the same key.

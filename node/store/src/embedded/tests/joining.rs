@@ -97,6 +97,33 @@ fn a_snapshot_has_the_idempotency_keys_of_its_height() {
 }
 
 #[test]
+fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
+    let (scratch, chain) = (Scratch::new(), contract::TermsChain::new());
+    let contract::TermsChain { federation, scenario } = &chain;
+    // The entries of a declaration have one id, so they are in one chunk.
+    let options = Options { chunk_bytes: 2_000, ..OPTIONS };
+    let genesis = Arc::clone(&federation.genesis);
+    let source = open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap();
+    chain.set_up(&source);
+    let last = federation.commit(&source, &[]);
+    let snapshot = snapshot_of(&source, last.header.height.0);
+    let later = [scenario.refusals(), scenario.continuation()].concat();
+    let next = chain.commit(&source, &later);
+    assert!(snapshot_of(&source, last.header.height.0) == snapshot, "a later block changed it");
+
+    let joined = Scratch::new();
+    let store = open_fetching(&joined.0, federation).unwrap();
+    store.install(&last, next[0].header.state_root, snapshot.into_iter()).unwrap();
+    assert_eq!(chain.commit(&*store, &later), next);
+    assert_eq!(store.first_absent(), Some(Height(1)));
+
+    source.stop();
+    drop(source);
+    keep_only_blocks(&scratch.0);
+    chain.check(&open(&scratch.0, federation).unwrap());
+}
+
+#[test]
 fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
     let (source, scenario) = stored_scenario();
     let (federation, blocks) = (&scenario.federation, &scenario.blocks);

@@ -43,6 +43,18 @@ fn a_lost_old_or_foreign_index_is_rebuilt() {
     check_with(&ledger, |index| replace(index, &newer.0.join(INDEX)));
 }
 
+#[test]
+fn a_rebuilt_index_has_the_registry() {
+    let (memory_keys, scratch, chain) =
+        (MemoryKeys::new(), Scratch::new(), contract::TermsChain::new());
+    let start = || open(&memory_keys, &scratch.0, &chain.federation.genesis).unwrap();
+    chain.set_up(&start());
+    fs::remove_dir_all(scratch.0.join(INDEX)).unwrap();
+    let store = start();
+    chain.check(&store);
+    assert!(store.scrub().unwrap().is_clean());
+}
+
 pub(super) fn files_below(path: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(path).unwrap() {
