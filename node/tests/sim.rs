@@ -2,6 +2,7 @@
 //! executor and journal. It loses, reorders, duplicates and forges messages, tears writes and crashes
 //! validators. In seeds from 1,000,000 on, the validators and the protocol change meanwhile. From
 //! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.
+//! From 3,000,000 on, clients use terms.
 //!
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
 //! `CAIRN_SIM_SEEDS=1000` sets their number. With `--features planted-bugs` rules are broken on
@@ -48,6 +49,8 @@ mod roster;
 mod servers;
 #[path = "sim/slots.rs"]
 mod slots;
+#[path = "sim/terms.rs"]
+mod terms;
 #[path = "sim/tikv.rs"]
 mod tikv;
 #[path = "sim/volume.rs"]
@@ -63,6 +66,7 @@ use std::{
 use links::DIRECT;
 use network::CHANGING;
 use plants::Planted;
+use terms::TERMS;
 
 /// Runs seeds in several threads until one fails or all are done. Reports which one failed, and
 /// why.
@@ -105,13 +109,13 @@ fn every_seed_is_safe_and_finally_live() {
         println!("{:?}", world::run(seed, Planted::Nothing));
         return;
     }
-    run_seeds(0, &|seed| _ = world::run(seed, Planted::Nothing));
+    run_seeds(0, 200, &|seed| _ = world::run(seed, Planted::Nothing));
 }
 
 #[test]
 fn changes_of_the_federation_are_safe_and_finally_live() {
     let made = parking_lot::Mutex::new(std::collections::BTreeMap::<_, u32>::new());
-    run_seeds(CHANGING, &|seed| {
+    run_seeds(CHANGING, 200, &|seed| {
         for kind in world::run(seed, Planted::Nothing).changes {
             *made.lock().entry(kind).or_default() += 1;
         }
@@ -136,11 +140,11 @@ fn changes_of_the_federation_are_safe_and_finally_live() {
 
 #[test]
 fn lying_leaders_cut_links_and_floods_are_safe_and_finally_live() {
-    run_seeds(DIRECT, &|seed| _ = world::run(seed, Planted::Nothing));
+    run_seeds(DIRECT, 200, &|seed| _ = world::run(seed, Planted::Nothing));
 }
 
-fn run_seeds(first: u64, run: &(dyn Fn(u64) + Sync)) {
-    let seeds = asked("CAIRN_SIM_SEEDS").unwrap_or(200);
+fn run_seeds(first: u64, by_default: u64, run: &(dyn Fn(u64) + Sync)) {
+    let seeds = asked("CAIRN_SIM_SEEDS").unwrap_or(by_default);
     if let Some((seed, why)) = first_failure(2, first..first + seeds, run) {
         panic!(
             "seed {seed}: {why}\nrepeat it: CAIRN_SIM_SEED={seed} cargo test --test sim every_seed"
@@ -150,7 +154,7 @@ fn run_seeds(first: u64, run: &(dyn Fn(u64) + Sync)) {
 
 #[test]
 fn one_seed_is_one_run() {
-    for seed in [3, 5, CHANGING, DIRECT] {
+    for seed in [3, 5, CHANGING, DIRECT, TERMS] {
         let run = || {
             let log = world::log_of(seed, Planted::Nothing);
             world::run_on(seed, Planted::Nothing, &mut volume::InMemory::volume, log)
@@ -173,7 +177,19 @@ fn double_signing_is_detected() {
 fn each_planted_bug_is_found() {
     let in_changes = Planted::IN_CHANGES.map(|it| (it, CHANGING));
     let later = in_changes.into_iter().chain(Planted::IN_DIRECT.map(|it| (it, DIRECT)));
-    for (planted, first) in Planted::ALL.map(|it| (it, 0)).into_iter().chain(later) {
+    find_each(Planted::ALL.map(|it| (it, 0)).into_iter().chain(later));
+}
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn each_planted_bug_is_found_in_terms() {
+    find_each(Planted::IN_TERMS.map(|it| (Planted::Federation(it), TERMS)));
+}
+
+/// Each bug comes with the first seed of its family.
+#[cfg(feature = "planted-bugs")]
+fn find_each(bugs: impl IntoIterator<Item = (Planted, u64)>) {
+    for (planted, first) in bugs {
         let found = first_failure(2, first..first + 400, &|seed| _ = world::run(seed, planted));
         let (seed, why) = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
         println!("{planted:?}: seed {seed}: {why}");

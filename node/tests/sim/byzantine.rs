@@ -40,6 +40,8 @@ pub(crate) fn twist(
                 Message::Vote(SignedVote { block, signature, ..vote.clone() })
             })
         }
+        // Most of its misdated blocks are to be decided.
+        Message::Proposal(_) if network.faults.has_terms && network.random.permille(850) => None,
         Message::Proposal(proposal) if proposal.validator == me => {
             let mut header = proposal.header.clone();
             let link = header.federation.as_mut().filter(|link| link.lineage.is_some());

@@ -84,6 +84,12 @@ impl ClockFaults {
         self.ahead_ms[who] = if random.permille(500) { 0 } else { random_offset(random) };
     }
 
+    /// Sets the clock of a liar far back, as far ahead as its peers accept, or further.
+    pub(crate) fn falsify(&mut self, liar: Peer, random: &mut Random) {
+        self.ahead_ms[usize::from(liar)] =
+            random.pick(&[-3 * HOUR_MS, -5_000, 9_900, 9_900, HOUR_MS]);
+    }
+
     /// Corrects the clocks, if that is part of the run.
     pub(crate) fn heal(&mut self) {
         if self.corrected {

@@ -27,6 +27,7 @@ use cairn_store::{Located, Store};
 use crate::{
     federation::{admitted, corpus},
     roster::Roster,
+    terms::Model,
 };
 
 type Slot = (Peer, SignKind, Height, u32);
@@ -51,6 +52,8 @@ pub(crate) struct Invariants {
     pub(crate) committed: HashSet<TransactionId>,
     /// The transactions of each block, from 1 on.
     bodies: Vec<Body>,
+    /// `None` in runs without terms.
+    pub(crate) terms: Option<Model>,
     pub(crate) evidence: usize,
     /// The round in which the last block was decided.
     pub(crate) last_round: u32,
@@ -175,6 +178,9 @@ impl Invariants {
         }
         self.bodies.push(block.body.clone());
         self.last_round = block.certificate.round;
+        if let Some(model) = &mut self.terms {
+            model.follow(block, self.byzantine == Some(header.proposer));
+        }
         self.account(block);
     }
 
@@ -204,10 +210,15 @@ impl Invariants {
                 spent += amount;
             }
             let made: u64 = transaction.outputs().iter().map(|output| output.amount).sum();
-            assert!(spent == made || transaction.asset() == id, "{id} makes {made} of {spent}");
+            assert!(
+                spent == made || transaction.operation().makes_asset(),
+                "{id} makes {made} of {spent}"
+            );
             for (index, output) in (0..).zip(transaction.outputs()) {
                 let at = OutputReference { transaction: id, index };
-                self.unspent.insert(at, (transaction.asset(), output.amount));
+                if transaction.retired() != Some(at) {
+                    self.unspent.insert(at, (transaction.asset(), output.amount));
+                }
             }
         }
         assert!(
@@ -222,6 +233,7 @@ impl Invariants {
             let found = store.block(*height).unwrap().map(|block| block.header.id());
             assert_eq!(found, Some(*block), "validator {who} at {height}");
         }
+        self.terms.iter().for_each(|model| model.check_supply(store));
         let transactions: Vec<_> = self.committed.iter().copied().collect();
         for id in &transactions {
             let Some(Located::Committed(place)) = store.locate(id).unwrap() else {

@@ -21,6 +21,7 @@ use crate::{
     clocks::ClockFaults,
     links::{DIRECT, LastingFaults},
     random::Random,
+    terms::TERMS,
 };
 
 /// The first seed whose federation changes.
@@ -33,6 +34,8 @@ pub(crate) struct Faults {
     pub(crate) validators: u8,
     /// Whether the federation changes. Four of the nodes found it then, otherwise all.
     pub(crate) changes: bool,
+    /// Whether the clients are those of the market, instead of the corpus.
+    pub(crate) has_terms: bool,
     /// The protocol with which the chain begins.
     pub(crate) protocol: u16,
     /// The number of messages out of a thousand that are affected.
@@ -76,6 +79,7 @@ impl Faults {
         let mut faults = Self {
             validators,
             changes,
+            has_terms: false,
             protocol: 1,
             lost: random.pick(&[0, 0, 20, 50, 200]),
             doubled: random.pick(&[0, 0, 50, 200]),
@@ -229,6 +233,8 @@ pub(crate) enum Event {
     },
     /// The members go on with their change, or begin another one.
     Change,
+    /// The clients of the market send their next batch.
+    Trade,
     /// A clock is set.
     SetClock,
     Crash,
@@ -275,6 +281,9 @@ impl Network {
         if seed >= DIRECT {
             faults.protocol = 3;
             faults.lasting = LastingFaults::of(&mut random, faults.validators, faults.byzantine);
+        }
+        if seed >= TERMS {
+            (faults.has_terms, faults.lasting.flooder) = (true, None);
         }
         let sides = vec![0; faults.validators.into()];
         Self {

@@ -470,7 +470,14 @@ impl Node {
         scene: &Scene<'_>,
     ) {
         let Some(process) = &self.process else { return };
-        let answer = if self.has_earlier_rule(scene) { ReportResponse::Declined } else { answer };
+        // A liar dates its blocks by its own clock.
+        let misdates =
+            scene.network.faults.has_terms && scene.invariants.byzantine == Some(self.me);
+        let answer = if misdates || self.has_earlier_rule(scene) {
+            ReportResponse::Declined
+        } else {
+            answer
+        };
         process.chain.reports().answered(
             self.roster.index(from),
             answer,

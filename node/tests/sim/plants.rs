@@ -106,6 +106,22 @@ impl Planted {
         Self::Chain(Plant::BatchesOnlyFromOrigin),
     ];
 
+    /// Those that need clients that use terms.
+    pub(crate) const IN_TERMS: [plants::Plant; 12] = [
+        plants::Plant::AnyChain,
+        plants::Plant::DeadlineIgnored,
+        plants::Plant::ExpiredBeforeDuplicate,
+        plants::Plant::BodyTwice,
+        plants::Plant::AnybodyIssues,
+        plants::Plant::FormerVersionCounts,
+        plants::Plant::UniqueTwice,
+        plants::Plant::HalfGroup,
+        plants::Plant::GroupHashIgnored,
+        plants::Plant::EscrowAnyTime,
+        plants::Plant::RetiredStays,
+        plants::Plant::PolicyWithoutQuorum,
+    ];
+
     /// The validators of the block after `tip`. `own` is this one with its newest key.
     pub(crate) fn voters(
         self,

@@ -3,6 +3,8 @@
 
 #[path = "world/direct.rs"]
 mod direct;
+#[path = "world/trading.rs"]
+mod trading;
 
 use std::{collections::BTreeMap, rc::Rc};
 
@@ -22,6 +24,7 @@ use crate::{
     node::{Node, Scene},
     plants::Planted,
     recovery,
+    terms::{Market, Model},
     volume::{InMemory, Volumes},
 };
 
@@ -79,6 +82,7 @@ pub(crate) struct World {
     network: Network,
     invariants: Invariants,
     changes: Changes,
+    market: Market,
     planted: Planted,
     healed: bool,
 }
@@ -90,6 +94,7 @@ pub(crate) struct Report {
     pub(crate) evidence: usize,
     pub(crate) transcript: u64,
     pub(crate) changes: Vec<&'static str>,
+    pub(crate) terms: Vec<&'static str>,
 }
 
 /// Runs a seed, without a transcript.
@@ -131,7 +136,11 @@ fn run_in(
     let federation = federation(&network.faults);
     let count = network.faults.validators;
     let nodes = (0..count.into()).map(|me| Node::new(federation, me, count, volumes)).collect();
-    let invariants = Invariants::new(&federation.genesis, network.faults.byzantine);
+    let mut invariants = Invariants::new(&federation.genesis, network.faults.byzantine);
+    invariants.terms = network
+        .faults
+        .has_terms
+        .then(|| Model::new(&federation.genesis, planted == Planted::Nothing));
     let (log, changes) = (Log { backend, lies: BTreeMap::new() }, Changes::new(federation));
     let mut world = World {
         federation,
@@ -141,17 +150,17 @@ fn run_in(
         network,
         invariants,
         changes,
+        market: Market::default(),
         planted,
         healed: false,
     };
     world.prepare();
     world.run_for(FAULTS_MS);
     world.heal();
-    world.settle(Height(0));
-    match world.network.faults.changes {
-        true => world.lose_quorum(),
-        false if world.network.faults.lasting.link.is_some() => world.look_at_rounds(),
-        false => world.look_at_voting(),
+    if world.network.faults.has_terms {
+        world.close_market()
+    } else {
+        world.finish_corpus()
     }
     if world.network.faults.protocol == 3 && !world.network.faults.changes {
         world.come_to_rest();
@@ -164,6 +173,7 @@ fn run_in(
         evidence: world.invariants.evidence,
         transcript: world.network.transcript(),
         changes: world.changes.made,
+        terms: world.invariants.terms.map(|model| model.events).unwrap_or_default(),
     }
 }
 
@@ -237,10 +247,7 @@ impl World {
         self.settle(height);
     }
 
-    fn prepare(&mut self) {
-        if self.network.faults.changes {
-            self.network.at(200, Event::Change);
-        }
+    fn prepare_corpus(&mut self) {
         let mut all: Vec<usize> = (0..corpus().transactions.len()).collect();
         // Mostly in order, but sometimes a transfer comes before the transaction that it spends.
         if self.network.random.permille(200) {
@@ -252,6 +259,16 @@ impl World {
             let batch: Vec<_> = all.drain(..size.min(all.len())).collect();
             let at = self.network.random.below(FAULTS_MS * 2 / 3);
             self.network.at(at, Event::Submit(batch));
+        }
+    }
+
+    fn prepare(&mut self) {
+        if self.network.faults.changes {
+            self.network.at(200, Event::Change);
+        }
+        match self.network.faults.has_terms {
+            true => self.network.at(200, Event::Trade),
+            false => self.prepare_corpus(),
         }
         for node in 0..self.nodes.len() {
             self.network.at(0, Event::Restart(u16::try_from(node).unwrap()));
@@ -278,6 +295,7 @@ impl World {
         match event {
             Event::Submit(transactions) => self.submit(&transactions),
             Event::Change => self.change(),
+            Event::Trade => self.trade(),
             Event::Crash => self.crash(),
             Event::Partition => self.partition(),
             Event::Join => self.network.sides.fill(0),
@@ -554,7 +572,7 @@ impl World {
         self.network.at(joined + again, Event::Partition);
     }
 
-    /// Ends the faults. Clients submit transactions again that were not acknowledged.
+    /// Ends the faults.
     fn heal(&mut self) {
         self.healed = true;
         let faults = &mut self.network.faults;
@@ -565,8 +583,18 @@ impl World {
         for node in 0..self.nodes.len() {
             self.network.at(1, Event::Restart(u16::try_from(node).unwrap()));
         }
+    }
+
+    /// Clients submit transactions again that were not acknowledged, and all must be decided.
+    fn finish_corpus(&mut self) {
         let all = (0..corpus().transactions.len()).collect();
         self.network.at(10, Event::Submit(all));
+        self.settle(Height(0));
+        match self.network.faults.changes {
+            true => self.lose_quorum(),
+            false if self.network.faults.lasting.link.is_some() => self.look_at_rounds(),
+            false => self.look_at_voting(),
+        }
     }
 
     fn all_are_at_the_top(&self) -> bool {
