@@ -1,6 +1,6 @@
 //! Whole transactions, signed and prepared.
 
-use std::sync::LazyLock;
+use std::{collections::HashSet, sync::LazyLock};
 
 use cairn_ledger::{
     block::Parts,
@@ -11,12 +11,14 @@ use cairn_ledger::{
     json::{self, Spelling, Strictness, Value},
     limits::{AMOUNT_MAX, TRANSACTION_BYTES_MAX},
     refusal::Refusal,
+    registry,
     transaction::{
         self, Parsed,
         build::{self, Share, Spend},
         prepared::Prepared,
     },
 };
+use serde_json::json;
 use sha3::{Digest, Sha3_256};
 
 use super::spelled;
@@ -24,6 +26,8 @@ use crate::{
     bounded,
     federation::{GENESIS, KEYS},
 };
+
+const VALID: &str = "the seed is valid";
 
 /// All texts that [`KEYS`] have signed.
 static SIGNED: LazyLock<Vec<Vec<u8>>> =
@@ -42,7 +46,6 @@ pub(super) fn check(input: &[u8], value: Option<Value<'_>>) {
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    const VALID: &str = "the seed is valid";
     let [alice, bob, carol, _] = &*KEYS;
     let owners = vec![alice.public(), bob.public(), carol.public()];
     let subconditions = vec![Condition::Ed25519(owners[0]), Condition::all_of(&owners[1..])];
@@ -68,11 +71,50 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let ballot = Spend::of(payer, OutputReference { transaction: asset, index: 0 });
     let vote = build::vote(asset, &[ballot], &[Share::vote_for(asset, 4)], &[bob]).expect(VALID);
 
-    let signed = [create, transfer.expect(VALID), election, vote];
+    let signed = [vec![create, transfer.expect(VALID), election, vote], with_terms(asset)].concat();
     for seed in &signed {
         transaction::parse(seed.as_slice().into(), Strictness::Strict).expect(VALID);
     }
     signed.into_iter().chain([unsigned, prepared.to_json()]).collect()
+}
+
+/// Transactions that together have all terms.
+fn with_terms(asset: TransactionId) -> Vec<Vec<u8>> {
+    let [alice, bob, ..] = &*KEYS;
+    let (chain, keys) = (GENESIS.chain(), [alice.public(), bob.public()]);
+    let schema = json!({
+        "type": ["object", "null"], "required": ["n"], "additionalProperties": false,
+        "properties": {"n": {"minimum": 0.5}, "tags": {"maxItems": 2, "items": {"enum": ["a", 1]}}},
+    });
+    let class = json!({
+        "name": "a", "version": 1, "administrators": keys, "threshold": 1, "issuers": [],
+        "data_schema": schema, "unique": ["n"], "reissuable": true,
+    });
+    let part = json!({
+        "until": 9, "group": {"hash": asset, "index": 1, "size": 2}, "parents": [asset],
+        "class": {"name": "a", "version": 1, "unique": ["n"]},
+    });
+    let policy = json!({"number": 1, "classes_only": true, "class_makers": keys});
+    let file = json!({"name": "a.pdf", "size": 3, "sha256": asset});
+    let creates = [
+        (class, json!({"declares": "class"})),
+        (policy, json!({"declares": "policy_vote"})),
+        (json!({"n": 17}), part),
+        (json!(null), json!({"class": {"name": "a", "version": 2}, "issue": asset})),
+        (json!(null), json!({"about": {"key": keys[1]}, "files": [file]})),
+    ];
+    let metadata = |mut terms: serde_json::Value| {
+        terms["chain"] = json!(chain);
+        json!({"$cairn": terms}).to_string()
+    };
+    let shares = [Share::to(keys[0], 1), Share { amount: 2, condition: Condition::all_of(&keys) }];
+    let creates = creates.map(|(data, terms)| {
+        build::create(&data.to_string(), &metadata(terms), &shares[..1], alice)
+    });
+    let terms = json!({"retire": 0, "escrow": [{"output": 1, "receiver": keys[1], "until": 9}]});
+    let spend = Spend::of(keys[0], OutputReference { transaction: asset, index: 0 });
+    let transfer = build::transfer(asset, &metadata(terms), &[spend], &shares, &[alice]);
+    creates.into_iter().chain([transfer]).map(|seed| seed.expect(VALID)).collect()
 }
 
 fn check_prepared(input: &[u8]) {
@@ -90,6 +132,10 @@ fn check_signed(input: &[u8]) -> Result<TransactionId, Refusal> {
     let strict = parse(Strictness::Strict)?;
     let lenient = lenient.expect("the strict rules only add checks");
     assert_eq!((strict.inputs(), strict.outputs()), (lenient.inputs(), lenient.outputs()));
+    // Stores replay blocks by the lenient rules.
+    assert_eq!((strict.terms(), strict.entries()), (lenient.terms(), lenient.entries()));
+    let mut keys = HashSet::new();
+    assert!(strict.entries().iter().all(|(key, _)| registry::is_key(key) && keys.insert(*key)));
 
     let id = strict.id();
     assert_eq!(transaction::claimed_id(input), Some(id));
