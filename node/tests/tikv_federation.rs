@@ -38,6 +38,8 @@ mod servers;
 mod state;
 #[path = "tikv/tampering.rs"]
 mod tampering;
+#[path = "processes/terms.rs"]
+mod terms;
 
 use federation::{Backend, Scratch};
 use servers::Servers;

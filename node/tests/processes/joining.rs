@@ -9,6 +9,7 @@ use super::{
     client::{Client, Load, asset_and_transfer},
     federation::{Federation, Node, until},
     members::{votes, want_protocol},
+    terms,
 };
 
 /// Waits until a validator votes, has its history, and has counted none of it as damage.
@@ -43,6 +44,7 @@ fn validators_join_from_a_snapshot_and_get_the_history_afterwards() {
             commit().filter(|it| it.0 == 202 || it.1.contains("Duplicate"))
         });
     }
+    let scenario = terms::set_up(&federation, "{}/member.key");
     let load = Load::start(&federation.ports()[..3], 2);
     until("the ledger has grown", || (load.seen.count() >= 30).then_some(()));
 
@@ -70,6 +72,7 @@ fn validators_join_from_a_snapshot_and_get_the_history_afterwards() {
         let (status, text) = client.commit(node.api, &old[0]).unwrap();
         assert!(status == 400 && text.contains("DuplicateTransaction"), "{status} {text}");
     }
+    terms::are_enforced(&federation.nodes[4], &scenario);
     federation.nodes[4].kill();
     federation.start_all();
     federation.agrees_on(&acknowledged);

@@ -12,12 +12,14 @@ use cairn_node::{
     chain::{journal::Journal, machine::Record, message::SignedVote},
     keys,
 };
+use cairn_store::testing::Draft;
 use serde_json::{Value, json};
 
 use super::{
     client::Client,
     commands::Shell,
     federation::{Federation, Node, until},
+    terms,
 };
 
 /// Waits until each validator knows of every other one whether it votes. Before a peer's report
@@ -143,6 +145,9 @@ fn a_federation_comes_back_from_its_backup() {
     federation.start_all();
     let mut acknowledged: Vec<_> = (0..4).map(|at| federation.nodes[at].commits()).collect();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+    let scenario = terms::set_up(&federation, "{}/member.key");
+    // The registrations of a recovery are CREATEs without a class.
+    terms::send(&federation.nodes[0], &scenario.election(2, true));
     federation.agrees_on(&acknowledged);
     let admin = format!("127.0.0.1:{}", federation.nodes[1].admin);
     shell.value(&["backup", "create", "--to", "copy", "--admin", &admin]);
@@ -165,6 +170,10 @@ fn a_federation_comes_back_from_its_backup() {
     for node in &federation.nodes {
         until("it votes again", || (node.status()?["voting"] == true).then_some(()));
     }
+    terms::are_enforced(&federation.nodes[2], &scenario);
+    let plain = Draft::create(&scenario.seller, Value::Null).sign();
+    terms::send(&federation.nodes[2], &[vec![(plain, Some("CLASS_REQUIRED"))]]);
+    terms::send(&federation.nodes[2], &scenario.election(3, false));
     acknowledged.extend((0..4).map(|at| federation.nodes[at].commits()));
     federation.agrees_on(&acknowledged);
     federation.nothing_alarming();

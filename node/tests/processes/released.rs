@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::{
     commands::Shell,
     federation::{Federation, Node, until},
+    terms,
 };
 
 fn votes_in(protocol: u16, node: &Node) {
@@ -92,9 +93,11 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
             let label = fs::read_to_string(node.data().join("store.json")).unwrap();
             assert!(label.contains("\"format\":3"), "released programs must refuse it: {label}");
         }
+        let scenario = terms::set_up(&federation, "d/members/{}.key");
         federation.nodes[3].kill();
         federation.nodes[3].start_and_serve();
         committed.push(federation.nodes[3].commits());
+        terms::are_enforced(&federation.nodes[3], &scenario);
         federation.agrees_on(&committed);
         receipts_are_valid(&federation, &committed);
         federation.nothing_alarming();
