@@ -6,5 +6,6 @@ pub mod clock;
 pub mod exit;
 pub mod files;
 pub mod pace;
+pub mod terminal;
 pub mod text;
 pub mod toml_text;

@@ -6,6 +6,8 @@ use std::{
     io::{self, Write},
 };
 
+use cairn_base::terminal::{aligned, widen};
+pub(super) use cairn_base::terminal::{harmless, table};
 use cairn_base::text::is_disruptive;
 use serde_json::value::RawValue;
 
@@ -43,46 +45,8 @@ impl Printed {
     }
 }
 
-/// Formats a table. Columns are as wide as their widest cell, with two spaces between them.
-pub(super) fn table(rows: &[Vec<String>]) -> String {
-    let mut widths = Vec::new();
-    widen(&mut widths, rows);
-    aligned(&widths, rows)
-}
-
-fn widen(widths: &mut Vec<usize>, rows: &[Vec<String>]) {
-    for row in rows {
-        for (at, cell) in row.iter().enumerate() {
-            let width = cell.chars().count();
-            match widths.get_mut(at) {
-                Some(widest) => *widest = width.max(*widest),
-                None => widths.push(width),
-            }
-        }
-    }
-}
-
-fn aligned(widths: &[usize], rows: &[Vec<String>]) -> String {
-    let mut text = String::new();
-    for row in rows {
-        let line: Vec<String> = row
-            .iter()
-            .zip(widths)
-            .map(|(cell, width)| format!("{:<width$}", harmless(cell)))
-            .collect();
-        text.push_str(line.join("  ").trim_end());
-        text.push('\n');
-    }
-    text
-}
-
-/// Replaces characters of free-form text that may disturb a terminal.
-pub(super) fn harmless(text: &str) -> String {
-    text.chars().map(|c| if is_disruptive(c) { '\u{fffd}' } else { c }).collect()
-}
-
-/// Escapes such characters in JSON text. They occur only in strings, where an escape has the same
-/// meaning.
+/// Escapes characters of JSON text that may disturb a terminal. They occur only in strings, where an
+/// escape has the same meaning.
 fn escaped(text: &str) -> Cow<'_, str> {
     let disrupts = |c: char| is_disruptive(c) && !['\n', '\t', '\r'].contains(&c);
     if !text.contains(disrupts) {

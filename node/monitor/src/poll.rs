@@ -17,9 +17,9 @@ use cairn_ledger::{genesis::Genesis, limits::VALIDATORS_MAX};
 use ureq::{Agent, http::header, tls::TlsConfig};
 
 use super::metrics::ValidatorMetrics;
-use crate::print::harmless;
 use cairn_base::clock::{self, Stopwatch};
 use cairn_base::exit::Failure;
+use cairn_base::terminal::harmless;
 
 /// Timeout of a request.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -35,7 +35,7 @@ const TEXT_CHARS_MAX: usize = 160;
 
 /// Address of a validator's admin port: host and port, with `https://` before it for TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Admin(String);
+pub struct Admin(String);
 
 const TLS: &str = "https://";
 
@@ -62,7 +62,8 @@ impl FromStr for Admin {
 }
 
 impl Admin {
-    pub(crate) fn url(&self) -> String {
+    /// The address with its scheme.
+    pub fn url(&self) -> String {
         if self.0.starts_with(TLS) { self.0.clone() } else { format!("http://{}", self.0) }
     }
 }
@@ -374,7 +375,7 @@ mod tests {
 
     /// The status of the oldest released version, with changes.
     fn status(changes: &Value) -> String {
-        let released = include_str!("../../../api-types/released/02436c9-status.json");
+        let released = include_str!("../../api-types/released/02436c9-status.json");
         let mut status: Map<String, Value> = serde_json::from_str(released).unwrap();
         status.extend(changes.as_object().unwrap().clone());
         json!(status).to_string()

@@ -18,11 +18,10 @@ use cairn_api_types::{Link, NodeStatus, Phase};
 use super::{
     history::History,
     metrics::ValidatorMetrics,
-    no_quorum,
     poll::{Admin, Members, PollResult, Response, Timestamp},
+    report::{no_quorum, table},
     screen,
     screen::DisplayOptions,
-    table,
     view::{ValidatorRow, ValidatorState, View, view},
 };
 
@@ -263,7 +262,7 @@ fn render(buffer: &Buffer) -> String {
 }
 
 fn golden(name: &str, text: &str) {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/top/screens").join(name);
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/screens").join(name);
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, text).unwrap();

@@ -9,26 +9,28 @@ use ratatui::{
 };
 
 use super::{
-    Monitor,
+    Interrupted, Monitor,
     screen::{self, DisplayOptions},
     view::View,
 };
-use crate::interrupt::Interrupt;
 use cairn_base::exit::{ExitCode, Failure};
 
 /// How long to wait for a key before checking for results of polls.
 const KEYS: Duration = Duration::from_millis(50);
 
 /// Runs until the user closes it.
-pub(super) fn run(monitor: &mut Monitor, options: DisplayOptions) -> Result<(), Failure> {
-    let interrupt = Interrupt::listen()?;
+pub(super) fn run(
+    monitor: &mut Monitor,
+    options: DisplayOptions,
+    interrupted: Interrupted<'_>,
+) -> Result<(), Failure> {
     // This also restores the terminal after a panic, before its message is printed.
     let terminal = ratatui::try_init().map_err(|error| {
         // The initialisation may have been partial.
         let _ = ratatui::try_restore();
         terminal_error(error)
     })?;
-    let ended = Screen { terminal, options, rows: 0 }.run(monitor, &interrupt);
+    let ended = Screen { terminal, options, rows: 0 }.run(monitor, interrupted);
     let restored = ratatui::try_restore().map_err(terminal_error);
     ended.and(restored)
 }
@@ -104,14 +106,14 @@ struct Screen {
 }
 
 impl Screen {
-    fn run(&mut self, monitor: &mut Monitor, interrupt: &Interrupt) -> Result<(), Failure> {
+    fn run(&mut self, monitor: &mut Monitor, interrupted: Interrupted<'_>) -> Result<(), Failure> {
         monitor.poll()?;
         // Healthy validators respond at once, so the first screen already has their values.
         monitor.receive_all(KEYS * 10)?;
         let mut view = monitor.view();
         self.draw(&view)?;
         loop {
-            interrupt.check()?;
+            interrupted()?;
             let mut changed = monitor.receive()?;
             if !self.options.paused && monitor.due() {
                 monitor.poll()?;
