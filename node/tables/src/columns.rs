@@ -10,21 +10,33 @@ use super::{
     names::{Meaning, meaning},
     numbers::Decimal,
     options::{Hidden, Options, named_rows, quoted, row_list},
+    schema::{self, FieldType},
     sheet::Table,
-    values::{Doubt, Hints, Kind, is_missing, kind_of, may_be_codes, orders_of},
+    values::{Doubt, Hints, Kind, is_missing, kind_of, kind_of_type, may_be_codes, orders_of},
 };
 use crate::json::Json;
 
-/// A column that becomes a field.
+/// A column that becomes a field, the owner or the amount.
 pub struct Column {
     at: usize,
     /// How flags name it.
     pub name: String,
-    /// The names of the field and of the levels above it.
+    /// The names of the field and of the levels above it; empty if it is no field.
     pub path: Vec<String>,
     kind: Kind,
     /// Its kind, as the dry run shows it.
     pub kind_name: &'static str,
+    /// What it says about the output of the asset.
+    pub purpose: Option<Purpose>,
+}
+
+/// What a column can say about the output of an asset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// Who gets it.
+    Owner,
+    /// How many shares it has.
+    Amount,
 }
 
 /// What flags say about a column.
@@ -34,6 +46,9 @@ struct Stated {
     choice: Option<Choice>,
     order: Option<DateOrder>,
     has_missing: bool,
+    purpose: Option<Purpose>,
+    /// The type that its purpose or the schema asks for.
+    wanted: Option<FieldType>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -53,10 +68,13 @@ pub(super) fn decide(
     let common = options.date.iter().rfind(|it| it.column.is_none()).map(|it| it.order);
     let (date_columns, has_codes) = survey_dates(table, &stated);
     let names_column = date_columns > 1 || common.is_some() || table.grid.sheet.is_some();
-    for (at, flags @ Stated { path, choice, order, .. }) in stated.iter().enumerate() {
-        let is_hidden = table.grid.hidden_columns.contains(&at) && path.is_none();
+    for (at, flags @ Stated { path, choice, order, purpose, wanted, .. }) in
+        stated.iter().enumerate()
+    {
+        let is_hidden =
+            table.grid.hidden_columns.contains(&at) && path.is_none() && purpose.is_none();
         let is_empty = table.grid.rows.iter().all(|row| *row.cell(at) == Cell::Empty);
-        let is_left_out = path.as_ref().is_some_and(Vec::is_empty);
+        let is_left_out = path.as_ref().is_some_and(Vec::is_empty) && purpose.is_none();
         if is_empty || is_left_out || (is_hidden && options.hidden == Some(Hidden::Skip)) {
             continue;
         }
@@ -65,14 +83,18 @@ pub(super) fn decide(
         if is_hidden && options.hidden.is_none() {
             whys.push("hidden in the workbook: --hidden skip leaves out what is hidden, --hidden keep imports it".to_owned());
         }
-        let own = || own_field(table, at, &stated).map(|field| vec![field]);
+        let own = || match schema::property(&options.schema, &table.names[at]) {
+            Some(property) => Ok(vec![property.to_owned()]),
+            None if purpose.is_some() => Ok(Vec::new()),
+            None => own_field(table, at, &stated).map(|field| vec![field]),
+        };
         let path = path.clone().map_or_else(own, Ok).map_err(|why| whys.push(why));
         let hints = Hints {
             decimal: options.decimal,
             date: order.or(common),
             keeps_timestamps: order.is_none() && !has_codes,
             is_date: order.is_some(),
-            meaning: meaning(&table.names[at]),
+            meaning: schema::meaning_of(&options.schema, &table.names[at]),
             is_number: *choice == Some(Choice::Number),
         };
         whys.extend(settle(
@@ -84,15 +106,18 @@ pub(super) fn decide(
         ));
         let cells = table.grid.rows.iter().map(|row| (row.number, row.cell(at)));
         let cells: Vec<_> = cells.filter(|(_, cell)| **cell != Cell::Empty).collect();
-        let kind = match choice {
-            Some(Choice::Text | Choice::Link) => Ok(Kind::Text),
-            _ => kind_of(&cells, hints)
-                .map_err(|doubt| whys.push(with_flags(&doubt, &name, names_column))),
+        let kind = match (choice, wanted) {
+            (Some(Choice::Text | Choice::Link), _) => Ok(Kind::Text),
+            (None, Some(wanted)) => kind_of_type(*wanted, &cells, hints),
+            _ => kind_of(&cells, hints),
         };
+        let kind =
+            kind.map_err(|doubt| whys.push(with_flags(&doubt, &name, names_column, *wanted)));
         let label = if name == table.place(at) { name.clone() } else { format!("column {name:?}") };
         doubts.extend(whys.iter().map(|why| format!("{label}, {why}")));
         if let (Ok(path), Ok(kind)) = (path, kind) {
-            columns.push(Column { at, name, path, kind, kind_name: kind_name(kind, &cells) });
+            let kind_name = kind_name(kind, &cells);
+            columns.push(Column { at, name, path, kind, kind_name, purpose: *purpose });
         }
     }
     Ok(columns)
@@ -125,14 +150,24 @@ pub(super) fn data(columns: &[Column], row: &Row) -> Result<Json, String> {
     Ok(data)
 }
 
+/// The value of a row in the column with a purpose.
+pub(super) fn value_for(purpose: Purpose, columns: &[Column], row: &Row) -> Option<Json> {
+    let column = columns.iter().find(|column| column.purpose == Some(purpose))?;
+    column.kind.json(row.cell(column.at))
+}
+
 fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
     let all = 0..table.names.len();
     let find = |name: &str| {
         let by_name = table.names.iter().position(|other| other == name);
-        by_name.or_else(|| all.clone().find(|at| table.place(*at) == name)).ok_or_else(|| {
-            let names: Vec<String> = all.clone().map(|at| name_for_flags(table, at)).collect();
-            format!("there is no column {name:?}, only {}", names.join(", "))
-        })
+        let alike = || schema::position(table.names.iter().map(String::as_str), name);
+        by_name
+            .or_else(|| all.clone().find(|at| table.place(*at) == name))
+            .or_else(alike)
+            .ok_or_else(|| {
+                let names: Vec<String> = all.clone().map(|at| name_for_flags(table, at)).collect();
+                format!("there is no column {name:?}, only {}", names.join(", "))
+            })
     };
     let mut stated = vec![Stated::default(); all.len()];
     for mapping in &options.field {
@@ -164,7 +199,32 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
             }
         }
     }
+    for (name, purpose) in [(&options.owner, Purpose::Owner), (&options.amount, Purpose::Amount)] {
+        let Some(name) = name else { continue };
+        if table.names.iter().filter(|other| *other == name).count() > 1 {
+            return Err(format!(
+                "two columns are named {name:?}: name one by its place, as 'column 3'"
+            ));
+        }
+        if stated[find(name)?].purpose.replace(purpose).is_some() {
+            return Err(format!("column {name:?} cannot have both the owner and the amount"));
+        }
+    }
+    for (column, name) in stated.iter_mut().zip(&table.names) {
+        column.wanted = wanted_type(column, name, &options.schema);
+    }
     Ok(stated)
+}
+
+fn wanted_type(column: &Stated, name: &str, schema: &Json) -> Option<FieldType> {
+    match (column.purpose, &column.path) {
+        (Some(Purpose::Owner), _) => Some(FieldType::String),
+        (Some(Purpose::Amount), _) => Some(FieldType::Number),
+        (None, Some(path)) => schema::field_type(schema, path),
+        (None, None) => {
+            schema::field_type(schema, &[schema::property(schema, name).unwrap_or(name).to_owned()])
+        }
+    }
 }
 
 /// The name of a column, or its place if it has no name of its own that a message can show.
@@ -231,7 +291,14 @@ fn settle(
         };
         while let Cell::Twofold(twofold) = cell {
             let (value, reading) = *twofold;
-            cell = match (reading, stated.choice) {
+            let implied = match (&reading, stated.wanted) {
+                (Reading::Code(_) | Reading::Padded(_), Some(FieldType::String)) => {
+                    Some(Choice::Text)
+                }
+                (Reading::Code(_) | Reading::Padded(_), Some(_)) => Some(Choice::Number),
+                _ => None,
+            };
+            cell = match (reading, stated.choice.or(implied)) {
                 (
                     Reading::Code(text) | Reading::Padded(text),
                     Some(Choice::Text | Choice::Link),
@@ -282,7 +349,7 @@ fn reading_doubt(value: &Cell, reading: &Reading, flag: &str) -> String {
 }
 
 /// `names_column` says that `--date` needs the column, because it would also affect others.
-fn with_flags(doubt: &Doubt, name: &str, names_column: bool) -> String {
+fn with_flags(doubt: &Doubt, name: &str, names_column: bool, wanted: Option<FieldType>) -> String {
     let (flag, mut message) = (quoted(name), doubt.why.clone());
     let date = |order: &DateOrder| match names_column {
         true => format!("--date {}", quoted(&format!("{name}={}", order.name()))),
@@ -295,9 +362,13 @@ fn with_flags(doubt: &Doubt, name: &str, names_column: bool) -> String {
     if doubt.may_be_empty {
         message.push_str(&format!(": --empty {flag} leaves such cells out"));
     }
-    message.push_str(&format!("; --text {flag} keeps the values as text"));
-    if doubt.may_be_number {
-        message.push_str(&format!(", --number {flag} makes numbers"));
+    let allows = |one| wanted.is_none_or(|wanted| wanted == one);
+    if allows(FieldType::String) {
+        message.push_str(&format!("; --text {flag} keeps the values as text"));
+    }
+    if doubt.may_be_number && allows(FieldType::Number) {
+        let mark = if wanted.is_some() { ';' } else { ',' };
+        message.push_str(&format!("{mark} --number {flag} makes numbers"));
     }
     message
 }
@@ -306,7 +377,10 @@ fn kind_name(kind: Kind, cells: &[(u64, &Cell)]) -> &'static str {
     match (kind, cells.first()) {
         (Kind::Number(Decimal::Comma), _) => "number with decimal comma",
         (Kind::Number(_), _) | (Kind::Own, Some((_, Cell::Typed(Json::Number(_))))) => "number",
-        (Kind::Boolean, _) | (Kind::Own, Some((_, Cell::Typed(Json::Bool(_))))) => "boolean",
+        (Kind::Nested, _) => "JSON",
+        (Kind::Boolean | Kind::YesOrNo, _) | (Kind::Own, Some((_, Cell::Typed(Json::Bool(_))))) => {
+            "boolean"
+        }
         (Kind::Own, Some((_, cell))) if cell.shown().get(4..5) != Some("-") => "time",
         (Kind::Date(_), _) | (Kind::Own, Some(_)) => "date",
         (Kind::Text | Kind::Own, _) => "text",

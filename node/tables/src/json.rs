@@ -41,7 +41,7 @@ impl Json {
         parsed.map(Self::of).map_err(|error| error.to_string())
     }
 
-    fn of(value: Value<'_>) -> Self {
+    pub(crate) fn of(value: Value<'_>) -> Self {
         match value {
             Value::Null => Self::Null,
             Value::Bool(value) => Self::Bool(value),

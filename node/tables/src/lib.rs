@@ -21,6 +21,7 @@ mod numbers;
 mod options;
 mod plan;
 mod rows;
+mod schema;
 mod sheet;
 #[cfg(test)]
 mod tests;
@@ -29,10 +30,10 @@ mod values;
 mod workbook;
 
 pub use self::{
-    columns::Column,
+    columns::{Column, Purpose},
     days::DateOrder,
     delimited::{Quotes, Separator},
     numbers::Decimal,
-    options::{Hidden, Options, RowRange, StatedOrder},
+    options::{Hidden, Options, RowRange, StatedOrder, named_rows, quoted, row_list},
     plan::{Asset, Doubts, Plan},
 };

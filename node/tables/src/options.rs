@@ -5,6 +5,7 @@ use std::{ops::RangeInclusive, str::FromStr};
 use super::{
     days::DateOrder,
     delimited::{Quotes, Separator},
+    json::Json,
     numbers::Decimal,
 };
 
@@ -43,6 +44,12 @@ pub struct Options {
     pub separator: Option<Separator>,
     /// The meaning of its quotation marks.
     pub quotes: Option<Quotes>,
+    /// The column with the owner of each asset.
+    pub owner: Option<String>,
+    /// The column with the amount of each asset.
+    pub amount: Option<String>,
+    /// The JSON Schema of the assets, or null. It gives columns their fields and types; the caller checks the rest.
+    pub schema: Json,
 }
 
 /// What becomes of the hidden rows and columns of a workbook.
@@ -103,7 +110,7 @@ impl FromStr for RowRange {
 }
 
 /// Ascending rows as `--skip` takes them: `5,9-12`.
-pub(super) fn row_list(rows: &[u64]) -> String {
+pub fn row_list(rows: &[u64]) -> String {
     let run = |run: &[u64]| match run {
         [first, .., last] => format!("{first}-{last}"),
         _ => run[0].to_string(),
@@ -112,11 +119,11 @@ pub(super) fn row_list(rows: &[u64]) -> String {
 }
 
 /// `row 5` or `rows 5,9-12`.
-pub(super) fn named_rows(rows: &[u64]) -> String {
+pub fn named_rows(rows: &[u64]) -> String {
     format!("row{} {}", if rows.len() == 1 { "" } else { "s" }, row_list(rows))
 }
 
 /// The value of a flag, quoted for a shell.
-pub(super) fn quoted(value: &str) -> String {
+pub fn quoted(value: &str) -> String {
     format!("'{}'", value.replace('\'', r"'\''"))
 }

@@ -13,10 +13,12 @@ use cairn_ledger::{
 };
 
 use super::{
-    columns::{self, Column},
+    columns::{self, Column, Purpose},
+    json::Json,
     options::{Options, named_rows, row_list},
-    rows,
+    rows, schema,
     sheet::{self, Sheet, Table},
+    values::nested,
 };
 
 /// What an import would create.
@@ -36,6 +38,33 @@ pub struct Asset {
     pub row: u64,
     /// A JSON object.
     pub data: String,
+    /// Its value in the column of owners.
+    pub owner: Option<String>,
+    /// Its value in the column of amounts. A number is spelled as in JSON.
+    pub amount: Option<String>,
+}
+
+impl Asset {
+    fn new(row: u64, data: String, owner_and_amount: [Option<Json>; 2]) -> Self {
+        let text = |value: Json| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let [owner, amount] = owner_and_amount.map(|it| it.filter(|it| !it.is_null()).map(text));
+        Self { row, data, owner, amount }
+    }
+
+    /// Takes owner and amount out of a JSON object. They stay in it if the schema lists them.
+    fn of_object(row: u64, data: String, options: &Options) -> Self {
+        let names = [&options.owner, &options.amount];
+        let object = names.iter().any(|name| name.is_some()).then(|| nested(&data));
+        let Some(Some(Json::Object(mut members))) = object else {
+            return Self::new(row, data, [None, None]);
+        };
+        let values = names.map(|name| {
+            let at = schema::position(members.iter().map(|it| it.0.as_str()), name.as_ref()?)?;
+            let is_field = !options.schema["properties"][members[at].0.as_str()].is_null();
+            Some(if is_field { members[at].1.clone() } else { members.remove(at).1 })
+        });
+        Self::new(row, Json::Object(members).to_string(), values)
+    }
 }
 
 /// Why a file makes no assets: a sentence for each thing that the user has to decide or correct. They quote
@@ -80,7 +109,7 @@ impl Plan {
                     .to_owned(),
             );
         }
-        let assets = objects.into_iter().map(|(row, data)| Asset { row, data });
+        let assets = objects.into_iter().map(|(row, data)| Asset::of_object(row, data, options));
         Ok(Self { assets: assets.collect(), ..Self::default() })
     }
 
@@ -99,7 +128,9 @@ impl Plan {
             let data = columns::data(&columns, row);
             let data = data.map_err(|why| format!("row {}: {why}", row.number))?.to_string();
             empty.extend((data == "{}" && !options.keeps(row.number)).then_some(row.number));
-            assets.push(Asset { row: row.number, data });
+            let values =
+                [Purpose::Owner, Purpose::Amount].map(|it| columns::value_for(it, &columns, row));
+            assets.push(Asset::new(row.number, data, values));
         }
         if doubts.is_empty() && !empty.is_empty() {
             let (rows, list) = (named_rows(&empty), row_list(&empty));
@@ -119,7 +150,7 @@ impl Plan {
 fn refusals(plan: &Plan) -> Vec<String> {
     let key = SigningKey::from_seed([1; 32]);
     let mut found = BTreeMap::<_, (String, Vec<u64>)>::new();
-    for Asset { row, data } in &plan.assets {
+    for Asset { row, data, .. } in &plan.assets {
         let made = build::create(data, "null", &[Share::to(key.public(), 1)], &key);
         let (code, why) = match made.map(|it| transaction::parse(it.into(), Strictness::Strict)) {
             Ok(Ok(_)) => continue,

@@ -1,10 +1,11 @@
 //! Files, and the assets or the message that the import makes of them.
 
+mod classes;
 mod random;
 mod texts;
 mod workbooks;
 
-use super::{Decimal, Hidden, Options, Plan, Quotes, RowRange, columns, sheet::Sheet};
+use super::{Decimal, Hidden, Options, Plan, Quotes, RowRange, columns, json::Json, sheet::Sheet};
 
 /// A file, flags, and the assets as `without_marks` writes them, or parts of the message between `…`.
 type Case<'a> = (&'a str, &'a str, Result<&'a str, &'a str>);
@@ -22,6 +23,9 @@ fn options(flags: &str) -> Options {
         let rows = value.split(',').map(|rows| rows.parse::<RowRange>().unwrap());
         match (&*flag, &*value) {
             ("--field", _) => options.field.push(value),
+            ("--class", _) => options.schema = Json::parse(classes::SCHEMA.as_bytes()).unwrap(),
+            ("--owner-column", _) => options.owner = Some(value),
+            ("--amount-column", _) => options.amount = Some(value),
             ("--text", _) => options.text.push(value),
             ("--number", _) => options.number.push(value),
             ("--link", _) => options.link.push(value),

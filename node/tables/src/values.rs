@@ -6,11 +6,14 @@ use std::{
     ops::Range,
 };
 
+use cairn_ledger::json::{self, Strictness};
+
 use super::{
     cells::{Cell, Origin},
     days::{DateOrder, date, fraction},
     names::Meaning,
     numbers::{Decimal, is_number, is_shortened, rare_number, stated_number},
+    schema::FieldType,
 };
 use crate::json::Json;
 
@@ -35,6 +38,10 @@ pub(super) enum Kind {
     Number(Decimal),
     Date(DateOrder),
     Boolean,
+    /// Booleans that a schema asks for, which have more spellings.
+    YesOrNo,
+    /// Arrays or objects, written as JSON.
+    Nested,
 }
 
 /// What decides where the values do not.
@@ -74,6 +81,8 @@ impl Kind {
         let typed = match (self, cell) {
             (_, Cell::Empty) => return None,
             (Self::Text, _) => None,
+            (Self::YesOrNo, _) => yes_or_no(text).map(Json::Bool),
+            (Self::Nested, _) => nested(text),
             (_, Cell::Typed(value)) => Some(value.clone()),
             (Self::Own, _) => None,
             (Self::Boolean, _) => Some(Json::Bool(text.eq_ignore_ascii_case("true"))),
@@ -130,6 +139,62 @@ pub(super) fn kind_of(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doub
     Ok(kind)
 }
 
+/// The same for a column whose type is known. What a spreadsheet has damaged is still a doubt.
+pub(super) fn kind_of_type(
+    wanted: FieldType,
+    cells: &[(u64, &Cell)],
+    hints: Hints,
+) -> Result<Kind, Doubt> {
+    let texts = cells.iter().filter(|(_, cell)| matches!(cell, Cell::Text(..)));
+    let texts: Vec<_> = texts.map(|(row, cell)| (*row, cell.shown())).collect();
+    let check_all = |fits: fn(&Cell) -> bool, what: &str| {
+        let other = cells.iter().find(|(_, cell)| !fits(cell));
+        other.map_or(Ok(()), |(row, cell)| Err(Doubt::of((*row, cell.shown()), what)))
+    };
+    check_no_error(&texts)?;
+    check_not_shortened(&texts, hints)?;
+    match wanted {
+        FieldType::String => {
+            let is_formatted =
+                cells.iter().any(|it| matches!(it.1, Cell::Text(_, Origin::Formatted)));
+            if is_formatted && !hints.is_date {
+                return Ok(Kind::Text);
+            }
+            check_not_day_numbers(cells, hints)?;
+            Ok(dates(&texts, hints)?.unwrap_or(Kind::Text))
+        }
+        FieldType::Number => {
+            let fits = |it: &Cell| {
+                matches!(it, Cell::Typed(Json::Number(_))) || is_stated_number(it.shown())
+            };
+            check_all(fits, "is no number, and this column needs numbers")?;
+            decimal_of(&texts, hints, stated_number).map(Kind::Number)
+        }
+        FieldType::Boolean => {
+            let what = "is neither true nor false, which the class asks for";
+            check_all(|it| yes_or_no(it.shown()).is_some(), what).map(|()| Kind::YesOrNo)
+        }
+        FieldType::Nested => {
+            let what = r#"is no JSON such as ["a", "b"], which the class asks for"#;
+            check_all(|it| nested(it.shown()).is_some(), what).map(|()| Kind::Nested)
+        }
+    }
+}
+
+/// It knows what spreadsheets of several languages save for a boolean.
+fn yes_or_no(text: &str) -> Option<bool> {
+    match text.to_lowercase().as_str() {
+        "true" | "yes" | "y" | "1" | "wahr" | "vrai" | "verdadero" | "vero" | "waar" => Some(true),
+        "false" | "no" | "n" | "0" | "falsch" | "faux" | "falso" | "onwaar" => Some(false),
+        _ => None,
+    }
+}
+
+/// The value of JSON in which no object has a key twice.
+pub(super) fn nested(text: &str) -> Option<Json> {
+    json::parse(text.as_bytes(), Strictness::Strict).ok().map(Json::of)
+}
+
 /// Whether only `--date` shows that these texts are dates and no codes.
 pub(super) fn may_be_codes(texts: &[Text<'_>], meaning: Meaning) -> bool {
     matches!(orders_of(texts)[..], [order] if versions(texts, order, meaning).is_some())
@@ -169,27 +234,15 @@ fn kind_of_all(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
     if let (Some(number), false) = (numbers.first(), times.is_empty()) {
         return Err(Doubt::or_number(*number, "is a number, and others are dates or times"));
     }
-    let is_serial = |(_, cell): &(u64, &Cell)| {
-        let days = cell.shown().split(['.', ',']).next().and_then(|days| days.parse().ok());
-        days.is_some_and(|days| RECENT_DAYS.contains(&days))
-    };
-    if let [(row, first), ..] = cells
-        && hints.meaning == Meaning::Date
-        && formatted.is_empty()
-        && cells.iter().all(is_serial)
-    {
-        let what =
-            "may be a date as a spreadsheet counts it: format the column as dates, and save again";
-        return Err(Doubt::or_number((*row, first.shown()), what));
+    if formatted.is_empty() {
+        check_not_day_numbers(cells, hints)?;
     }
     match (&texts[..], &formatted[..], &numbers[..]) {
         ([], ..) => return Ok(Kind::Own),
         (_, [_, ..], []) if !hints.is_date => return Ok(Kind::Text),
         _ => {}
     }
-    if let Some(error) = texts.iter().find(|(_, text)| is_error(text)) {
-        return Err(Doubt::of(*error, "is an error of a spreadsheet: correct it"));
-    }
+    check_no_error(&texts)?;
     let kind = kind_of_texts(&texts, hints, begins_as_text(cells, hints))?;
     let is_marked = |cell: &Cell| matches!(cell, Cell::Text(_, Origin::Quoted | Origin::Stored));
     match (kind, formatted.first()) {
@@ -207,13 +260,30 @@ fn kind_of_all(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
     }
 }
 
-fn kind_of_texts(texts: &[Text<'_>], hints: Hints, is_text: bool) -> Result<Kind, Doubt> {
-    if texts.iter().all(|(_, text)| is_boolean(text)) {
-        return Ok(Kind::Boolean);
+fn check_not_day_numbers(cells: &[(u64, &Cell)], hints: Hints) -> Result<(), Doubt> {
+    let is_serial = |(_, cell): &(u64, &Cell)| {
+        let days = cell.shown().split(['.', ',']).next().and_then(|days| days.parse().ok());
+        days.is_some_and(|days| RECENT_DAYS.contains(&days))
+    };
+    if let [(row, first), ..] = cells
+        && hints.meaning == Meaning::Date
+        && cells.iter().all(is_serial)
+    {
+        let what =
+            "may be a date as a spreadsheet counts it: format the column as dates, and save again";
+        return Err(Doubt::or_number((*row, first.shown()), what));
     }
-    if let Some(kind) = dates(texts, hints)? {
-        return Ok(kind);
+    Ok(())
+}
+
+fn check_no_error(texts: &[Text<'_>]) -> Result<(), Doubt> {
+    if let Some(error) = texts.iter().find(|(_, text)| is_error(text)) {
+        return Err(Doubt::of(*error, "is an error of a spreadsheet: correct it"));
     }
+    Ok(())
+}
+
+fn check_not_shortened(texts: &[Text<'_>], hints: Hints) -> Result<(), Doubt> {
     if let Some(text) = texts.iter().find(|(_, text)| is_shortened(text)) {
         let what = "is how a spreadsheet shortens long numbers: format the column as text or without an \
                     exponent, and save again";
@@ -222,6 +292,17 @@ fn kind_of_texts(texts: &[Text<'_>], hints: Hints, is_text: bool) -> Result<Kind
             ..Doubt::of(*text, what)
         });
     }
+    Ok(())
+}
+
+fn kind_of_texts(texts: &[Text<'_>], hints: Hints, is_text: bool) -> Result<Kind, Doubt> {
+    if texts.iter().all(|(_, text)| is_boolean(text)) {
+        return Ok(Kind::Boolean);
+    }
+    if let Some(kind) = dates(texts, hints)? {
+        return Ok(kind);
+    }
+    check_not_shortened(texts, hints)?;
     let is_rare = |text: &str| Decimal::ALL.iter().any(|it| rare_number(text, *it).is_some());
     match (texts.iter().any(|it| is_number(it.1)), texts.iter().all(|it| is_rare(it.1))) {
         (true, true) => {

@@ -1,35 +1,46 @@
 //! `cairn asset import`: creates an asset from each row of a table.
 
+mod class;
+mod differences;
+mod faults;
 mod flags;
+mod issuer;
 mod preview;
+mod survey;
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::path::PathBuf;
 
-use cairn_ledger::{
-    signature::SigningKey,
-    transaction::build::{self, Share},
-};
-use cairn_tables::{Asset, Doubts, Plan};
+use cairn_ledger::{signature::SigningKey, terms::Terms};
+use cairn_tables::{Doubts, Options, Plan, named_rows};
 use clap::Args;
-use sha2::{Digest, Sha256};
+use serde_json::json;
 
-use self::flags::TableFlags;
-use super::{json_text, recipient::Recipient, signers};
+use self::{
+    class::TargetClass,
+    differences::Difference,
+    faults::Faults,
+    flags::TableFlags,
+    issuer::Issuer,
+    survey::{Existing, Survey, Surveyed},
+};
+use super::{recipient::Recipient, signers};
 use crate::{
     Context,
     bulk::{Bulk, Item},
     client::{Client, text},
     interrupt::Interrupt,
     json::Json,
-    number,
+    names, number,
     print::{Printed, Row, Rows, cell, harmless},
     profile::{Connection, Signer},
     progress::Progress,
 };
-use cairn_base::exit::Failure;
+use cairn_base::exit::{ExitCode, Failure};
 
 /// How many assets are signed and sent together.
 const WINDOW: usize = 1000;
+
+const HEAD: [&str; 5] = ["row", "asset", "status", "block", "reason"];
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -41,22 +52,32 @@ Where a column or a row can mean two things, nothing is sent, and the message ha
 The same row makes the same asset each time. So after a stop the same command continues, and a longer file
 adds only what is new.
 
+With --class, cells get the types of its schema, and all rows are checked first. If the class has a unique field,
+an edited row makes no second asset: the command names what differs, writes nothing, and fails.
+
 Examples:
   cairn asset import bikes.csv --key shop.key --dry-run
   cairn asset import bikes.xlsx --key shop.key --field 'Serial no=bicycle.serial' --field 'Remarks=' > ids.txt
-  cairn asset import tickets.csv --key shop.key --text Gate --to alice")]
+  cairn asset import tickets.csv --key shop.key --text Gate --to alice
+  cairn asset import stones.csv --key mine.key --class diamond --owner-column Owner")]
 pub(crate) struct Arguments {
     /// The table
     file: PathBuf,
     #[command(flatten)]
     signer: Signer,
+    /// The class of the assets
+    #[arg(long, value_name = "NAME", value_parser = names::class)]
+    class: Option<String>,
+    /// Import the new rows, also if others differ from the assets that have their unique values
+    #[arg(long, requires = "class")]
+    skip_changed: bool,
     #[command(flatten)]
     table: TableFlags,
     /// Owner of the assets, as for `cairn asset create` [default: the issuer]
-    #[arg(long, value_name = "KEY[+KEY][:AMOUNT]")]
+    #[arg(long, value_name = "KEY[+KEY][:AMOUNT]", conflicts_with = "owner_column")]
     to: Vec<Recipient>,
     /// Amount for each --to that names none
-    #[arg(long, default_value_t = 1, value_parser = number::amount)]
+    #[arg(long, default_value_t = 1, value_parser = number::amount, conflicts_with = "amount_column")]
     amount: u64,
     /// Metadata of each transaction: a JSON object, or @FILE
     #[arg(long, value_name = "JSON", default_value = "null")]
@@ -75,99 +96,140 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let plan = plan(arguments)?;
-    if arguments.dry_run && !arguments.new {
-        return Ok(preview::printed(&plan, None, arguments.all));
+    let Arguments { table, to, dry_run, new, .. } = arguments;
+    if table.amount_column.is_some() && !matches!(to[..], [] | [Recipient { amount: None, .. }]) {
+        return Err(Failure::new(
+            ExitCode::Usage,
+            "--amount-column needs one --to at most, without an amount",
+        ));
     }
-    let issuer = Issuer::new(arguments, context)?;
-    let client = Client::new(&arguments.connection, context)?;
-    if arguments.dry_run {
-        let new = new_assets(&plan, issuer, &client)?;
-        return Ok(preview::printed(&plan, Some(new), arguments.all));
+    let uses_ledger = !dry_run || *new || arguments.class.is_some();
+    let client = uses_ledger.then(|| Client::new(&arguments.connection, context)).transpose()?;
+    let class = arguments.class.as_ref().zip(client.as_ref());
+    let class = class.map(|(name, client)| TargetClass::fetch(name, client)).transpose()?;
+    let plan = plan(arguments, class.as_ref())?;
+    let key = key(arguments, class.as_ref(), context)?;
+    let client = client.as_ref().filter(|_| key.is_some());
+    // A dry run without a key checks the rows with any key.
+    let issuer = Issuer::new(key.unwrap_or_else(|| SigningKey::from_seed([1; 32])), arguments)?;
+    let terms = class.as_ref().map(|it| it.terms(it.rules.version)).unwrap_or_default();
+    let survey = Survey {
+        issuer: &issuer,
+        class: class.as_ref(),
+        terms: &terms,
+        client,
+        asks_for_ids: *new,
+    };
+    let rows = checked_rows(&plan, &survey, arguments)?;
+    check_unchanged(&rows, arguments, context)?;
+    let Some(client) = client.filter(|_| !dry_run) else {
+        let missing = rows.iter().filter(|(_, existing)| existing.is_none());
+        let new = new.then(|| missing.map(|(draft, _)| draft.asset).collect());
+        return Ok(preview::printed(&plan, new, arguments.all));
+    };
+    if let Some(header) = &plan.header {
+        note!("{header}");
     }
-    send(&plan, issuer, &client, context)
+    send(&rows, (&issuer, &terms), client, context)
 }
 
 /// Reads the file. The sentences that quote it are made safe for a terminal.
-fn plan(Arguments { file, table, .. }: &Arguments) -> Result<Plan, Failure> {
-    let plan = Plan::read(file, &table.options()).map_err(|Doubts(doubts)| {
-        let doubts = Doubts(doubts.iter().map(|doubt| harmless(doubt)).collect());
-        Failure::general(format!("{}: {doubts}", file.display()))
-    })?;
+fn plan(
+    Arguments { file, table, .. }: &Arguments,
+    class: Option<&TargetClass>,
+) -> Result<Plan, Failure> {
+    let schema = class.map(|class| class.schema.clone()).unwrap_or_default();
+    let plan =
+        Plan::read(file, &Options { schema, ..table.options() }).map_err(|Doubts(doubts)| {
+            let doubts = Doubts(doubts.iter().map(|doubt| harmless(doubt)).collect());
+            Failure::general(format!("{}: {doubts}", file.display()))
+        })?;
     Ok(Plan { header: plan.header.as_deref().map(harmless), ..plan })
 }
 
-/// Signs the assets of a file, in the order of their rows.
-struct Issuer<'a> {
-    key: SigningKey,
-    shares: Vec<Share>,
-    metadata: String,
-    /// How often each row has occurred. Equal rows become different assets, the same ones each time.
-    copies: BTreeMap<&'a str, u64>,
-}
-
-impl<'a> Issuer<'a> {
-    fn new(arguments: &Arguments, context: &Context) -> Result<Self, Failure> {
-        let Ok([key]) = <[SigningKey; 1]>::try_from(signers(&arguments.signer, context)?) else {
-            return Err(Failure::general("an asset has one issuer: give one --key"));
-        };
-        let shares = match &arguments.to[..] {
-            [] => vec![Share::to(key.public(), arguments.amount)],
-            to => to.iter().map(|to| to.share(to.amount.unwrap_or(arguments.amount))).collect(),
-        };
-        let metadata = json_text("--metadata", &arguments.metadata)?;
-        Ok(Self { key, shares, metadata, copies: BTreeMap::new() })
-    }
-
-    fn sign(&mut self, Asset { row, data }: &'a Asset) -> Result<Item, Failure> {
-        let copy = self.copies.entry(data).or_default();
-        let again = (*copy > 0).then(|| {
-            let entropy =
-                Sha256::new().chain_update("cairn asset import").chain_update(copy.to_be_bytes());
-            self.key.with_entropy(entropy.finalize().into())
-        });
-        *copy += 1;
-        let made =
-            build::create(data, &self.metadata, &self.shares, again.as_ref().unwrap_or(&self.key));
-        let line = made.map_err(|why| Failure::general(format!("row {row}: {why}")))?;
-        Ok(Item { from: *row, line })
-    }
-}
-
-/// The assets that the ledger has not committed.
-fn new_assets<'a>(
-    plan: &'a Plan,
-    mut issuer: Issuer<'a>,
-    client: &Client,
-) -> Result<Vec<&'a Asset>, Failure> {
-    let (progress, mut new) = (Progress::items("comparing", plan.assets.len() as u64), Vec::new());
-    for (done, asset) in (1..).zip(&plan.assets) {
-        let transaction = Json::parse(&issuer.sign(asset)?.line).map_err(Failure::general)?;
-        let id = transaction["id"].as_str().unwrap_or_default();
-        let report = client.find(&format!("/api/v2/transactions/{id}"))?;
-        if report.map(|it| it.json()).transpose()?.is_none_or(|it| it["status"] != "committed") {
-            new.push(asset);
+/// The key of the issuer. A dry run needs it only to compare the rows with the ledger.
+fn key(
+    arguments: &Arguments,
+    class: Option<&TargetClass>,
+    context: &Context,
+) -> Result<Option<SigningKey>, Failure> {
+    if arguments.dry_run && !arguments.new {
+        if class.is_none() {
+            return Ok(None);
         }
-        progress.at(done);
+        if context.profile.keys(&arguments.signer).is_err() {
+            note!("without --key, the rows are not compared with the assets of the ledger");
+            return Ok(None);
+        }
     }
-    progress.done();
-    Ok(new)
+    let Ok([key]) = <[SigningKey; 1]>::try_from(signers(&arguments.signer, context)?) else {
+        return Err(Failure::general("an asset has one issuer: give one --key"));
+    };
+    class.map_or(Ok(()), |class| class.check_issuer(&key.public()))?;
+    Ok(Some(key))
 }
 
-fn send<'a>(
-    plan: &'a Plan,
-    mut issuer: Issuer<'a>,
+/// All rows, or an error that names each invalid one.
+fn checked_rows<'p>(
+    plan: &'p Plan,
+    survey: &Survey<'_>,
+    arguments: &Arguments,
+) -> Result<Vec<Surveyed<'p>>, Failure> {
+    let mut faults = Faults::default();
+    let drafts = survey.issuer.drafts(&plan.assets, &mut faults);
+    let mut rows: Vec<_> = drafts.into_iter().map(|draft| (draft, None)).collect();
+    if let Some(class) = survey.class {
+        class.check_metadata(&survey.issuer.metadata)?;
+        class.note_unmatched_columns(&plan.columns);
+        class.check_repetitions(&plan.assets, &mut faults);
+    }
+    // Other rows differ only in their data, which the plan has checked.
+    if survey.class.is_some() || arguments.new || arguments.table.owner_column.is_some() {
+        survey.run(&mut rows, &mut faults)?;
+    }
+    faults.check(&arguments.file).map(|()| rows)
+}
+
+/// Prints the rows that differ from their assets and fails, unless they are to be skipped.
+fn check_unchanged(
+    rows: &[Surveyed<'_>],
+    arguments: &Arguments,
+    context: &Context,
+) -> Result<(), Failure> {
+    let found = rows.iter().filter_map(|(draft, it)| Some((draft.asset.row, it.as_ref()?)));
+    let changed = found.filter(|(_, existing)| !existing.differences.is_empty());
+    let (numbers, lines): (Vec<_>, Vec<_>) =
+        changed.map(|(row, it)| (row, line_of_existing(row, it))).unzip();
+    if numbers.is_empty() {
+        return Ok(());
+    }
+    let what = format!(
+        "{}: the ledger has a different asset with the same unique value",
+        named_rows(&numbers)
+    );
+    if arguments.skip_changed {
+        note!("{what}, which stays as it is");
+        return Ok(());
+    }
+    Rows::new(context.output, &HEAD).print(lines)?;
+    Err(Failure::general(format!(
+        "{}: {what}; nothing was written.\nThe data of an asset never changes: `cairn attest asset` adds a correction, \
+         and `cairn asset transfer` changes the owner. --skip-changed imports the new rows.",
+        arguments.file.display()
+    )))
+}
+
+fn send(
+    surveyed: &[Surveyed<'_>],
+    (issuer, terms): (&Issuer<'_>, &Terms),
     client: &Client,
     context: &Context,
 ) -> Result<Printed, Failure> {
     let (mut bulk, interrupt) = (Bulk::new(client, None)?, Interrupt::listen_while_sending()?);
-    if let Some(header) = &plan.header {
-        note!("{header}");
-    }
-    let progress = Progress::items("importing", plan.assets.len() as u64);
-    let mut rows = Rows::new(context.output, &["row", "asset", "status", "block", "reason"]);
+    let progress = Progress::items("importing", surveyed.len() as u64);
+    let mut rows = Rows::new(context.output, &HEAD);
     let (mut sent, mut has_reader) = (0, true);
-    for window in plan.assets.chunks(WINDOW) {
+    for window in surveyed.chunks(WINDOW) {
         let stopped = |failure: Failure| Failure {
             message: format!("{failure}; the same command continues"),
             ..failure
@@ -178,12 +240,19 @@ fn send<'a>(
                 "the output was closed after {sent} rows"
             ))));
         }
-        let items: Vec<Item> = window.iter().map(|it| issuer.sign(it)).collect::<Result<_, _>>()?;
-        let mut printed = Vec::with_capacity(items.len());
-        bulk.send(&items, |item, report| printed.push(line(item, report)))?;
-        sent += items.len() as u64;
+        let (mut items, mut printed) = (Vec::new(), Vec::with_capacity(window.len()));
+        for (draft, existing) in window {
+            let from = draft.asset.row;
+            match existing {
+                Some(existing) => printed.push((from, line_of_existing(from, existing))),
+                None => items.push(Item { from, line: issuer.sign(draft, terms)? }),
+            }
+        }
+        bulk.send(&items, |item, report| printed.push((item.from, line(item.from, report))))?;
+        printed.sort_by_key(|(row, _)| *row);
+        sent += window.len() as u64;
         progress.at(sent);
-        has_reader = rows.print(printed)?;
+        has_reader = rows.print(printed.into_iter().map(|(_, line)| line).collect())?;
     }
     progress.done();
     match bulk.counts.refused() {
@@ -193,15 +262,26 @@ fn send<'a>(
     }
 }
 
-fn line(item: &Item, report: &Json) -> Row {
+fn line_of_existing(row: u64, Existing { id, differences }: &Existing) -> Row {
+    if differences.is_empty() {
+        return line(row, &json!({ "id": id, "status": "committed", "resubmitted": true }).into());
+    }
+    let mut json = Json::from(json!({ "row": row, "id": id, "status": "differs" }));
+    json.set("differences", Json::Array(differences.iter().map(Difference::json).collect()));
+    let cells = |it: &Difference| {
+        vec![row.to_string(), id.to_string(), "differs".to_owned(), "-".to_owned(), it.to_string()]
+    };
+    Row::lines(differences.iter().map(cells).collect(), &json)
+}
+
+fn line(row: u64, report: &Json) -> Row {
     let status = match report["resubmitted"] == true && report["status"] == "committed" {
         true => "was there already".to_owned(),
         false => cell(&report["status"]),
     };
     let reason = report["reason"]["message"].as_str().unwrap_or_default().to_owned();
     let mut json = report.clone();
-    json.set("row", Json::Number(item.from.to_string()));
-    let cells =
-        vec![item.from.to_string(), text(&report["id"]), status, cell(&report["height"]), reason];
+    json.set("row", Json::Number(row.to_string()));
+    let cells = vec![row.to_string(), text(&report["id"]), status, cell(&report["height"]), reason];
     Row::line(cells, &json)
 }

@@ -6,13 +6,19 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
 
-use crate::number;
+use crate::{json::Json, number};
 
 #[derive(Clone, Debug, Args)]
 pub(super) struct TableFlags {
     /// Put a column into this field, with dots between levels; without PATH, leave the column out
     #[arg(long, value_name = "COLUMN=PATH", allow_hyphen_values = true)]
     field: Vec<String>,
+    /// The column with the owner of each asset: a key, a name of the profile, KEY+KEY or '2 of KEY,KEY,KEY'
+    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
+    pub(super) owner_column: Option<String>,
+    /// The column with the amount of each asset
+    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
+    pub(super) amount_column: Option<String>,
     /// Keep the values of this column as text, also if they look like numbers
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     text: Vec<String>,
@@ -80,6 +86,9 @@ impl TableFlags {
             sheet: flags.sheet,
             separator: flags.separator,
             quotes: flags.quotes,
+            owner: flags.owner_column,
+            amount: flags.amount_column,
+            schema: Json::Null,
         }
     }
 }
@@ -120,7 +129,7 @@ mod tests {
     fn each_flag_sets_its_option() {
         let line = "import --field a=b --text c --number d --link e --empty f --decimal comma \
                     --date g=day-month-year --header 2 --last 9 --skip 3,5-6 --keep 7 --hidden keep \
-                    --sheet h --separator tab --quotes backslash";
+                    --sheet h --separator tab --quotes backslash --owner-column i --amount-column j";
         let options = |line: &str| Line::try_parse_from(line.split(' ')).unwrap().flags.options();
         let one = |value: &str| vec![value.to_owned()];
         let expected = Options {
@@ -140,6 +149,9 @@ mod tests {
             sheet: Some("h".to_owned()),
             separator: "tab".parse().ok(),
             quotes: Some(Quotes::Backslash),
+            owner: Some("i".to_owned()),
+            amount: Some("j".to_owned()),
+            schema: Json::Null,
         };
         assert_eq!(options(line), expected);
         assert_eq!(

@@ -1,11 +1,11 @@
 //! What `--dry-run` prints.
 
-use cairn_tables::{Asset, Plan};
+use cairn_tables::{Asset, Plan, Purpose};
 use serde_json::json;
 
 use crate::{
     json::Json,
-    print::{Printed, table},
+    print::{Printed, harmless, table},
 };
 
 /// How many of the first assets are shown as examples.
@@ -18,8 +18,15 @@ pub(super) fn printed(plan: &Plan, new: Option<Vec<&Asset>>, all: bool) -> Print
     let mut lines = vec![["column", "field", "type"].map(str::to_owned).to_vec()];
     let mut columns = Vec::new();
     for column in &plan.columns {
-        let field = column.path.join(".");
-        columns.push(json!({ "column": column.name, "field": field, "type": column.kind_name }));
+        let mut field = column.path.join(".");
+        let mut described =
+            json!({ "column": column.name, "field": field, "type": column.kind_name });
+        if let Some(purpose) = column.purpose {
+            let purpose = if purpose == Purpose::Owner { "owner" } else { "amount" };
+            described["purpose"] = purpose.into();
+            field = format!("{field} (the {purpose})").trim_start().to_owned();
+        }
+        columns.push(described);
         lines.push(vec![column.name.clone(), field, column.kind_name.to_owned()]);
     }
     if !columns.is_empty() {
@@ -37,7 +44,18 @@ pub(super) fn printed(plan: &Plan, new: Option<Vec<&Asset>>, all: bool) -> Print
         said.push_str(", for example (--all shows all)");
     }
     said.push_str(if shown.is_empty() { "\n" } else { ":\n" });
-    said.extend(shown.iter().map(|Asset { row, data }| format!("row {row}  {data}\n")));
+    for Asset { row, data, owner, amount } in &shown {
+        let amount = amount.as_ref().map_or(String::new(), |amount| format!("  amount {amount}"));
+        let owner = owner.as_ref().map_or(String::new(), |it| format!("  to {}", harmless(it)));
+        said.push_str(&format!("row {row}  {data}{amount}{owner}\n"));
+    }
+    let owners: Vec<_> = shown.iter().filter_map(|asset| asset.owner.as_ref()).collect();
+    let amounts = shown.iter().filter_map(|asset| asset.amount.as_ref()).collect();
+    for (name, values) in [("owners", owners), ("amounts", amounts)] {
+        if !values.is_empty() {
+            json.set(name, json!(values));
+        }
+    }
     let examples = shown.iter().filter_map(|asset| Json::parse(asset.data.as_bytes()).ok());
     json.set("columns", json!(columns));
     json.set("examples", Json::Array(examples.collect()));
