@@ -74,7 +74,7 @@ pub(super) fn private(file: &Path) -> Result<SigningKey, Failure> {
         MemberKey::External(_) => Err(Failure::new(
             ExitCode::Key,
             format!(
-                "{} is a signer file and has no private key: it serves validators and `cairn federation`",
+                "{} is a signer file and has no private key: it serves validators, `cairn federation` and `cairn policy`",
                 file.display()
             ),
         )),
