@@ -25,7 +25,7 @@ mod verify;
 
 pub(crate) use self::manifest::FORMAT;
 pub use self::{
-    copy::Copied,
+    copy::{Copied, Uncopyable},
     create::create,
     damage::mark_visible,
     delete::{Deleted, delete},

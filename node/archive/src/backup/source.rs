@@ -89,12 +89,17 @@ impl Backup {
         if height > manifest.height {
             return Err(place.fail_whole(BackupFault::EndsAt(manifest.height)));
         }
+        Ok(Blocks { backup: self, reader: self.reader(height), trusted, height })
+    }
+
+    /// Reads from the first block up to a height.
+    fn reader(&self, height: u64) -> LedgerReader {
+        let Self { place, manifest } = self;
         let mut manifest = manifest.clone();
         manifest.height = height;
         manifest.files.retain(|file| file.first <= height);
         let reader = BackupReader::new(Arc::clone(place), manifest);
-        let reader = LedgerReader::records(place.to_string(), Box::new(reader));
-        Ok(Blocks { backup: self, reader, trusted, height })
+        LedgerReader::records(place.to_string(), Box::new(reader))
     }
 
     pub(super) fn findings(&self) -> Findings<'_> {
@@ -103,6 +108,11 @@ impl Backup {
 }
 
 impl Blocks<'_> {
+    /// Begins again with the first block.
+    pub(super) fn rewind(&mut self) {
+        self.reader = self.backup.reader(self.height);
+    }
+
     /// Verifies the blocks, and creates a data directory from them. A failed restore leaves no files.
     pub fn restore(&mut self, data: &Path, monitor: &dyn Monitor) -> Result<Audit, Error> {
         import(&mut self.reader, &self.trusted, data, monitor).map_err(|error| self.diagnose(error))

@@ -1,0 +1,30 @@
+//! `cairn backup copy` with transactions that name their chain.
+
+use serde_json::json;
+
+use super::{
+    class_imports::{started, words},
+    commands::text,
+};
+
+#[test]
+fn a_copy_says_what_it_cannot_copy_before_it_writes() {
+    let ((source, shell), (target, there)) = (started("partial-from", 1), started("partial-to", 1));
+    let key = shell.key("a.key");
+    let created = shell.value(&words(r#"asset create --data {"a":1} --key a.key"#));
+    let transfer =
+        format!("asset transfer --asset {} --to {key} --key a.key", text(&created, "asset_id"));
+    let bound = shell.value(&words(&format!("{transfer} --until 1h")));
+    shell.says(&words(&transfer));
+    shell.says(&words(&transfer));
+    shell
+        .says(&words(&format!("backup create --to b --admin 127.0.0.1:{}", source.nodes[0].admin)));
+
+    let copy = format!("backup copy b --url {}", there.url);
+    let said = shell.fails(1, &words(&copy));
+    assert!(said.contains("3 of the") && said.contains(text(&bound, "transaction_id")), "{said}");
+    assert_eq!(target.nodes[0].height(), Some(0));
+    let copied = shell.value(&words(&format!("{copy} --partial")));
+    let left = json!({"name_chain": 1, "have_deadline": 0, "dependent": 2});
+    assert_eq!((&copied["committed"], &copied["not_copied"]), (&json!(1), &left));
+}
