@@ -266,7 +266,7 @@ test-driver-python: debug # the official BigchainDB driver from PyPI; ends with 
 	e2e/driver-python/run.sh target/debug/cairn
 
 .PHONY: test-examples
-test-examples: debug # the applications of examples/applications; ends with 75 where their packages cannot be installed
+test-examples: debug # the applications in examples/; ends with 75 where their packages cannot be installed
 	e2e/examples/run.sh target/debug/cairn
 
 .PHONY: test-backup

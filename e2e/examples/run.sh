@@ -1,10 +1,20 @@
 #!/usr/bin/env bash
-# Runs the applications of examples/applications against a federation of four. Exits with 75 if what they need
+# Runs the applications in examples/ against a federation of four. Exits with 75 if what those in Python need
 # cannot be installed.
 # Usage: run.sh PATH/TO/cairn
 set -euo pipefail
 cairn=$(realpath "$1")
 cd "$(dirname "$0")/../../examples/applications"
+
+# shellcheck disable=SC1091
+source ../../e2e/federation.sh
+data= # set by start_federation
+port=${BASE_PORT:-28984}
+start_federation "$port"
+PATH="$(dirname "$cairn"):$PATH"
+export CAIRN_URL="http://127.0.0.1:$port" PYTHONDONTWRITEBYTECODE=1
+python3 ../../e2e/examples/outcomes.py "$data" "$data/federation/genesis.json"
+
 pinned=$(sha256sum requirements.txt | cut -c1-16)
 venv=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools/examples-$pinned
 if [ ! -e "$venv/installed" ]; then
@@ -14,13 +24,7 @@ if [ ! -e "$venv/installed" ]; then
   touch "$venv/installed"
 fi
 
-# shellcheck disable=SC1091
-source ../../e2e/federation.sh
-data= # set by start_federation
-port=${BASE_PORT:-28984}
-start_federation "$port"
-PATH="$(dirname "$cairn"):$PATH"
-export CAIRN_URL="http://127.0.0.1:$port" CAIRN_KEY="$data/alice.key" PYTHONDONTWRITEBYTECODE=1
+export CAIRN_KEY="$data/alice.key"
 cairn key new --out "$data/alice.key" >"$data/keys"
 cairn key new --out "$data/bob.key" >"$data/keys"
 bob=$(awk '/public key/ {print $3}' "$data/keys")

@@ -1,0 +1,27 @@
+# shellcheck shell=bash
+# What the examples of diamonds and energy share. They play all parties, so one directory has all keys.
+
+# parties NAME...: makes NAME.key for each, and a profile in which the name stands for the public key.
+parties() {
+  [ ! -e profile.toml ] || { echo "run the example in an empty directory" >&2; return 1; }
+  echo '[names]' >profile.toml
+  export CAIRN_PROFILE=$PWD/profile.toml CAIRN_OUTPUT=table
+  local name key
+  for name; do
+    key=$(cairn key new --out "$name.key" | field 'public key')
+    echo "$name = \"$key\"" >>profile.toml
+  done
+}
+
+# field NAME: one value of a command's result.
+field() { sed -n "s/^$1  *//p"; }
+
+step() { printf '\n== %s\n' "$1"; }
+
+# refused COMMAND...: shows why a command fails, and fails itself if it succeeds.
+refused() {
+  if "$@" 2>&1; then
+    echo "this should have been refused: $*" >&2
+    return 1
+  fi
+}
