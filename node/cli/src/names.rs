@@ -1,17 +1,81 @@
-//! Names for public keys: the table `[names]` of the profile. Flags for public keys take them, too.
+//! Names in flags: of public keys, from the table `[names]` of the profile; of classes; and of assets.
 
-use std::{collections::BTreeMap, env, ffi::OsString, path::PathBuf, sync::OnceLock};
+use std::{
+    collections::BTreeMap, env, ffi::OsString, fmt, path::PathBuf, str::FromStr, sync::OnceLock,
+};
 
-use cairn_base::text::bare;
-use cairn_ledger::ids::PublicKey;
+use cairn_base::{exit::Failure, text::bare};
+use cairn_ledger::{
+    class::is_name,
+    ids::{PublicKey, TransactionId},
+    limits::NAME_BYTES_MAX,
+};
 
-use super::profile::Profile;
+use super::{
+    client::{Client, failure, text},
+    json::Json,
+    profile::Profile,
+};
 
 /// Longer texts are keys with a mistake.
 const NAME_CHARS_MAX: usize = 32;
 
 /// The names of the profile, or why it cannot be read. Flags are parsed before the profile is loaded.
 static NAMES: OnceLock<Result<BTreeMap<String, PublicKey>, String>> = OnceLock::new();
+
+/// An asset in an argument: its id, `CLASS/VALUE`, or a class with one asset.
+#[derive(Clone, Debug)]
+pub(crate) struct AssetName(cairn_client::AssetName);
+
+impl AssetName {
+    /// The id of the only asset with this name.
+    pub(crate) fn resolve(&self, client: &Client) -> Result<TransactionId, Failure> {
+        client.library().resolve(&self.0).map_err(failure)
+    }
+}
+
+impl FromStr for AssetName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        text.parse().map(Self).map_err(|error| error.to_string())
+    }
+}
+
+impl fmt::Display for AssetName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// Parses the name of a class, in any case.
+pub(super) fn class(text: &str) -> Result<String, String> {
+    Some(bare(text).to_ascii_lowercase()).filter(|name| is_name(name)).ok_or_else(|| {
+        format!(
+            "must be at most {NAME_BYTES_MAX} of a to z, digits, - and _, beginning with a letter"
+        )
+    })
+}
+
+/// A key, after its name in the profile if it has one.
+pub(super) fn shown(key: &PublicKey) -> String {
+    name_of(key).map_or_else(|| key.to_string(), |name| format!("{name} ({key})"))
+}
+
+/// The same for several keys.
+pub(super) fn all_shown(keys: &[PublicKey]) -> String {
+    keys.iter().map(shown).collect::<Vec<_>>().join(", ")
+}
+
+/// Only the name of a key, if it has one.
+pub(super) fn short(key: &PublicKey) -> String {
+    name_of(key).cloned().unwrap_or_else(|| key.to_string())
+}
+
+/// The same for a key in an answer.
+pub(super) fn cell(key: &Json) -> String {
+    text(key).parse().map_or_else(|_| text(key), |key| short(&key))
+}
 
 /// Parses a public key, or looks up a name.
 pub(super) fn key(text: &str) -> Result<PublicKey, String> {
@@ -23,16 +87,23 @@ pub(super) fn key(text: &str) -> Result<PublicKey, String> {
     if text.is_empty() || text.chars().count() > NAME_CHARS_MAX {
         return Err(error);
     }
-    let load = || {
-        let profile = Profile::load(profile_flag(env::args_os()).as_deref());
-        profile.map(|profile| profile.names).map_err(|failure| failure.message)
-    };
-    match NAMES.get_or_init(load) {
+    match profile_names() {
         Ok(names) => named(names, text).ok_or_else(|| {
             format!("{text:?} is no public key, and the profile has no such name in [names]")
         }),
         Err(why) => Err(format!("{text:?} is no public key, and names are not known: {why}")),
     }
+}
+
+fn profile_names() -> &'static Result<BTreeMap<String, PublicKey>, String> {
+    NAMES.get_or_init(|| {
+        let profile = Profile::load(profile_flag(env::args_os()).as_deref());
+        profile.map(|profile| profile.names).map_err(|failure| failure.message)
+    })
+}
+
+fn name_of(key: &PublicKey) -> Option<&'static String> {
+    profile_names().iter().flatten().find_map(|(name, named)| (named == key).then_some(name))
 }
 
 /// The key of a name. Its case matters only between names that differ in nothing else.

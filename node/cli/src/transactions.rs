@@ -1,7 +1,9 @@
 //! `cairn tx`: sends signed transactions and shows their state.
 
-mod cosign;
+mod certify;
+pub(super) mod cosign;
 mod send;
+mod terms;
 
 use std::path::PathBuf;
 
@@ -16,6 +18,7 @@ use super::{
     asset::{self, ReceiptArguments},
     client::{Client, query, text},
     json::Json,
+    names::AssetName,
     pasted::pasted,
     print::{Printed, Row, Rows, cell, table},
     profile::Connection,
@@ -61,6 +64,14 @@ pub(super) enum Command {
         cairn tx receipt ID > receipt.json\n  \
         cairn verify receipt receipt.json --genesis genesis.json")]
     Receipt(ReceiptArguments),
+    /// Get a receipt that a signed transaction has expired for good, or that it was committed
+    #[command(
+        after_help = "The exit code is 0 with either receipt. Before its deadline a transaction is not submitted.\n\n\
+        Example:\n  \
+        cairn tx certify offer.json --trust trust.json > receipt.json\n  \
+        cairn verify receipt receipt.json --trust trust.json"
+    )]
+    Certify(certify::Arguments),
     /// List the transactions of an asset, oldest first
     #[command(after_help = "Examples:\n  \
         cairn tx list --asset ID\n  \
@@ -82,9 +93,9 @@ pub(super) struct Show {
 
 #[derive(Debug, Args)]
 pub(super) struct List {
-    /// The asset's id
-    #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>)]
-    asset: TransactionId,
+    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    #[arg(long)]
+    asset: AssetName,
     /// Only transactions with this operation
     #[arg(long, value_parser = listed_operation(), ignore_case = true)]
     operation: Option<Operation>,
@@ -109,6 +120,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Sign(arguments) => cosign::sign(arguments, context),
         Command::Combine { files } => cosign::combine(files),
         Command::Receipt(arguments) => asset::receipt(arguments, context),
+        Command::Certify(arguments) => certify::run(arguments, context),
         Command::List(arguments) => list(arguments, context),
     }
 }
@@ -156,7 +168,7 @@ fn described(report: &Json) -> String {
 }
 
 /// What a transaction says.
-fn content(transaction: &Json) -> Vec<(&'static str, String)> {
+pub(super) fn content(transaction: &Json) -> Vec<(&'static str, String)> {
     let mut fields = Vec::new();
     if !transaction.is_null() {
         fields.push(("operation", cell(&transaction["operation"])));
@@ -165,6 +177,7 @@ fn content(transaction: &Json) -> Vec<(&'static str, String)> {
             fields.push(("data", transaction["asset"]["data"].to_string()));
         }
         fields.push(("metadata", transaction["metadata"].to_string()));
+        fields.extend(terms::described(transaction));
     }
     for input in transaction["inputs"].elements() {
         let fulfills = &input["fulfills"];
@@ -176,10 +189,11 @@ fn content(transaction: &Json) -> Vec<(&'static str, String)> {
         };
         fields.push(("from", spends));
     }
-    for output in transaction["outputs"].elements() {
+    let terms = terms::of(transaction).unwrap_or_default();
+    for (index, output) in (0..).zip(transaction["outputs"].elements()) {
         let amount = text(&output["amount"]);
         let to = asset::required_signers(&output["condition"]["details"]);
-        fields.push(("to", format!("{to}, amount {amount}")));
+        fields.push(terms::output(&terms, index, &to, &amount));
     }
     fields
 }
@@ -187,6 +201,7 @@ fn content(transaction: &Json) -> Vec<(&'static str, String)> {
 fn list(arguments: &List, context: &Context) -> Result<Printed, Failure> {
     let List { asset, operation, last, connection } = arguments;
     let client = Client::new(connection, context)?;
+    let asset = asset.resolve(&client)?;
     let mut pairs = vec![("asset_id", asset.to_string())];
     pairs.extend(operation.map(|operation| ("operation", operation.name().to_owned())));
     pairs.extend(last.then(|| ("last_tx", "true".to_owned())));

@@ -1,12 +1,17 @@
 //! Why a call failed, by what the caller can do next.
 
 mod payment;
+mod terms;
 
 use std::{fmt, io, path::PathBuf};
 
+use cairn_ledger::refusal::Refusal;
 use cairn_verifier::VerifyError;
 
-pub use self::payment::{Difference, PaymentError};
+pub use self::{
+    payment::{Difference, PaymentError},
+    terms::TermsError,
+};
 use crate::{ErrorCode, OutputReference, TransactionId};
 
 /// The advice for a URL without a path that is not the root of an API.
@@ -46,6 +51,9 @@ pub enum Error {
     /// The creation or the payment cannot be made as it was described.
     #[error(transparent)]
     Payment(Box<PaymentError>),
+    /// A class, a name, an escrow, a statement or a group cannot be used as it was described.
+    #[error(transparent)]
+    Terms(Box<TermsError>),
     /// A setting of the client is invalid.
     #[error(transparent)]
     Settings(#[from] SettingsError),
@@ -87,6 +95,12 @@ impl Error {
         Self::InvalidAnswer(Box::new(InvalidAnswer { url: url.to_owned(), fault }))
     }
 
+    /// The error for a transaction that the ledger would refuse.
+    pub(crate) fn refused(refusal: Refusal) -> Self {
+        let code = ErrorCode::named(refusal.code());
+        PaymentError::Invalid(refusal, code).into()
+    }
+
     /// This error as the reason why a transaction has no outcome.
     pub(crate) fn leaves_unknown(self, id: TransactionId) -> Self {
         match self {
@@ -114,6 +128,8 @@ pub struct ErrorAnswer {
     pub code: Option<ErrorCode>,
     /// The validator's description of this case. It is untrusted text.
     pub detail: Option<String>,
+    /// The field of the transaction that breaks a rule on its terms, such as `asset.data.serial`.
+    pub field: Option<String>,
     /// For `DOUBLE_SPEND`, the transaction that has spent the input.
     pub spent_by: Option<TransactionId>,
 }
@@ -213,6 +229,12 @@ pub enum Fault {
     /// The transaction of an idempotency key is not signed, or has another key.
     #[error("returned a transaction without this key")]
     OtherIdempotencyKey,
+    /// This transaction is not the class or the asset that was asked for by its name.
+    #[error("returned {0}, which has another name")]
+    OtherName(TransactionId),
+    /// A group is called committed, and a member is not shown with its signatures.
+    #[error("says that the group is committed, and does not show its signed members")]
+    UnprovenGroup,
     /// A listed output has an invalid amount or condition.
     #[error("lists an output that is invalid")]
     InvalidOutput,
@@ -234,6 +256,9 @@ pub enum Fault {
     /// A valid receipt is not that of this transaction.
     #[error("returned the receipt of another transaction than {0}")]
     OtherReceipt(TransactionId),
+    /// A receipt proves a refusal after which the transaction can still be committed.
+    #[error("returned a receipt that proves neither the expiry nor the commit of {0}")]
+    InconclusiveReceipt(TransactionId),
 }
 
 /// What the ledger lacks.

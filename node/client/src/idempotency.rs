@@ -1,13 +1,15 @@
 //! Idempotency keys: a call that is repeated finds the transaction of its first run.
 
+use cairn_base::clock;
 use cairn_ledger::{
     idempotency::IdempotencyKey,
+    ids::Hash,
     json::{self, Strictness},
 };
 
 use crate::{
     Client, Difference, Error, Fault, Height, Parsed, PaymentError, PublicKey, Result, Sent,
-    Signed, sending::signed_transaction,
+    Signed, sending::signed_transaction, terms::repeatable,
 };
 
 /// The key for a text, if there is one. Fails on a chain without such keys.
@@ -25,6 +27,12 @@ pub(crate) fn key_of(
         return Err(PaymentError::NoIdempotencyKeys(protocol).into());
     }
     Ok(Some(IdempotencyKey::of_text(payer, text)))
+}
+
+/// A key that makes the body of a transaction differ from that of every other call. It stands among the
+/// terms, which no schema sees, and depends on no clock.
+pub(crate) fn random_key(payer: PublicKey) -> IdempotencyKey {
+    IdempotencyKey { payer, hash: Hash(clock::random()) }
 }
 
 /// The committed transaction of a key.
@@ -63,6 +71,13 @@ impl Earlier {
         };
         canonical(self.transaction.bytes(), path)
             .is_some_and(|it| Some(it) == canonical(text.as_bytes(), &[]))
+    }
+
+    /// Whether it has this metadata, apart from terms that depend on the moment of a call.
+    pub(crate) fn has_metadata(&self, text: &str) -> bool {
+        let parse = |bytes| json::parse(bytes, Strictness::Strict).ok();
+        let own = parse(self.transaction.bytes()).and_then(|it| it.get("metadata").map(repeatable));
+        own.is_some() && own == parse(text.as_bytes()).as_ref().map(repeatable)
     }
 
     /// The error for a call that differs from the first one.

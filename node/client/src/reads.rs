@@ -90,6 +90,25 @@ impl Client {
         self.read("/api/v2/elections", Query::new(), Height(0))?.success()?.json()
     }
 
+    /// Repeats a read that finds nothing at the current height, because the validator may lag.
+    pub(crate) fn current_if_absent<T>(
+        &self,
+        read: impl Fn() -> Result<Option<T>>,
+    ) -> Result<Option<T>> {
+        match read()? {
+            None => self.current_height().and_then(|_| read()),
+            found => Ok(found),
+        }
+    }
+
+    /// The same for [`Client::transaction`].
+    pub(crate) fn current_transaction(&self, id: &TransactionId) -> Result<Parsed> {
+        match self.transaction(id) {
+            Err(Error::NotFound(_)) => self.current_height().and_then(|_| self.transaction(id)),
+            result => result,
+        }
+    }
+
     /// Why there is no asset with this id. People confuse it with that of a transfer.
     pub(crate) fn missing_asset(&self, id: &TransactionId) -> Error {
         let report = match self.report(id) {
@@ -162,7 +181,8 @@ fn with_id(id: &TransactionId, bytes: &[u8], answer: &Response) -> Result<Parsed
 /// The asset that a transaction names; `None` if it creates one.
 pub(crate) fn transferred_asset(transaction: &[u8]) -> Option<TransactionId> {
     let parsed = cairn_ledger::json::parse(transaction, Strictness::Lenient).ok()?;
-    parsed.get("asset")?.get("id")?.as_str()?.parse().ok()
+    let issued = || parsed.get("metadata")?.get("$cairn")?.get("issue");
+    parsed.get("asset")?.get("id").or_else(issued)?.as_str()?.parse().ok()
 }
 
 #[cfg(test)]

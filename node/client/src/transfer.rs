@@ -10,6 +10,9 @@ mod wallet;
 
 use std::fmt::Display;
 
+use cairn_ledger::terms::{Escrow, File, Terms};
+
+pub(crate) use self::wallet::output_of;
 use crate::{Condition, OutputReference, PublicKey, Share, TransactionId, Wait};
 
 /// A payment, for [`crate::Client::transfer`]: who gets what, whichever outputs pay for it.
@@ -22,6 +25,7 @@ pub struct Transfer {
     everything: Option<Condition>,
     named: Vec<OutputReference>,
     metadata: String,
+    terms: Terms,
     idempotency_key: Option<String>,
     wait: Wait,
 }
@@ -35,6 +39,7 @@ impl Transfer {
             everything: None,
             named: Vec::new(),
             metadata: "null".to_owned(),
+            terms: Terms::default(),
             idempotency_key: None,
             wait: Wait::Committed,
         }
@@ -48,6 +53,41 @@ impl Transfer {
     /// Adds an output with any condition, such as two of three keys.
     pub fn share(mut self, share: Share) -> Self {
         self.shares.push(share);
+        self
+    }
+
+    /// Takes an amount out of circulation for ever. The retired output lists `owner`.
+    pub fn retire(mut self, owner: PublicKey, amount: u64) -> Self {
+        if let Some(share) = self.terms.retire.map(|at| &mut self.shares[at as usize]) {
+            share.amount = share.amount.saturating_add(amount);
+            return self;
+        }
+        self.terms.retire = Some(self.shares.len() as u32);
+        self.to(owner, amount)
+    }
+
+    /// Adds an output that `receiver` can claim before `until`, in milliseconds since 1970, and that `sender`
+    /// can take back from then on: see [`crate::Escrowed`].
+    pub fn escrow(
+        mut self,
+        sender: PublicKey,
+        receiver: PublicKey,
+        amount: u64,
+        until: u64,
+    ) -> Self {
+        self.terms.escrow.push(Escrow { output: self.shares.len() as u32, receiver, until });
+        self.share(Share { amount, condition: Condition::all_of(&[receiver, sender]) })
+    }
+
+    /// A deadline, in milliseconds since 1970: only a block with an earlier time commits the transfer.
+    pub fn until(mut self, unix_ms: u64) -> Self {
+        self.terms.until = Some(unix_ms);
+        self
+    }
+
+    /// Attaches a file by its hash: see [`crate::attachment`].
+    pub fn attach(mut self, file: File) -> Self {
+        self.terms.files.push(file);
         self
     }
 

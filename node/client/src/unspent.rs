@@ -4,7 +4,10 @@ use cairn_api_types::Output;
 use cairn_ledger::transaction::build::Spend;
 use serde_json::Value;
 
-use crate::{Client, Condition, Error, Fault, Height, PublicKey, Query, Result, TransactionId};
+use crate::{
+    Client, Condition, Error, Fault, Height, PaymentError, PublicKey, Query, Result, TransactionId,
+    terms::terms_in,
+};
 
 /// An output, with the data to spend it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,16 +20,22 @@ pub struct Unspent {
     pub spend: Spend,
 }
 
+/// An output of a validator's list.
+pub(crate) struct Listed {
+    pub(crate) output: Unspent,
+    pub(crate) is_in_escrow: bool,
+}
+
 impl Client {
     /// The unspent outputs that list a key, oldest first: of one asset, or of all. They include joint
-    /// outputs, and all are true at one height.
+    /// outputs and those in escrow, but no statements and declarations. All are true at one height.
     pub fn unspent(
         &self,
         owner: &PublicKey,
         asset: Option<&TransactionId>,
     ) -> impl Iterator<Item = Result<Unspent>> + use<> {
         self.unspent_pages(owner, asset, Height(0)).flat_map(|page| match page {
-            Ok(outputs) => outputs.into_iter().map(Ok).collect(),
+            Ok(outputs) => outputs.into_iter().map(|listed| Ok(listed.output)).collect(),
             Err(error) => vec![Err(error)],
         })
     }
@@ -36,14 +45,14 @@ impl Client {
     /// # Errors
     /// [`Error::NotFound`] if there is no such asset.
     pub fn balance(&self, owner: &PublicKey, asset: &TransactionId) -> Result<u64> {
-        let balance = self.unspent(owner, Some(asset)).try_fold(0_u64, |sum, output| {
+        let balance = self.unspent(owner, Some(asset)).try_fold(0_u128, |sum, output| {
             let Unspent { amount, spend, .. } = output?;
-            Result::<_>::Ok(if spend.owners.len() == 1 { sum.saturating_add(amount) } else { sum })
+            Result::<_>::Ok(if spend.owners.len() == 1 { sum + u128::from(amount) } else { sum })
         })?;
         if balance == 0 {
             self.check_asset(asset)?;
         }
-        Ok(balance)
+        Ok(balance.try_into().map_err(|_| PaymentError::BalanceTooLarge(balance))?)
     }
 
     /// The same as [`Client::unspent`] page by page, at `min_height` or later.
@@ -52,12 +61,21 @@ impl Client {
         owner: &PublicKey,
         asset: Option<&TransactionId>,
         min_height: Height,
-    ) -> impl Iterator<Item = Result<Vec<Unspent>>> + use<> {
+    ) -> impl Iterator<Item = Result<Vec<Listed>>> + use<> {
         let query = Query::new().owner(owner).spent(false).page_size(1000);
         let (query, client) = (asset.into_iter().fold(query, Query::asset), self.clone());
         self.outputs(query).at_least(min_height).map(move |page| {
-            let outputs = page?.items.iter().map(unspent).collect::<Option<_>>();
-            outputs.ok_or_else(|| Error::invalid(client.url(), Fault::InvalidOutput))
+            let (mut outputs, invalid) =
+                (Vec::new(), || Error::invalid(client.url(), Fault::InvalidOutput));
+            for listed in page?.items {
+                let output = unspent(&listed).ok_or_else(invalid)?;
+                // A payment compares its outputs with their transactions before it signs.
+                let terms = listed.metadata.and_then(|it| terms_in(it.get())).unwrap_or_default();
+                let is_in_escrow =
+                    terms.escrow.iter().any(|it| it.output == output.spend.output.index);
+                outputs.extend(terms.has_shares().then_some(Listed { output, is_in_escrow }));
+            }
+            Ok(outputs)
         })
     }
 }
@@ -78,7 +96,7 @@ pub(crate) fn can_spend(condition: &Condition, keys: &[PublicKey]) -> bool {
     }
 }
 
-/// The sum of outputs of one asset, of which there are never more than `AMOUNT_MAX` shares.
+/// The sum of outputs of one asset. It stops at `u64::MAX`, which is more than any payment.
 pub(crate) fn sum(outputs: &[Unspent]) -> u64 {
     outputs.iter().fold(0, |sum, output| sum.saturating_add(output.amount))
 }
@@ -95,7 +113,7 @@ fn unspent(listed: &Output) -> Option<Unspent> {
 }
 
 fn condition(details: &Value) -> Option<Condition> {
-    if details["threshold"].is_null() {
+    if !details["public_key"].is_null() {
         return Some(Condition::Ed25519(details["public_key"].as_str()?.parse().ok()?));
     }
     let subconditions = details["subconditions"].as_array().into_iter().flatten().map(condition);

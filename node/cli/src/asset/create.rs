@@ -4,17 +4,11 @@ use cairn_base::exit::Failure;
 use cairn_client::Create;
 use clap::Args;
 
-use super::{
-    Sending,
-    idempotency::Idempotency,
-    json_text,
-    recipient::Recipient,
-    sending::{sent, signed},
-    signers,
-};
+use super::{Delivery, json_text, recipient::Recipient, signers, writing::Details};
 use crate::{
     Context,
-    client::{Client, failure},
+    client::Client,
+    names::{self, AssetName},
     number,
     print::Printed,
     profile::{Connection, Signer},
@@ -27,9 +21,12 @@ pub(crate) struct Arguments {
     /// What the asset is: a JSON object, or @FILE
     #[arg(long, value_name = "JSON")]
     data: String,
-    /// Metadata of this transaction: a JSON object, or @FILE
-    #[arg(long, value_name = "JSON", default_value = "null")]
-    metadata: String,
+    /// Its class, of which the key must be an issuer
+    #[arg(long, value_name = "NAME", value_parser = names::class)]
+    class: Option<String>,
+    /// An asset from which it is made, and of which its group retires shares; repeat it for several
+    #[arg(long, value_name = "ASSET", requires = "prepare")]
+    parent: Vec<AssetName>,
     /// Amount for each --to that names none
     #[arg(long, default_value_t = 1, value_parser = number::amount)]
     amount: u64,
@@ -42,9 +39,9 @@ pub(crate) struct Arguments {
     #[arg(long)]
     idempotent: bool,
     #[command(flatten)]
-    idempotency: Idempotency,
+    details: Details,
     #[command(flatten)]
-    sending: Sending,
+    delivery: Delivery,
     #[command(flatten)]
     connection: Connection,
 }
@@ -55,18 +52,16 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let [issuer] = &keys[..] else {
         return Err(Failure::general("an asset has one issuer: give one --key"));
     };
-    let Arguments { data, metadata, amount, to, idempotency, sending, .. } = arguments;
-    let asset = Create::new(json_text("--data", data)?).wait(sending.wait.into());
-    let asset = asset.metadata(json_text("--metadata", metadata)?);
+    let Arguments { data, class, parent, amount, to, details, delivery, .. } = arguments;
+    let asset = details.on_create(Create::new(json_text("--data", data)?))?;
+    let asset = class.iter().fold(asset, Create::class);
+    let asset = parent
+        .iter()
+        .try_fold(asset, |asset, it| it.resolve(&client).map(|id| asset.parent(id)))?;
     let asset = match &to[..] {
         [] => asset.to(issuer.public(), *amount),
         to => to.iter().map(|to| to.share(to.amount.unwrap_or(*amount))).fold(asset, Create::share),
     };
-    let asset = idempotency.idempotency_key.iter().fold(asset, Create::idempotency_key);
     let asset = if arguments.idempotent { asset.deterministic() } else { asset };
-    let printed = match sending.is_dry_run() {
-        true => client.library().sign_create(&asset, issuer).map(|it| signed(&it)),
-        false => client.library().create(&asset, issuer).map(|it| sent(&it)),
-    };
-    printed.map_err(failure)
+    delivery.create(&client, asset, issuer)
 }

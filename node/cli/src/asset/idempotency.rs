@@ -3,14 +3,14 @@
 use clap::Args;
 
 #[derive(Debug, Args)]
-pub(super) struct Idempotency {
+pub(crate) struct Idempotency {
     /// A name for this transaction, such as the number of an invoice. The ledger commits one transaction for
     /// each payer and name, so the command can be repeated. The payer is the first --key or --owner
     #[arg(long, value_name = "TEXT", value_parser = not_blank)]
-    pub(super) idempotency_key: Option<String>,
+    pub(crate) idempotency_key: Option<String>,
 }
 
 /// A script with a variable that is not set would make all of its payments one.
-fn not_blank(text: &str) -> Result<String, &'static str> {
+pub(crate) fn not_blank(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() { Err("it is empty") } else { Ok(text.to_owned()) }
 }

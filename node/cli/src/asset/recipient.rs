@@ -17,6 +17,12 @@ pub(super) struct Recipient {
 }
 
 impl Recipient {
+    /// A value parser for commands that have the amount in another argument.
+    pub(super) fn without_amount(text: &str) -> Result<Self, String> {
+        let owners = Some(text.parse::<Self>()?).filter(|it| it.amount.is_none());
+        owners.ok_or_else(|| "here it takes no :AMOUNT".to_owned())
+    }
+
     pub(super) fn share(&self, amount: u64) -> Share {
         Share { amount, condition: self.condition.clone() }
     }

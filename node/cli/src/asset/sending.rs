@@ -3,12 +3,12 @@
 use cairn_base::exit::Failure;
 use cairn_client::{ErrorCode, Sent, Signed};
 use clap::{Args, ValueEnum};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     client::{Client, failure},
     json::Json,
-    print::Printed,
+    print::{Printed, cell},
 };
 
 /// The state of a transaction that a command waits for.
@@ -85,28 +85,34 @@ pub(super) fn signed(Signed { bytes, is_committed, .. }: &Signed) -> Printed {
 }
 
 /// The text must not change: the id is its hash.
-fn unchanged(transaction: &[u8]) -> Printed {
+pub(super) fn unchanged(transaction: &[u8]) -> Printed {
     Printed { table: format!("{}\n", String::from_utf8_lossy(transaction)), json: None }
 }
 
 /// The result for a transaction that was not refused.
 pub(super) fn sent(sent: &Sent) -> Printed {
-    let Sent { id, asset, is_committed, height, index, resubmitted, .. } = *sent;
-    let (id, asset) = (id.to_string(), asset.to_string());
+    sent_as(sent, &[("asset_id", json!(sent.asset))])
+}
+
+/// The same with these fields in place of the asset.
+pub(crate) fn sent_as(sent: &Sent, subject: &[(&str, Value)]) -> Printed {
+    let Sent { id, is_committed, height, index, resubmitted, .. } = *sent;
     let outcome = if is_committed { "committed" } else { "accepted" };
-    let fields = if resubmitted {
-        let since = match height {
-            Some(height) => format!("was there already, since block {height}"),
-            None => "was sent before, and waits for a decision".to_owned(),
-        };
-        vec![("transaction", id.clone()), ("asset", asset.clone()), ("status", since)]
-    } else {
-        let block = height.map(|height| ("block", height.to_string()));
-        [(outcome, id.clone()), ("asset", asset.clone())].into_iter().chain(block).collect()
-    };
-    let json = json!({
-        "outcome": outcome, "transaction_id": id, "asset_id": asset, "resubmitted": resubmitted,
-        "height": height, "index": index,
+    let mut fields = vec![(if resubmitted { "transaction" } else { outcome }, id.to_string())];
+    let mut json = json!({
+        "outcome": outcome, "transaction_id": id, "resubmitted": resubmitted, "height": height,
+        "index": index,
+    });
+    for (name, value) in subject {
+        fields.push((name.trim_end_matches("_id"), cell(&value.clone().into())));
+        json[name] = value.clone();
+    }
+    fields.extend(match (resubmitted, height) {
+        (true, Some(height)) => {
+            Some(("status", format!("was there already, since block {height}")))
+        }
+        (true, None) => Some(("status", "was sent before, and waits for a decision".to_owned())),
+        (false, _) => height.map(|height| ("block", height.to_string())),
     });
     Printed::fields(&fields, json)
 }

@@ -1,22 +1,15 @@
 //! `cairn asset transfer`, and its flags, which `cairn tx prepare` has too.
 
 use cairn_base::{exit::Failure, text::bare};
-use cairn_client::{OutputReference, Share, TransactionId, Transfer};
+use cairn_client::{OutputReference, Share, Transfer};
 use clap::Args;
 
-use super::{
-    Sending,
-    idempotency::Idempotency,
-    json_text,
-    recipient::Recipient,
-    sending::{sent, signed},
-    signers,
-};
+use super::{Delivery, recipient::Recipient, signers, writing::Details};
 use crate::{
     Context,
-    client::{Client, failure},
+    client::Client,
+    names::AssetName,
     number,
-    pasted::pasted,
     print::Printed,
     profile::{Connection, Signer},
 };
@@ -28,7 +21,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     change: Change,
     #[command(flatten)]
-    sending: Sending,
+    delivery: Delivery,
     #[command(flatten)]
     connection: Connection,
 }
@@ -36,9 +29,9 @@ pub(crate) struct Arguments {
 /// What changes hands.
 #[derive(Debug, Args)]
 pub(crate) struct Change {
-    /// The asset's id
-    #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>)]
-    asset: TransactionId,
+    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    #[arg(long)]
+    asset: AssetName,
     /// New owner: a public key, several joined by + that own it together, or '2 of KEY,KEY,KEY', with
     /// an optional :AMOUNT; repeat it for several outputs
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]", required = true)]
@@ -50,36 +43,26 @@ pub(crate) struct Change {
     /// [default: as many unspent outputs as needed]
     #[arg(long, value_name = "TX:INDEX", value_parser = output_reference)]
     spend: Vec<OutputReference>,
-    /// Metadata of this transaction: a JSON object, or @FILE
-    #[arg(long, value_name = "JSON", default_value = "null")]
-    metadata: String,
     #[command(flatten)]
-    idempotency: Idempotency,
+    details: Details,
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let Arguments { signer, change, sending, connection } = arguments;
+    let Arguments { signer, change, delivery, connection } = arguments;
     let client = Client::new(connection, context)?;
     let keys = signers(signer, context)?;
-    let (keys, transfer) = (Vec::from_iter(&keys), change.transfer()?.wait(sending.wait.into()));
-    let printed = match sending.is_dry_run() {
-        true => client.library().sign_transfer(&transfer, &keys).map(|it| signed(&it)),
-        false => client.library().transfer(&transfer, &keys).map(|it| sent(&it)),
-    };
-    printed.map_err(failure)
+    delivery.transfer(&client, change.transfer(&client)?, &keys)
 }
 
 impl Change {
     /// The transfer that the flags describe.
-    pub(crate) fn transfer(&self) -> Result<Transfer, Failure> {
-        let transfer = Transfer::of(self.asset);
+    pub(crate) fn transfer(&self, client: &Client) -> Result<Transfer, Failure> {
+        let transfer = Transfer::of(self.asset.resolve(client)?);
         let transfer = match &shares(&self.to, self.amount)?[..] {
             [] => transfer.everything_to(self.to[0].condition.clone()),
             shares => shares.iter().cloned().fold(transfer, Transfer::share),
         };
-        let transfer = self.spend.iter().copied().fold(transfer, Transfer::spend);
-        let transfer = transfer.metadata(json_text("--metadata", &self.metadata)?);
-        Ok(self.idempotency.idempotency_key.iter().fold(transfer, Transfer::idempotency_key))
+        self.details.on_transfer(self.spend.iter().copied().fold(transfer, Transfer::spend))
     }
 }
 
@@ -95,7 +78,7 @@ fn shares(to: &[Recipient], amount: Option<u64>) -> Result<Vec<Share>, Failure> 
     Ok(to.iter().filter_map(|to| Some(to.share(to.amount.or(amount)?))).collect())
 }
 
-fn output_reference(text: &str) -> Result<OutputReference, String> {
+pub(crate) fn output_reference(text: &str) -> Result<OutputReference, String> {
     let form = "must be TX:INDEX, such as 4957…b317:0";
     let (transaction, index) = bare(text).split_once(':').ok_or(form)?;
     Ok(OutputReference {
@@ -106,7 +89,7 @@ fn output_reference(text: &str) -> Result<OutputReference, String> {
 
 #[cfg(test)]
 mod tests {
-    use cairn_client::SigningKey;
+    use cairn_client::{SigningKey, TransactionId};
 
     use super::*;
 

@@ -126,6 +126,9 @@ fn terms(error: &TermsError) -> String {
                 names::all_shown(keys)
             )
         }
+        TermsError::OtherIssuers(keys) => {
+            format!("only its issuer can revoke a statement: {}", names::all_shown(keys))
+        }
         TermsError::NoSwap(_) => {
             format!("{error}; nothing was signed. cairn group shows and signs any group")
         }

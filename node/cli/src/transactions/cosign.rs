@@ -7,7 +7,8 @@ use std::{
 
 use cairn_base::text;
 use cairn_ledger::{
-    ids::PublicKey, limits::TRANSACTION_BYTES_MAX, transaction::prepared::Prepared,
+    ids::PublicKey, limits::TRANSACTION_BYTES_MAX, signature::SigningKey,
+    transaction::prepared::Prepared,
 };
 use clap::Args;
 
@@ -45,7 +46,7 @@ pub(crate) struct Sign {
 pub(super) fn prepare(arguments: &Prepare, context: &Context) -> Result<Printed, Failure> {
     let Prepare { owners, change, connection } = arguments;
     let client = Client::new(connection, context)?;
-    let prepared = client.library().prepare_transfer(&change.transfer()?, owners);
+    let prepared = client.library().prepare_transfer(&change.transfer(&client)?, owners);
     Ok(printed(&prepared.map_err(failure)?))
 }
 
@@ -55,16 +56,28 @@ pub(super) fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failu
     let (text, mut prepared) = read(file)?;
     let keys = signers(signer, context)?;
     let transaction = Json::parse(&text).map_err(Failure::general)?;
-    let rows = content(&transaction).into_iter().map(|(name, value)| vec![name.to_owned(), value]);
-    eprint!("{}", table(&rows.collect::<Vec<_>>()));
-    if prepared.sign(&keys.iter().collect::<Vec<_>>()) == 0 {
-        let keys = keys.iter().map(|key| key.public().to_string()).collect::<Vec<_>>().join(", ");
+    if !transaction["metadata"]["$cairn"]["group"].is_null() {
         return Err(Failure::general(format!(
-            "{}: it needs no signature by {keys}, or has it already",
+            "{}: it is one member of a group, and its signature would cover the others: cairn group sign \
+             shows and signs the whole group",
             file.display()
         )));
     }
+    let rows = content(&transaction).into_iter().map(|(name, value)| vec![name.to_owned(), value]);
+    eprint!("{}", table(&rows.collect::<Vec<_>>()));
+    if prepared.sign(&keys.iter().collect::<Vec<_>>()) == 0 {
+        return Err(not_needed(file, &keys));
+    }
     Ok(printed(&prepared))
+}
+
+/// The failure of keys that have added no signature to a file.
+pub(crate) fn not_needed(file: &Path, keys: &[SigningKey]) -> Failure {
+    let keys = names::all_shown(&keys.iter().map(SigningKey::public).collect::<Vec<_>>());
+    Failure::general(format!(
+        "{}: it needs no signature by {keys}, or has it already",
+        file.display()
+    ))
 }
 
 pub(super) fn combine(files: &[PathBuf]) -> Result<Printed, Failure> {
@@ -82,7 +95,16 @@ pub(super) fn combine(files: &[PathBuf]) -> Result<Printed, Failure> {
     Ok(printed(&combined))
 }
 
-fn read(file: &Path) -> Result<(Vec<u8>, Prepared), Failure> {
+pub(crate) fn read(file: &Path) -> Result<(Vec<u8>, Prepared), Failure> {
+    let bytes = text_of(file, 1)?;
+    match Prepared::read(&bytes) {
+        Ok(prepared) => Ok((bytes, prepared)),
+        Err(error) => Err(Failure::general(format!("{}: {error}", file.display()))),
+    }
+}
+
+/// The text of a file with at most so many prepared transactions.
+pub(crate) fn text_of(file: &Path, transactions: usize) -> Result<Vec<u8>, Failure> {
     let fail = |why: &dyn std::fmt::Display| Failure::general(format!("{}: {why}", file.display()));
     let mut bytes = Vec::new();
     let source: Box<dyn Read> = if file == Path::new("-") {
@@ -91,20 +113,21 @@ fn read(file: &Path) -> Result<(Vec<u8>, Prepared), Failure> {
         Box::new(std::fs::File::open(file).map_err(|error| fail(&error))?)
     };
     // Each character takes two bytes or more in UTF-16.
-    let most = 4 * TRANSACTION_BYTES_MAX as u64;
+    let most = (4 * TRANSACTION_BYTES_MAX * transactions) as u64;
     source.take(most + 1).read_to_end(&mut bytes).map_err(|error| fail(&error))?;
-    let bytes = text::without_mark(bytes);
-    let prepared = Prepared::read(&bytes).map_err(|error| fail(&error))?;
-    Ok((bytes, prepared))
+    if bytes.len() as u64 > most {
+        return Err(fail(&format_args!("more than {most} bytes are too many")));
+    }
+    Ok(text::without_mark(bytes))
 }
 
 /// The signed transaction, or the prepared one and on stderr what it lacks.
-fn printed(prepared: &Prepared) -> Printed {
+pub(crate) fn printed(prepared: &Prepared) -> Printed {
     let text = prepared.signed().unwrap_or_else(|| prepared.to_json());
     match prepared.missing() {
         None => note!("all signatures are there: cairn tx send sends it"),
         Some((missing, keys)) => {
-            let keys = keys.iter().map(PublicKey::to_string).collect::<Vec<_>>().join(", ");
+            let keys = names::all_shown(&keys);
             note!("signatures still needed: {missing}, by {keys}");
         }
     }

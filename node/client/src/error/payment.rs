@@ -170,9 +170,12 @@ pub enum PaymentError {
     /// The list of the keys that pay is empty.
     #[error("a transfer needs a key that pays")]
     NoKey,
-    /// The sum of the amounts is more than an asset can have.
-    #[error("there are never more than {AMOUNT_MAX} shares of an asset")]
+    /// The sum of the amounts is more than a transaction can have.
+    #[error("there are never more than {AMOUNT_MAX} shares of an asset in one transaction")]
     AmountTooLarge,
+    /// Further issues have given a key this amount, which `u64` cannot hold.
+    #[error("the balance is {0}, which does not fit into 64 bits")]
+    BalanceTooLarge(u128),
     /// The data or the metadata is not a JSON object or `null`.
     #[error(
         "the {what} must be a JSON object{}",
@@ -211,6 +214,9 @@ pub enum Difference {
     /// It does not create this asset.
     #[error("other data, metadata or owners")]
     Creation,
+    /// It does not split the asset into these parts.
+    #[error("other parts")]
+    Parts,
 }
 
 fn who(keys: &[PublicKey]) -> String {

@@ -152,6 +152,9 @@ impl<'a> Payer<'a> {
                 if amount.is_none() && !held.locked.is_empty() {
                     client.notify(&Notice::JointAmountStays(sum(&held.locked)));
                 }
+                if amount.is_none() && held.in_escrow > 0 {
+                    client.notify(&Notice::EscrowedAmountStays(held.in_escrow));
+                }
                 let shared: Vec<_> =
                     spent.iter().filter(|it| held.shared.contains(it)).cloned().collect();
                 if !shared.is_empty() {
@@ -171,10 +174,13 @@ impl<'a> Payer<'a> {
         self.wallet.client.notify(&Notice::Merging(outputs.len()));
         for listed in merges {
             let spent = self.wallet.confirm(listed)?;
-            let spends: Vec<Spend> = spent.iter().map(|it| it.spend.clone()).collect();
-            let merge = self.sign("null", &spends, &change(&spent, 0))?;
-            let outcome = attempt(self.wallet.client, &merge, Wait::Committed, &self.sent);
-            self.sent.push(merge);
+            let outcome = match self.send_merge("null", &spent) {
+                // The class of the asset asks for metadata in every transaction.
+                Err(error) if error.code() == Some(&ErrorCode::ClassSchema) => {
+                    self.send_merge(self.payment.given_metadata()?, &spent)
+                }
+                outcome => outcome,
+            };
             let height = match outcome.map_err(PaymentError::MergeFailed)? {
                 Attempt::Sent(sent) => sent.height.unwrap_or(Height(0)),
                 Attempt::Lost(height) => height,
@@ -182,6 +188,14 @@ impl<'a> Payer<'a> {
             self.height = self.height.max(height);
         }
         Ok(())
+    }
+
+    fn send_merge(&mut self, metadata: &str, spent: &[Unspent]) -> Result<Attempt> {
+        let spends: Vec<Spend> = spent.iter().map(|it| it.spend.clone()).collect();
+        let merge = self.sign(metadata, &spends, &change(spent, 0))?;
+        let outcome = attempt(self.wallet.client, &merge, Wait::Committed, &self.sent);
+        self.sent.push(merge);
+        outcome
     }
 
     fn sign_payment(&self, spent: &[Unspent]) -> Result<Parsed> {
@@ -198,9 +212,6 @@ impl<'a> Payer<'a> {
             .map_err(PaymentError::Build)?;
         prepared.sign(if self.payment.named.is_empty() { &fresh } else { self.keys });
         let bytes = prepared.signed().ok_or(PaymentError::SignatureMissing)?;
-        transaction::parse(bytes.into(), Strictness::Strict).map_err(|refusal| {
-            let code = ErrorCode::named(refusal.code());
-            PaymentError::Invalid(refusal, code).into()
-        })
+        transaction::parse(bytes.into(), Strictness::Strict).map_err(Error::refused)
     }
 }

@@ -13,8 +13,9 @@ use super::{
 use crate::{
     Client, Difference, Height, Operation, OutputReference, PaymentError, PublicKey, Result, Share,
     TransactionId, Unspent,
-    idempotency::{Earlier, key_of},
+    idempotency::{Earlier, key_of, random_key},
     sending::checked_metadata,
+    terms::check_future,
     unspent::sum,
 };
 
@@ -26,7 +27,7 @@ pub(super) struct Payment<'a> {
     pub(super) amount: Option<u64>,
     /// The outputs that the transfer names.
     pub(super) named: &'a [OutputReference],
-    /// With the idempotency key.
+    /// With the terms and the idempotency key.
     pub(super) metadata: String,
     key: Option<IdempotencyKey>,
 }
@@ -38,8 +39,12 @@ impl<'a> Payment<'a> {
         if let Some(at) = (1..named.len()).find(|at| named[..*at].contains(&named[*at])) {
             return Err(PaymentError::NamedTwice(named[at]).into());
         }
-        let metadata = checked_metadata(&transfer.metadata)?;
+        let metadata =
+            &client.with_terms(checked_metadata(&transfer.metadata)?, &transfer.terms)?;
         let key = key_of(client, payer, transfer.idempotency_key.as_deref())?;
+        // Equal payments with one deadline would have one body, which the ledger commits once.
+        let needs_key = transfer.terms.until.is_some() && named.is_empty();
+        let key = key.or_else(|| needs_key.then(|| random_key(payer)));
         // A transaction does not show that its amount was everything, or all of some outputs.
         let outputs = named.iter().map(|it| format!(" {}:{}", it.transaction, it.index));
         let request =
@@ -47,6 +52,11 @@ impl<'a> Payment<'a> {
         let metadata = key
             .map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
         Ok(Self { transfer, asset: transfer.asset, amount, named, metadata, key })
+    }
+
+    /// The metadata as the caller gave it.
+    pub(super) fn given_metadata(&self) -> Result<&'a str> {
+        checked_metadata(&self.transfer.metadata)
     }
 
     /// The room for its inputs.
@@ -57,6 +67,7 @@ impl<'a> Payment<'a> {
 
     /// The inputs and the outputs of its transaction.
     pub(super) fn paid_by(&self, spent: &[Unspent]) -> Result<(Vec<Spend>, Vec<Share>)> {
+        self.transfer.terms.escrow.iter().try_for_each(|escrow| check_future(escrow.until))?;
         let held = sum(spent);
         let amount = self.amount.unwrap_or(held);
         if held < amount {
@@ -98,7 +109,7 @@ impl<'a> Payment<'a> {
         if !is_paid || !rest.iter().all(is_change) {
             return Err(earlier.differs(Difference::Recipients));
         }
-        if !earlier.has(&["metadata"], &self.metadata) {
+        if !earlier.has_metadata(&self.metadata) {
             return Err(earlier.differs(Difference::Metadata));
         }
         Ok(Some(earlier))

@@ -9,13 +9,13 @@ use super::{
     wallet::Wallet,
 };
 use crate::{
-    Client, Error, Height, PaymentError, Prepared, PublicKey, Result, Unspent,
+    Client, Error, Height, PaymentError, Prepared, PublicKey, Result, Sent, Unspent,
     unspent::{can_spend, sum},
 };
 
 impl Client {
     /// Chooses outputs for a transfer that these owners sign on their own machines, with
-    /// [`Prepared::sign`]. Two equal calls give one transaction.
+    /// [`Prepared::sign`]. Two equal calls without a deadline give one transaction.
     ///
     /// # Errors
     /// [`PaymentError::OwnersAmbiguous`] if it is not known which owner gives how much.
@@ -32,6 +32,16 @@ impl Client {
         let (spends, shares) = payment.paid_by(&spent)?;
         let prepared = build::prepare(payment.asset, &payment.metadata, &spends, &shares);
         Ok(prepared.map_err(PaymentError::Build)?)
+    }
+
+    /// The committed transaction of a transfer's idempotency key. Fails if that is another payment.
+    pub(crate) fn earlier_transfer(
+        &self,
+        transfer: &Transfer,
+        payer: PublicKey,
+    ) -> Result<Option<Sent>> {
+        let earlier = Payment::of(transfer, self, &[payer])?.earlier(self, Height(0))?;
+        Ok(earlier.map(|earlier| earlier.sent))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use cairn_ledger::{
-    limits::{INPUTS_MAX, TRANSACTION_BYTES_MAX},
+    limits::{AMOUNT_MAX, INPUTS_MAX, TRANSACTION_BYTES_MAX},
     transaction::build::Share,
 };
 
@@ -25,12 +25,13 @@ impl Room {
         Self(TRANSACTION_BYTES_MAX.saturating_sub(taken))
     }
 
-    /// How many of the first outputs fit. One always counts as fitting.
+    /// How many of the first outputs fit, by their size and their sum. One always counts as fitting.
     pub(super) fn takes(self, outputs: &[Unspent]) -> usize {
-        let mut bytes = 0;
+        let (mut bytes, mut amount) = (0, 0_u64);
         let fitting = outputs.iter().take(INPUTS_MAX).take_while(|output| {
             bytes += OWNER_BYTES * output.spend.owners.len();
-            bytes <= self.0
+            amount = amount.saturating_add(output.amount);
+            bytes <= self.0 && amount <= AMOUNT_MAX
         });
         fitting.count().max(outputs.len().min(1))
     }

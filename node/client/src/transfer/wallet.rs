@@ -6,9 +6,9 @@ use cairn_ledger::transaction::build::Spend;
 
 use super::selection::{Room, Selection, select};
 use crate::{
-    Client, Error, Fault, Height, OutputReference, PaymentError, PublicKey, Result, TransactionId,
-    Unspent,
-    unspent::{can_spend, sum},
+    Client, Error, Fault, Height, Notice, OutputReference, Parsed, PaymentError, PublicKey, Result,
+    TransactionId, Unspent,
+    unspent::{Listed, can_spend, sum},
 };
 
 /// The keys that pay, and the asset.
@@ -27,6 +27,8 @@ pub(super) struct Holdings {
     pub(super) shared: Vec<Unspent>,
     /// Other keys have to sign.
     pub(super) locked: Vec<Unspent>,
+    /// The amount in escrow, which is spent only by naming its output.
+    pub(super) in_escrow: u128,
 }
 
 impl Holdings {
@@ -62,8 +64,11 @@ impl Wallet<'_> {
         let (mut held, mut seen) = (Holdings::default(), HashSet::new());
         for key in self.keys {
             for page in self.client.unspent_pages(key, Some(&self.asset), min_height) {
-                for output in page?.into_iter().filter(|it| seen.insert(it.spend.output)) {
-                    if output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
+                let new = page?.into_iter().filter(|it| seen.insert(it.output.spend.output));
+                for Listed { output, is_in_escrow } in new {
+                    if is_in_escrow {
+                        held.in_escrow += u128::from(output.amount);
+                    } else if output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
                         held.own.push(output);
                     } else if can_spend(&output.spend.condition, self.keys) {
                         held.shared.push(output);
@@ -83,9 +88,9 @@ impl Wallet<'_> {
     /// Compares listed outputs with the transactions that created them, whose ids are hashes. The change goes
     /// to the listed condition, and a signature does not cover the condition that it fulfils.
     pub(super) fn confirm(&self, listed: Vec<Unspent>) -> Result<Vec<Unspent>> {
-        let found = self.named(&listed.iter().map(|it| it.spend.output).collect::<Vec<_>>())?;
-        let differs = |(it, made): &(&Unspent, &Unspent)| {
-            (it.amount, &it.spend) != (made.amount, &made.spend)
+        let found = self.made(&listed.iter().map(|it| it.spend.output).collect::<Vec<_>>())?;
+        let differs = |(it, (made, is_free)): &(&Unspent, &(Unspent, bool))| {
+            !is_free || (it.amount, &it.spend) != (made.amount, &made.spend)
         };
         match listed.iter().zip(&found).find(differs).map(|(it, _)| it.spend.output) {
             None => Ok(listed),
@@ -95,6 +100,11 @@ impl Wallet<'_> {
 
     /// Outputs from the transactions that created them. The ledger decides whether they are unspent.
     pub(super) fn named(&self, outputs: &[OutputReference]) -> Result<Vec<Unspent>> {
+        Ok(self.made(outputs)?.into_iter().map(|(output, _)| output).collect())
+    }
+
+    /// The same, each with whether it has shares outside an escrow.
+    fn made(&self, outputs: &[OutputReference]) -> Result<Vec<(Unspent, bool)>> {
         let mut makers = HashMap::new();
         let one = |output: &OutputReference| {
             let (output, asset) = (*output, self.asset);
@@ -104,18 +114,16 @@ impl Wallet<'_> {
             };
             if maker.asset() != asset {
                 self.client.check_asset(&asset)?;
-                return Err(PaymentError::OtherAsset { output, found: maker.asset(), asset }.into());
             }
-            let Some(found) = maker.outputs().get(output.index as usize) else {
-                return Err(PaymentError::NoSuchOutput(output).into());
-            };
-            let (condition, owners) = (found.condition.clone(), found.public_keys.clone());
-            let spend = Spend { output, condition, owners };
-            if can_spend(&spend.condition, self.keys) {
-                return Ok(Unspent { asset, amount: found.amount, spend });
+            let found = output_of(maker, output.index, asset)?;
+            if can_spend(&found.spend.condition, self.keys) {
+                let is_free = maker.terms().is_none_or(|terms| {
+                    terms.has_shares() && terms.escrow.iter().all(|it| it.output != output.index)
+                });
+                return Ok((found, is_free));
             }
-            Err(match spend.owners.iter().any(|owner| self.keys.contains(owner)) {
-                true => self.needs_others(&spend),
+            Err(match found.spend.owners.iter().any(|owner| self.keys.contains(owner)) {
+                true => self.needs_others(&found.spend),
                 false => PaymentError::NotOwned { output, keys: self.keys.to_vec() }.into(),
             })
         };
@@ -124,6 +132,9 @@ impl Wallet<'_> {
 
     /// Why the holdings do not pay the amount.
     pub(super) fn short(&self, held: &Holdings, amount: Option<u64>) -> Error {
+        if held.in_escrow > 0 {
+            self.client.notify(&Notice::EscrowedAmountStays(held.in_escrow));
+        }
         let (keys, asset) = (self.keys.to_vec(), self.asset);
         let spendable = sum(&held.own).saturating_add(sum(&held.shared));
         let Some(amount) = amount.filter(|_| spendable > 0) else {
@@ -131,7 +142,7 @@ impl Wallet<'_> {
                 return self.needs_others(&locked.spend);
             }
             let nothing = PaymentError::NothingHeld { keys, asset };
-            return self.client.check_asset(&asset).err().unwrap_or(nothing.into());
+            return self.client.origin(&asset).err().unwrap_or(nothing.into());
         };
         let joint = sum(&held.locked);
         PaymentError::Insufficient { keys, asset, amount, spendable, joint }.into()
@@ -146,6 +157,17 @@ impl Wallet<'_> {
             others: spend.owners.iter().filter(|key| !self.keys.contains(key)).copied().collect(),
         })
     }
+}
+
+/// An output of an asset, as the transaction that created it has it.
+pub(crate) fn output_of(maker: &Parsed, index: u32, asset: TransactionId) -> Result<Unspent> {
+    let output = OutputReference { transaction: maker.id(), index };
+    if maker.asset() != asset {
+        return Err(PaymentError::OtherAsset { output, found: maker.asset(), asset }.into());
+    }
+    let found = maker.outputs().get(index as usize).ok_or(PaymentError::NoSuchOutput(output))?;
+    let (condition, owners) = (found.condition.clone(), found.public_keys.clone());
+    Ok(Unspent { asset, amount: found.amount, spend: Spend { output, condition, owners } })
 }
 
 #[cfg(test)]

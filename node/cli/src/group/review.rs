@@ -1,0 +1,123 @@
+//! Shows what a group does, to a person who is about to sign it.
+
+use std::collections::BTreeMap;
+
+use cairn_client::{Condition, GroupState, Origin, Party, Review, TransactionId};
+use serde_json::{Value, json};
+
+use crate::{
+    asset::signers_of,
+    dates::utc,
+    json::Json,
+    names,
+    print::{Printed, clip},
+    transactions::content,
+};
+
+type Fields = Vec<(&'static str, String)>;
+
+/// Every member, and then the sum for each party.
+pub(crate) fn with_members(review: &Review) -> Printed {
+    let mut fields = Fields::new();
+    for (index, member) in members(review).enumerate() {
+        fields.push(("member", index.to_string()));
+        fields.extend(content(&member).into_iter().chain([("", String::new())]));
+    }
+    for party in &review.parties {
+        fields.push(("party", owners(party)));
+        fields.extend(amounts("  gives", &party.gives(), review));
+        fields.extend(amounts("  gets", &party.gets(), review));
+    }
+    printed(review, fields)
+}
+
+/// A swap as one of its parties sees it. `is_signer` says that this party runs the command.
+pub(crate) fn swap(review: &Review, side: &Party, is_signer: bool) -> Printed {
+    let [who, gives, gets] =
+        if is_signer { ["you are", "you give", "you get"] } else { ["party", "gives", "gets"] };
+    let mut fields = vec![(who, owners(side))];
+    fields.extend(amounts(gives, &side.gives(), review));
+    fields.extend(amounts(gets, &side.gets(), review));
+    fields.extend(review.parties.iter().filter(|it| *it != side).map(|it| ("with", owners(it))));
+    // Each signature covers the metadata of all members.
+    for member in members(review) {
+        if let Json::Object(all) = &member["metadata"]
+            && all.len() > 1
+        {
+            let own =
+                Json::Object(all.iter().filter(|(name, _)| name != "$cairn").cloned().collect());
+            fields.push(("metadata", own.to_string()));
+        }
+    }
+    printed(review, fields)
+}
+
+fn members(review: &Review) -> impl Iterator<Item = Json> {
+    review.group.members().map(|member| Json::parse(&member.to_json()).unwrap_or_default())
+}
+
+fn printed(review: &Review, mut fields: Fields) -> Printed {
+    let (group, mut missing) = (&review.group, Vec::new());
+    let (state, detail) = match &review.state {
+        GroupState::Open => {
+            missing = group.missing();
+            ("open", String::new())
+        }
+        GroupState::Committed(members) => {
+            ("committed", format!(", with transaction {}", members[0].id))
+        }
+        GroupState::Expired => ("expired", String::new()),
+        GroupState::Stale(it) => {
+            ("stale", format!(": output {}:{} is spent", it.transaction, it.index))
+        }
+    };
+    fields.extend([("until", utc(group.until())), ("state", format!("{state}{detail}"))]);
+    fields.extend(missing.iter().map(|key| ("not signed by", names::shown(key))));
+    let parties: Value = review.parties.iter().map(|party| party_json(party, review)).collect();
+    let mut json = Json::from(json!({
+        "group": group.hash(), "until": utc(group.until()), "state": state, "parties": parties,
+        "missing": missing,
+    }));
+    json.set("members", Json::Array(members(review).collect()));
+    Printed::fields(&fields, json)
+}
+
+fn owners(party: &Party) -> String {
+    match &party.owners {
+        Condition::Ed25519(key) => names::shown(key),
+        joint => signers_of(joint),
+    }
+}
+
+fn amounts(verb: &'static str, amounts: &BTreeMap<TransactionId, u128>, review: &Review) -> Fields {
+    let mut fields = Fields::new();
+    for (id, amount) in amounts {
+        let Origin { class, issuers, data, amount: created, .. } = &review.assets[id];
+        let issued =
+            format!("created by {} with an amount of {created}", names::all_shown(issuers));
+        let class = match class {
+            None => "WARNING: it has no class, so anybody can create an asset that looks the same"
+                .to_owned(),
+            Some(class) => {
+                let data = Json::parse(data.as_bytes()).unwrap_or_default();
+                let unique = class.unique.iter().map(|it| format!(", {it} {}", data[it.as_str()]));
+                format!("class {}{}", class.name, unique.collect::<String>())
+            }
+        };
+        fields.push((verb, format!("{amount} of asset {id}")));
+        fields.extend([class, issued, format!("data {}", clip(data))].map(|line| ("", line)));
+    }
+    fields
+}
+
+fn party_json(party: &Party, review: &Review) -> Value {
+    let one = |(id, amount): (TransactionId, u128)| {
+        let Origin { class, issuers, .. } = &review.assets[&id];
+        let class = class.as_ref().map(|it| &it.name);
+        json!({ "asset_id": id, "amount": amount.to_string(), "class": class, "issuers": issuers })
+    };
+    let [gives, gets] =
+        [party.gives(), party.gets()].map(|it| Value::from_iter(it.into_iter().map(one)));
+    let key = if let Condition::Ed25519(key) = party.owners { Some(key) } else { None };
+    json!({ "key": key, "owners": signers_of(&party.owners), "gives": gives, "gets": gets })
+}

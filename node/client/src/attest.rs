@@ -1,0 +1,46 @@
+//! Makes and revokes statements about assets and keys.
+
+use cairn_ledger::terms::Subject;
+
+use crate::{
+    Client, Create, OutputReference, PaymentError, Result, Sent, SigningKey, TermsError,
+    TransactionId, Transfer,
+};
+
+impl Client {
+    /// States the data of `content` about a subject. The statement's id is [`Sent::id`]. While an equal
+    /// statement of this key stands, the call returns that one.
+    pub fn attest(&self, about: Subject, content: &Create, issuer: &SigningKey) -> Result<Sent> {
+        if let Subject::Asset(asset) = about {
+            self.origin(&asset)?;
+        }
+        let mut statement = content.clone().about(about).deterministic();
+        loop {
+            let sent = self.create(&statement, issuer)?;
+            if !(sent.resubmitted && sent.is_committed && self.is_revoked(&sent.id)?) {
+                return Ok(sent);
+            }
+            statement = statement.idempotency_key(format!("the statement after {}", sent.id));
+        }
+    }
+
+    /// Revokes a statement with the keys that have signed it. Repeating the call adds nothing.
+    pub fn revoke(&self, statement: &TransactionId, keys: &[&SigningKey]) -> Result<Sent> {
+        let made = self.current_transaction(statement)?;
+        if made.terms().is_none_or(|it| it.about.is_none()) {
+            return Err(TermsError::NoStatement(*statement).into());
+        }
+        if !made.signers(0).all(|signer| keys.iter().any(|key| key.public() == *signer)) {
+            return Err(TermsError::OtherIssuers(made.signers(0).copied().collect()).into());
+        }
+        let issuer = keys.first().ok_or(PaymentError::NoKey)?.public();
+        let output = OutputReference { transaction: *statement, index: 0 };
+        self.transfer(&Transfer::of(*statement).spend(output).retire(issuer, 1), keys)
+    }
+
+    /// The only transfer that a statement can have is its revocation.
+    fn is_revoked(&self, statement: &TransactionId) -> Result<bool> {
+        self.current_height()?;
+        Ok(self.history(statement).items().collect::<Result<Vec<_>>>()?.len() > 1)
+    }
+}

@@ -1,0 +1,238 @@
+//! Declares classes and their next versions.
+
+use cairn_api_types::ClassVersion;
+use cairn_ledger::{
+    class::Class,
+    json::Value,
+    terms::{Declares, Terms},
+    transaction::{Declaration, build},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::{
+    Client, Condition, Error, Fault, Parsed, PaymentError, Prepared, PublicKey, Result, Sent,
+    Share, SigningKey, TermsError, TransactionId, Wait,
+    http::Request,
+    terms::{data_of, text_of, value_of},
+};
+
+/// A version of a class, as its declaration has it. [`Class`] is the form that checks data.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClassDefinition {
+    /// The name: a to z, digits, `-` and `_`.
+    pub name: String,
+    /// The version, from 1.
+    pub version: u32,
+    /// A text for people.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
+    /// The keys that sign the next version. Without any, the class never changes.
+    pub administrators: Vec<PublicKey>,
+    /// How many of them must sign; `None` for all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub threshold: Option<usize>,
+    /// The keys that may create and issue.
+    pub issuers: Vec<PublicKey>,
+    /// The shape of an asset's data: see [`schema`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub data_schema: Option<Box<RawValue>>,
+    /// The shape of the metadata of each transaction of an asset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata_schema: Option<Box<RawValue>>,
+    /// The fields of the data in each of which no two assets have the same value. They never change.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unique: Vec<String>,
+    /// Whether more of an asset can be issued.
+    pub reissuable: bool,
+}
+
+impl ClassDefinition {
+    /// The first version of a class whose only administrator and issuer is `owner`.
+    pub fn new(name: impl Into<String>, owner: PublicKey) -> Self {
+        let (administrators, issuers) = (vec![owner], vec![owner]);
+        Self { name: name.into(), version: 1, administrators, issuers, ..Self::default() }
+    }
+
+    /// The `asset.data` of its declaration, which is the same in any order of keys and fields.
+    pub fn to_json(&self) -> String {
+        let mut sorted = self.clone();
+        make_set(&mut sorted.administrators);
+        make_set(&mut sorted.issuers);
+        make_set(&mut sorted.unique);
+        serde_json::to_string(&sorted).expect("all names are texts")
+    }
+}
+
+/// A JSON Schema without `$schema`, `$id` and `$comment`, which check nothing and which the ledger refuses.
+///
+/// # Errors
+/// When the text is not JSON. [`Client::prepare_class`] checks the other keywords.
+pub fn schema(text: &str) -> Result<Box<RawValue>> {
+    let mut schema = value_of("schema", text.trim_start_matches('\u{feff}'))?;
+    drop_remarks(&mut schema);
+    Ok(RawValue::from_string(text_of(&schema)).expect("the text was written as JSON"))
+}
+
+impl Client {
+    /// Signs and sends a version of a class. Repeating the call for a first version adds nothing.
+    pub fn declare_class(&self, class: &ClassDefinition, keys: &[&SigningKey]) -> Result<Sent> {
+        let signers: Vec<_> = keys.iter().map(|key| key.public()).collect();
+        let mut prepared = self.prepare_class(class, &signers)?;
+        prepared.sign(keys);
+        self.send(&prepared.signed().ok_or(PaymentError::SignatureMissing)?, Wait::Committed)
+    }
+
+    /// The declaration of a version, which all of `signers` sign with [`Prepared::sign`].
+    ///
+    /// # Errors
+    /// [`TermsError::Administrators`] if they are too few to change the class.
+    pub fn prepare_class(
+        &self,
+        class: &ClassDefinition,
+        signers: &[PublicKey],
+    ) -> Result<Prepared> {
+        let (data, mut signers) = (class.to_json(), signers.to_vec());
+        Class::parse(data.as_bytes()).map_err(Error::refused)?;
+        make_set(&mut signers);
+        if signers.is_empty() {
+            return Err(PaymentError::NoKey.into());
+        }
+        if class.version > 1 {
+            check_administrators(self.current_class(&class.name)?, &signers)?;
+        }
+        let terms = Terms { declares: Some(Declares::Class), ..Terms::default() };
+        let output = [Share { amount: 1, condition: Condition::all_of(&signers) }];
+        let metadata = self.with_terms("null", &terms)?;
+        Ok(build::prepare_create(&data, &metadata, &output, &signers)
+            .map_err(PaymentError::Build)?)
+    }
+
+    /// The current version of a class, from the bytes of its declaration.
+    ///
+    /// # Errors
+    /// [`TermsError::UnknownClass`], or [`TermsError::Protocol`].
+    pub fn current_class(&self, name: &str) -> Result<Class> {
+        Ok(self.declared(name, None)?.0)
+    }
+
+    /// A version of a class, by default the current one, and its declaration.
+    pub fn class_definition(
+        &self,
+        name: &str,
+        version: Option<u32>,
+    ) -> Result<(ClassDefinition, Parsed)> {
+        let (_, declaration) = self.declared(name, version)?;
+        let definition = serde_json::from_str(&data_of(declaration.bytes()));
+        Ok((definition.map_err(|it| Error::invalid(self.url(), Fault::Json(it)))?, declaration))
+    }
+
+    /// The current version of a class, to make the next one from, and the id of its declaration.
+    ///
+    /// # Errors
+    /// [`TermsError::Unconfirmed`] unless two of several validators have it. One alone could invent an issuer,
+    /// whom the next version would then keep.
+    pub fn class_to_change(&self, name: &str) -> Result<(ClassDefinition, TransactionId)> {
+        self.current_height()?;
+        let (class, declaration) = self.class_definition(name, None)?;
+        self.confirm_class(name, declaration.id()).map(|()| (class, declaration.id()))
+    }
+
+    fn confirm_class(&self, name: &str, declaration: TransactionId) -> Result<()> {
+        let path = format!("/api/v2/classes/{name}?min_height={}", self.seen_height());
+        let agrees = |at: &usize| {
+            let answer = self.ask(*at, &Request { path: &path, body: None }, &mut false);
+            answer
+                .and_then(|it| it.json::<ClassVersion>().ok())
+                .is_some_and(|it| it.id == declaration)
+        };
+        let validators = self.urls().len();
+        match validators == 1 || (0..validators).filter(agrees).nth(1).is_some() {
+            true => Ok(()),
+            false => Err(TermsError::Unconfirmed(name.to_owned()).into()),
+        }
+    }
+
+    pub(crate) fn declared(&self, name: &str, version: Option<u32>) -> Result<(Class, Parsed)> {
+        self.chain_for_terms()?;
+        let read = || version.map_or_else(|| self.class(name), |it| self.class_version(name, it));
+        let Some(id) = self.current_if_absent(read)?.map(|found| found.id) else {
+            return Err(TermsError::UnknownClass(name.to_owned()).into());
+        };
+        let declaration = self.transaction(&id)?;
+        match declaration.declaration() {
+            Some(Declaration::Class(class))
+                if class.name == name && version.is_none_or(|it| it == class.version) =>
+            {
+                Ok((Class::clone(class), declaration))
+            }
+            _ => Err(Error::invalid(self.url(), Fault::OtherName(id))),
+        }
+    }
+}
+
+fn check_administrators(current: Class, signers: &[PublicKey]) -> Result<(), TermsError> {
+    let Class { name, administrators: keys, threshold: needed, .. } = current;
+    match keys.iter().filter(|key| signers.contains(key)).count() {
+        _ if keys.is_empty() => Err(TermsError::Immutable(name)),
+        given if given < needed => Err(TermsError::Administrators { needed, given, keys }),
+        _ => Ok(()),
+    }
+}
+
+pub(crate) fn make_set<T: Ord>(list: &mut Vec<T>) {
+    list.sort_unstable();
+    list.dedup();
+}
+
+fn drop_remarks(schema: &mut Value<'_>) {
+    let Value::Object(keywords) = schema else { return };
+    keywords.retain(|(keyword, _)| !["$schema", "$id", "$comment"].contains(&&**keyword));
+    for (keyword, value) in keywords {
+        match (&**keyword, value) {
+            ("properties", Value::Object(all)) => {
+                all.iter_mut().for_each(|it| drop_remarks(&mut it.1))
+            }
+            ("items" | "additionalProperties", inner) => drop_remarks(inner),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::client_of;
+
+    #[test]
+    fn a_class_is_changed_only_from_a_version_that_two_validators_have() {
+        for (ids, is_confirmed) in [([1, 2, 1], true), ([1, 2, 2], false)] {
+            let stubs = ids.map(|id| {
+                let version = serde_json::json!({
+                    "name": "a", "version": 1, "current_version": 1, "id": TransactionId([id; 32]),
+                    "definition": {}, "as_of": 1,
+                });
+                Stub::start(vec![(200, &version.to_string())])
+            });
+            let found = client_of(&stubs.each_ref()).confirm_class("a", TransactionId([1; 32]));
+            assert_eq!(found.is_ok(), is_confirmed, "{ids:?}");
+        }
+    }
+
+    #[test]
+    fn a_schema_loses_only_keywords_that_check_nothing() {
+        #[rustfmt::skip]
+        let table = [
+            ("\u{feff}{\"$schema\": \"s\", \"minimum\": 0.10}",     r#"{"minimum":0.10}"#),
+            (r#"{"properties":{"a":{"items":{"$comment":"c"}}}}"#,  r#"{"properties":{"a":{"items":{}}}}"#),
+            (r#"{"$id":"i","properties":{"$id":true}}"#,            r#"{"properties":{"$id":true}}"#),
+            (r#"{"$ref":"r","pattern":"p"}"#,                       r#"{"$ref":"r","pattern":"p"}"#),
+        ];
+        for (text, wanted) in table {
+            assert_eq!(schema(text).unwrap().get(), wanted);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Why a class, a name, an escrow, a statement or a group cannot be used.
+
+use cairn_ledger::{
+    ids::ChainId, limits::GROUP_MEMBERS_MAX, protocol::Protocol,
+    transaction::prepared::PreparedError,
+};
+
+use super::{Error, joined};
+use crate::{OutputReference, PublicKey, TransactionId};
+
+/// Why a transaction with terms was not made. Nothing was sent.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TermsError {
+    /// The chain has this protocol, which lacks terms.
+    #[error("this needs protocol 3, and this chain has protocol {0}; nothing was sent")]
+    Protocol(Protocol),
+    /// The chain has no class of this name, or not that version of it.
+    #[error("there is no class `{0}`")]
+    UnknownClass(String),
+    /// Only one validator has the version of this class that was read.
+    #[error(
+        "no second validator confirms the current version of `{0}`: try again, with another URL first"
+    )]
+    Unconfirmed(String),
+    /// The class has no administrators.
+    #[error("the class `{0}` has no administrators, so it never changes")]
+    Immutable(String),
+    /// Too few of the signers are administrators.
+    #[error(
+        "{needed} of the administrators must sign, and {given} would: they are {}",
+        joined(keys, ", ")
+    )]
+    Administrators {
+        /// The threshold of the current version.
+        needed: usize,
+        /// The number of administrators among the signers.
+        given: usize,
+        /// All administrators.
+        keys: Vec<PublicKey>,
+    },
+    /// The class of this name has no asset.
+    #[error("the class `{0}` has no asset yet")]
+    EmptyClass(String),
+    /// No asset has the unique value of this name.
+    #[error("there is no asset {0}")]
+    UnknownName(String),
+    /// The name has a value, and this class has no unique field.
+    #[error("the class `{0}` has no unique field: name the asset by its id")]
+    NoUniqueField(String),
+    /// Several assets have the name.
+    #[error(
+        "`{name}` names several assets, such as {}: use an id{}",
+        joined(assets, " and "),
+        or_forms(forms)
+    )]
+    AmbiguousName {
+        /// The name.
+        name: String,
+        /// Some of the assets.
+        assets: Vec<TransactionId>,
+        /// The forms of names that tell them apart.
+        forms: Vec<String>,
+    },
+    /// The id is that of a statement or a declaration.
+    #[error("{0} is a statement or a declaration, which has no shares")]
+    NoShares(TransactionId),
+    /// A further issue names an asset without a class.
+    #[error("asset {0} has no class, so its supply is fixed")]
+    NoClass(TransactionId),
+    /// The id is not that of a statement.
+    #[error("{0} is no statement")]
+    NoStatement(TransactionId),
+    /// These keys have signed the statement.
+    #[error("only its issuer can revoke a statement: {}", joined(.0, " and "))]
+    OtherIssuers(Vec<PublicKey>),
+    /// Only this other key can do that with the escrow.
+    #[error("the {role} of this escrow is {key}, who has to sign")]
+    OtherParty {
+        /// `sender` or `receiver`.
+        role: &'static str,
+        /// Its key.
+        key: PublicKey,
+    },
+    /// Both parties of an escrow or a swap are this key.
+    #[error("both parties are {0}: name another key")]
+    OneParty(PublicKey),
+    /// This deadline, in milliseconds since 1970, has passed by the clock of this machine.
+    #[error("the deadline has passed")]
+    DeadlinePassed(u64),
+    /// A group would have so many members.
+    #[error("a group has 2 to {GROUP_MEMBERS_MAX} transactions, and this one would have {0}")]
+    GroupSize(usize),
+    /// The text is no JSON array.
+    #[error("not a group or an offer, which is a JSON array of prepared transactions: {0}")]
+    NoGroup(serde_json::Error),
+    /// The member with this index cannot be read.
+    #[error("member {0}: {1}")]
+    Member(usize, PreparedError),
+    /// The member with this index was signed before the group was bound.
+    #[error("member {0} has a signature, which is valid without the group: bind first, then sign")]
+    SignedAlone(usize),
+    /// The hash in a member is not that of all members.
+    #[error("the members do not have the hash of their group: one was changed, added or removed")]
+    Unbound,
+    /// A member names this other chain.
+    #[error("it was made for another chain, {0}")]
+    OtherChain(ChainId),
+    /// An input of the group was spent by another transaction.
+    #[error("it needs output {}:{}, which another transaction has spent", .0.transaction, .0.index)]
+    Stale(OutputReference),
+    /// Two inputs of the group spend this output.
+    #[error("the group spends output {}:{} twice", .0.transaction, .0.index)]
+    InputTwice(OutputReference),
+    /// Some of these keys still have to sign.
+    #[error("signatures are missing, by {}", joined(.0, ", "))]
+    Unsigned(Vec<PublicKey>),
+    /// A swap has this asset twice.
+    #[error("the swap names asset {0} twice")]
+    AssetTwice(TransactionId),
+    /// The group does more or less than exchange assets between two keys.
+    #[error("this is no swap: {0}")]
+    NoSwap(&'static str),
+    /// The swap is between these other keys.
+    #[error("this swap is between {}, and the signer is neither", joined(.0, " and "))]
+    NoParty(Vec<PublicKey>),
+}
+
+impl From<TermsError> for Error {
+    fn from(error: TermsError) -> Self {
+        Self::Terms(Box::new(error))
+    }
+}
+
+fn or_forms(forms: &[String]) -> String {
+    forms.iter().flat_map(|form| [", or ", form]).collect()
+}

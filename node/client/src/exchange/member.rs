@@ -1,0 +1,109 @@
+//! Reads a member of a group. The ledger's parser needs signatures, which a member may still lack.
+
+use std::collections::BTreeMap;
+
+use cairn_ledger::{
+    ids::ChainId,
+    json::{self, Strictness, Value},
+    terms::Terms,
+    transaction::prepared::PreparedError,
+};
+use serde_json::value::RawValue;
+
+use crate::{
+    OutputReference, PaymentError, Prepared, Result, Share, TermsError, TransactionId,
+    condition_of,
+    terms::{terms_in, text_of},
+};
+
+/// A prepared CREATE or TRANSFER, with the fields that its signatures cover.
+#[derive(Clone, Debug)]
+pub(super) struct Member {
+    pub(super) prepared: Prepared,
+    /// `None` if it creates an asset, whose id depends on the signatures.
+    pub(super) asset: Option<TransactionId>,
+    /// Empty for a CREATE.
+    pub(super) spends: Vec<OutputReference>,
+    pub(super) outputs: Vec<Share>,
+    pub(super) terms: Terms,
+    pub(super) has_idempotency_key: bool,
+    metadata: String,
+}
+
+impl Member {
+    pub(super) fn read(at: usize, prepared: Prepared) -> Result<Self> {
+        let malformed = PreparedError::Shape("it is no well-formed CREATE or TRANSFER");
+        Ok(Self::of(prepared).ok_or(TermsError::Member(at, malformed))?)
+    }
+
+    fn of(prepared: Prepared) -> Option<Self> {
+        let text = prepared.to_json();
+        let value = json::parse(&text, Strictness::Strict).ok()?;
+        let (metadata, inputs) = (value.get("metadata")?, value.get("inputs")?.as_array()?);
+        let terms = terms_in(&text_of(metadata))?;
+        let spends_nothing = |input: &Value<'_>| input.get("fulfills").is_some_and(Value::is_null);
+        let (asset, spends) =
+            match (value.get("operation")?.as_str()?, value.get("asset")?.get("id")) {
+                ("CREATE", None) if inputs.iter().all(spends_nothing) => (terms.issue, Vec::new()),
+                ("TRANSFER", Some(id)) => (
+                    Some(id.as_str()?.parse().ok()?),
+                    inputs.iter().map(spent).collect::<Option<_>>()?,
+                ),
+                _ => return None,
+            };
+        Some(Self {
+            prepared,
+            asset,
+            spends,
+            outputs: value.get("outputs")?.as_array()?.iter().map(share).collect::<Option<_>>()?,
+            terms,
+            has_idempotency_key: metadata
+                .get("$cairn")
+                .is_some_and(|it| it.get("idempotency").is_some()),
+            metadata: text_of(metadata),
+        })
+    }
+}
+
+/// Adds the terms that every member of a group needs.
+pub(super) fn with_deadline(
+    at: usize,
+    prepared: &Prepared,
+    chain: ChainId,
+    until: u64,
+) -> Result<Prepared> {
+    let Member { terms: own, metadata, .. } = Member::read(at, prepared.clone())?;
+    if let Some(other) = own.chain.filter(|named| *named != chain) {
+        return Err(TermsError::OtherChain(other).into());
+    }
+    let until = Some(own.until.map_or(until, |own| own.min(until)));
+    let terms = Terms { chain: Some(chain), until, ..Terms::default() };
+    let metadata = terms.add_to(&metadata).map_err(PaymentError::Build)?;
+    let text = replace_metadata(&prepared.to_json(), metadata).map_err(TermsError::NoGroup)?;
+    Prepared::read(&text).map_err(|error| match error {
+        PreparedError::Signature(_) => TermsError::SignedAlone(at).into(),
+        error => TermsError::Member(at, error).into(),
+    })
+}
+
+fn replace_metadata(transaction: &[u8], metadata: String) -> serde_json::Result<Vec<u8>> {
+    let mut fields: BTreeMap<String, Box<RawValue>> = serde_json::from_slice(transaction)?;
+    fields.insert("metadata".to_owned(), RawValue::from_string(metadata)?);
+    serde_json::to_vec(&fields)
+}
+
+fn spent(input: &Value<'_>) -> Option<OutputReference> {
+    let output = input.get("fulfills")?;
+    Some(OutputReference {
+        transaction: output.get("transaction_id")?.as_str()?.parse().ok()?,
+        index: text_of(output.get("output_index")?).parse().ok()?,
+    })
+}
+
+/// Only the details of its condition decide who can spend an output.
+fn share(output: &Value<'_>) -> Option<Share> {
+    Some(Share {
+        amount: output.get("amount")?.as_str()?.parse().ok()?,
+        condition: condition_of(&text_of(output.get("condition")?.get("details")?))?,
+    })
+}

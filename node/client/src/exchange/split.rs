@@ -1,0 +1,105 @@
+//! One asset becomes several: a group retires shares of it, and creates assets that name it as their parent.
+
+use std::fmt::Display;
+
+use cairn_base::clock;
+
+use super::check_size;
+use crate::{
+    Client, Create, Difference, PaymentError, PublicKey, Result, Sent, SigningKey, TransactionId,
+    Transfer, Wait, create::Creation,
+};
+
+/// A group needs a deadline. This one outlasts every retry, and a clock that is minutes behind.
+const DEADLINE_MS: u64 = 3_600_000;
+
+/// The parts of an asset, for [`Client::split`].
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Split {
+    parent: TransactionId,
+    amount: u64,
+    metadata: String,
+    parts: Vec<Create>,
+    idempotency_key: Option<String>,
+}
+
+impl Split {
+    /// Retires this amount of an asset. [`Split::part`] adds the new assets.
+    pub fn of(parent: TransactionId, amount: u64) -> Self {
+        let metadata = "null".to_owned();
+        Self { parent, amount, metadata, parts: Vec::new(), idempotency_key: None }
+    }
+
+    /// Adds a new asset, of at most 15.
+    pub fn part(mut self, part: Create) -> Self {
+        self.parts.push(part.parent(self.parent));
+        self
+    }
+
+    /// The metadata of the transfer that retires the parent: a JSON object.
+    pub fn metadata(self, metadata: impl Display) -> Self {
+        Self { metadata: metadata.to_string(), ..self }
+    }
+
+    /// Names the split, so that the call can be repeated: see [`Transfer::idempotency_key`].
+    pub fn idempotency_key(self, text: impl Into<String>) -> Self {
+        Self { idempotency_key: Some(text.into()), ..self }
+    }
+
+    /// Each part has an idempotency key of its own, by which a repeated call compares it.
+    fn members(&self, owner: PublicKey) -> (Transfer, Vec<Create>) {
+        let retire = Transfer::of(self.parent).retire(owner, self.amount).metadata(&self.metadata);
+        let Some(text) = &self.idempotency_key else { return (retire, self.parts.clone()) };
+        let key = |at| format!("{text}\0part {at} of {} of {owner}", self.parts.len());
+        let parts =
+            self.parts.iter().enumerate().map(|(at, it)| it.clone().idempotency_key(key(at)));
+        (retire.idempotency_key(text), parts.collect())
+    }
+}
+
+impl Client {
+    /// Retires shares of `owner`, and lets `issuer` create the parts, all or none. Returns the transfer,
+    /// and then the parts in their order.
+    pub fn split(
+        &self,
+        split: &Split,
+        owner: &SigningKey,
+        issuer: &SigningKey,
+    ) -> Result<Vec<Sent>> {
+        check_size(split.parts.len() + 1)?;
+        let (retire, parts) = split.members(owner.public());
+        let parts = parts.iter().map(|part| Creation::of(self, part, issuer.public()));
+        let parts = parts.collect::<Result<Vec<_>>>()?;
+        let earlier = || self.earlier_split(&retire, owner.public(), &parts);
+        if let Some(members) = earlier()? {
+            return Ok(members);
+        }
+        let send = || {
+            let first = self.prepare_transfer(&retire, &[owner.public()]);
+            let members = [first].into_iter().chain(parts.iter().map(Creation::prepare));
+            let members = members.collect::<Result<Vec<_>>>()?;
+            let mut group = self.bind(&members, clock::unix_ms() + DEADLINE_MS)?;
+            group.sign(&[owner, issuer]);
+            self.send_group(&group.signed()?, Wait::Committed)
+        };
+        // Another call with the same key may be faster.
+        send().or_else(|error| earlier().ok().flatten().ok_or(error))
+    }
+
+    fn earlier_split(
+        &self,
+        retire: &Transfer,
+        owner: PublicKey,
+        parts: &[Creation<'_>],
+    ) -> Result<Option<Vec<Sent>>> {
+        let Some(first) = self.earlier_transfer(retire, owner)? else { return Ok(None) };
+        let mut members = vec![first];
+        for part in parts {
+            let used =
+                PaymentError::IdempotencyKeyUsed { id: first.id, difference: Difference::Parts };
+            members.push(part.earlier(self)?.ok_or(used)?.sent);
+        }
+        Ok(Some(members))
+    }
+}

@@ -1,0 +1,133 @@
+//! Swaps: groups in which two keys exchange assets, and nothing else happens.
+
+use std::{collections::BTreeMap, fmt::Display};
+
+use cairn_ledger::terms::Terms;
+
+use super::{GroupState, Member, Party, Review, check_size};
+use crate::{
+    Client, Condition, Error, PublicKey, Result, Sent, SigningKey, TermsError, TransactionId,
+    Transfer, Wait, terms::value_of,
+};
+
+/// An exchange, for [`Client::offer`].
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Swap {
+    with: PublicKey,
+    until: u64,
+    gives: Vec<(TransactionId, u64)>,
+    gets: Vec<(TransactionId, u64)>,
+    metadata: BTreeMap<TransactionId, String>,
+}
+
+impl Swap {
+    /// A swap that `party` can accept before `until`, in milliseconds since 1970.
+    pub fn with(party: PublicKey, until: u64) -> Self {
+        Self { with: party, until, gives: Vec::new(), gets: Vec::new(), metadata: BTreeMap::new() }
+    }
+
+    /// Adds an amount that goes to the other party.
+    pub fn give(mut self, asset: TransactionId, amount: u64) -> Self {
+        self.gives.push((asset, amount));
+        self
+    }
+
+    /// Adds an amount that comes from the other party.
+    pub fn get(mut self, asset: TransactionId, amount: u64) -> Self {
+        self.gets.push((asset, amount));
+        self
+    }
+
+    /// The metadata of the transfer of one of its assets: a JSON object.
+    pub fn metadata(mut self, asset: TransactionId, metadata: impl Display) -> Self {
+        self.metadata.insert(asset, metadata.to_string());
+        self
+    }
+}
+
+impl Client {
+    /// Chooses outputs of both parties, and signs the own side. The offer is [`Review::group`]. It
+    /// reserves nothing, and becomes stale when either party spends one of those outputs.
+    pub fn offer(&self, swap: &Swap, key: &SigningKey) -> Result<Review> {
+        let (own, other) = (key.public(), swap.with);
+        if own == other {
+            return Err(TermsError::OneParty(own).into());
+        }
+        check_size(swap.gives.len() + swap.gets.len())?;
+        let (mut members, mut assets) = (Vec::new(), Vec::new());
+        for (legs, from, to) in [(&swap.gives, own, other), (&swap.gets, other, own)] {
+            for &(asset, amount) in legs {
+                if assets.contains(&asset) {
+                    return Err(TermsError::AssetTwice(asset).into());
+                }
+                assets.push(asset);
+                let metadata = swap.metadata.get(&asset).map_or("null", String::as_str);
+                self.check_metadata(&asset, metadata)?;
+                let transfer = Transfer::of(asset).to(to, amount).metadata(metadata);
+                members.push(self.prepare_transfer(&transfer, &[from])?);
+            }
+        }
+        let mut review = self.review(self.bind(&members, swap.until)?)?;
+        review.side_of(own)?;
+        review.check_state()?;
+        review.group.sign(&[key]);
+        Ok(review)
+    }
+
+    /// Signs and sends an offer whose [`Review::side_of`] the caller agrees with. Accepting it again
+    /// returns the same transactions.
+    pub fn accept(&self, offer: &Review, key: &SigningKey) -> Result<Vec<Sent>> {
+        offer.side_of(key.public())?;
+        offer.check_state()?;
+        if let GroupState::Committed(members) = &offer.state {
+            return Ok(members.clone());
+        }
+        let mut group = offer.group.clone();
+        group.sign(&[key]);
+        self.send_group(&group.signed()?, Wait::Committed)
+    }
+
+    /// Otherwise only the other party would learn that the class refuses the offer.
+    fn check_metadata(&self, asset: &TransactionId, metadata: &str) -> Result<()> {
+        let Some(class) = self.origin(asset)?.class else { return Ok(()) };
+        let (class, _) = self.declared(&class.name, Some(class.version))?;
+        let Some(schema) = class.metadata_schema else { return Ok(()) };
+        schema.check(&value_of("metadata", metadata)?, "metadata").map_err(Error::refused)
+    }
+}
+
+impl Review {
+    /// Checks that the amounts which two keys give and get are all that the group does.
+    ///
+    /// # Errors
+    /// [`TermsError::NoSwap`].
+    pub fn check_swap(&self) -> Result<()> {
+        let is_key = |party: &Party| matches!(party.owners, Condition::Ed25519(_));
+        let why = match &self.parties[..] {
+            _ if !self.group.members.iter().all(is_plain_transfer) => {
+                "a member creates or retires, or has an escrow, a file or an idempotency key"
+            }
+            parties if !parties.iter().all(is_key) => "it spends or makes a joint output",
+            [a, b] if a.gives() != b.gets() || b.gives() != a.gets() => "its amounts do not add up",
+            [a, b] if a.gets().is_empty() || b.gets().is_empty() => "one party gets nothing",
+            [_, _] => return Ok(()),
+            _ => "it is not between two keys",
+        };
+        Err(TermsError::NoSwap(why).into())
+    }
+
+    /// What a key gives and gets, if the group is a swap and the key one of its parties.
+    pub fn side_of(&self, key: PublicKey) -> Result<&Party> {
+        self.check_swap()?;
+        let keys = || self.parties.iter().flat_map(|party| party.owners.keys()).collect();
+        let side = self.parties.iter().find(|party| party.owners == Condition::Ed25519(key));
+        side.ok_or_else(|| TermsError::NoParty(keys()).into())
+    }
+}
+
+/// An idempotency key would be used up in the name of the party that accepts.
+fn is_plain_transfer(member: &Member) -> bool {
+    let others = Terms { chain: None, until: None, group: None, ..member.terms.clone() };
+    !member.spends.is_empty() && !member.has_idempotency_key && others == Terms::default()
+}

@@ -1,0 +1,193 @@
+//! The names by which people know assets, and what an id stands for.
+
+use std::{fmt, str::FromStr};
+
+use cairn_base::text::bare;
+use cairn_ledger::{
+    class::{Class, is_name, unique_form},
+    json::Value,
+    terms::{ClassReference, Terms},
+};
+
+use crate::{
+    Client, Error, Fault, NotFound, PublicKey, Query, Result, TermsError, TransactionId,
+    classes::make_set,
+    terms::{data_of, value_of},
+};
+
+/// So many hexadecimal digits are an id with a mistake, and no name of a class.
+const MISTYPED_ID_DIGITS: usize = 32;
+
+/// An asset as a person names it. [`Client::resolve`] finds its id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AssetName {
+    /// Its id.
+    Id(TransactionId),
+    /// The name of a class that has exactly one asset, such as `KWH`.
+    OnlyOf(String),
+    /// A class with a unique value: `diamond/A-17`, or `diamond/serial=A-17`.
+    Unique(String, String),
+}
+
+/// A text is no [`AssetName`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "must be an id of 64 hexadecimal digits, CLASS/VALUE, or the name of a class with one asset"
+)]
+pub struct InvalidAssetName;
+
+/// What the CREATE of an asset says. Its id is the hash of these, so no validator can falsify them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Origin {
+    /// The id of the asset.
+    pub id: TransactionId,
+    /// Its class. Anybody can create a copy of an asset that has none.
+    pub class: Option<ClassReference>,
+    /// The keys that have signed it.
+    pub issuers: Vec<PublicKey>,
+    /// Its data, as JSON text.
+    pub data: String,
+    /// The number of shares, without further issues.
+    pub amount: u128,
+}
+
+impl FromStr for AssetName {
+    type Err = InvalidAssetName;
+
+    fn from_str(text: &str) -> Result<Self, InvalidAssetName> {
+        let text = bare(text);
+        if text.len() >= MISTYPED_ID_DIGITS && text.bytes().all(|it| it.is_ascii_hexdigit()) {
+            return text.parse().map(Self::Id).map_err(|_| InvalidAssetName);
+        }
+        let class = |name: &str| Some(name.trim().to_ascii_lowercase()).filter(|it| is_name(it));
+        let name = match text.split_once('/') {
+            None => class(text).map(Self::OnlyOf),
+            Some((_, "")) => None,
+            Some((name, value)) => class(name).map(|it| Self::Unique(it, value.to_owned())),
+        };
+        name.ok_or(InvalidAssetName)
+    }
+}
+
+impl fmt::Display for AssetName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Id(id) => write!(f, "{id}"),
+            Self::OnlyOf(class) => f.write_str(class),
+            Self::Unique(class, value) => write!(f, "{class}/{value}"),
+        }
+    }
+}
+
+impl Client {
+    /// The id of the only asset with a name. An id needs no request.
+    ///
+    /// # Errors
+    /// [`TermsError::AmbiguousName`] if several assets have it.
+    pub fn resolve(&self, name: &AssetName) -> Result<TransactionId> {
+        let (class, value) = match name {
+            AssetName::Id(id) => return Ok(*id),
+            AssetName::OnlyOf(class) => (self.current_class(class)?, None),
+            AssetName::Unique(class, value) => (self.current_class(class)?, Some(value.as_str())),
+        };
+        let found = self.current_if_absent(|| {
+            let found =
+                value.map_or_else(|| self.first_two(&class), |it| self.with_value(&class, it));
+            Ok(Some(found?).filter(|it| !it.is_empty()))
+        })?;
+        let form = |field| format!("{}/{field}={}", class.name, value.unwrap_or("VALUE"));
+        Err(Error::from(match found {
+            Some(assets) if assets.len() == 1 => return Ok(assets[0]),
+            Some(assets) => {
+                let forms = class.unique.iter().map(form).collect();
+                TermsError::AmbiguousName { name: name.to_string(), assets, forms }
+            }
+            None if value.is_none() => TermsError::EmptyClass(class.name),
+            None if class.unique.is_empty() => TermsError::NoUniqueField(class.name),
+            None => TermsError::UnknownName(name.to_string()),
+        }))
+    }
+
+    /// The class, the issuers and the data of an asset.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] or [`TermsError::NoShares`] if the id is not that of an asset.
+    pub fn origin(&self, id: &TransactionId) -> Result<Origin> {
+        let creation = self.current_transaction(id).map_err(|error| match error {
+            Error::NotFound(_) => self.missing_asset(id),
+            error => error,
+        })?;
+        if creation.asset() != *id {
+            return Err(NotFound::IsTransfer { id: *id, asset: creation.asset() }.into());
+        }
+        if !creation.terms().is_none_or(Terms::has_shares) {
+            return Err(TermsError::NoShares(*id).into());
+        }
+        Ok(Origin {
+            id: *id,
+            class: creation.terms().and_then(|terms| terms.class.clone()),
+            issuers: creation.signers(0).copied().collect(),
+            data: data_of(creation.bytes()),
+            amount: creation.outputs().iter().map(|output| u128::from(output.amount)).sum(),
+        })
+    }
+
+    fn first_two(&self, class: &Class) -> Result<Vec<TransactionId>> {
+        let assets = self.assets(Query::new().class(&class.name).page_size(2));
+        assets.items().take(2).map(|asset| self.confirm_name(asset?.id, class, None)).collect()
+    }
+
+    /// The assets that have a value in any unique field. `FIELD=VALUE` selects one field.
+    fn with_value(&self, class: &Class, text: &str) -> Result<Vec<TransactionId>> {
+        let mut found = Vec::new();
+        for field in &class.unique {
+            let selected = text.strip_prefix(field.as_str()).and_then(|it| it.strip_prefix('='));
+            for value in selected.into_iter().chain([text]) {
+                if let Some(id) = self.unique_asset(&class.name, field, value)? {
+                    found.push(self.confirm_name(id, class, Some((field, value)))?);
+                }
+            }
+        }
+        make_set(&mut found);
+        Ok(found)
+    }
+
+    /// Checks that an asset has the class, and the field's value, for which a validator has named it.
+    fn confirm_name(
+        &self,
+        id: TransactionId,
+        class: &Class,
+        unique: Option<(&str, &str)>,
+    ) -> Result<TransactionId> {
+        let origin = self.origin(&id)?;
+        let data = value_of("data", &origin.data)?;
+        let has_value = unique.is_none_or(|(field, value)| {
+            data.get(field).and_then(unique_form) == unique_form(&Value::String(value.into()))
+        });
+        match has_value && origin.class.is_some_and(|it| it.name == class.name) {
+            true => Ok(id),
+            false => Err(Error::invalid(self.url(), Fault::OtherName(id))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_an_id_a_class_or_a_class_with_a_value() {
+        let id = "ab".repeat(32);
+        #[rustfmt::skip]
+        let table = [
+            (&*format!(" \"{id}\""), Some(AssetName::Id(TransactionId([0xab; 32])))),
+            ("KWH",                  Some(AssetName::OnlyOf("kwh".into()))),
+            ("Diamond/A/17",         Some(AssetName::Unique("diamond".into(), "A/17".into()))),
+            (&id[..63], None), ("diamond/", None), ("/17", None), ("17", None), ("", None),
+        ];
+        for (text, wanted) in table {
+            assert_eq!(text.parse().ok(), wanted, "{text}");
+        }
+    }
+}

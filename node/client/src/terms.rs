@@ -1,0 +1,118 @@
+//! Writes and reads the terms in the metadata of a transaction.
+
+use std::{
+    fs,
+    io::{self, BufRead},
+    path::Path,
+};
+
+use cairn_base::clock;
+use cairn_ledger::{
+    ids::{ChainId, Hash},
+    json::{self, Spelling, Strictness, Value},
+    terms::{File, Terms},
+};
+use serde::Deserialize;
+use sha2::{Digest, Sha256};
+
+use crate::{Client, Error, Fault, PaymentError, Result, TermsError};
+
+/// The name, size and SHA-256 of a file, for [`crate::Create::attach`] and [`crate::Transfer::attach`].
+///
+/// # Errors
+/// When the path is not that of a readable, regular file with a name in UTF-8.
+pub fn attachment(path: &Path) -> io::Result<File> {
+    if !fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("it is no regular file"));
+    }
+    let name = path.file_name().and_then(|name| name.to_str());
+    let name = name.ok_or_else(|| io::Error::other("its name is not UTF-8"))?.to_owned();
+    let mut reader = io::BufReader::with_capacity(1 << 16, fs::File::open(path)?);
+    let (mut hash, mut size) = (Sha256::new(), 0);
+    while let piece @ [_, ..] = reader.fill_buf()? {
+        let length = piece.len();
+        hash.update(piece);
+        size += length as u64;
+        reader.consume(length);
+    }
+    Ok(File { name, size, sha256: Hash(hash.finalize().into()) })
+}
+
+/// The terms in the JSON text of metadata. `None` if they are malformed.
+pub fn terms_in(metadata: &str) -> Option<Terms> {
+    #[derive(Default, Deserialize)]
+    struct Metadata {
+        #[serde(default, rename = "$cairn")]
+        terms: Terms,
+    }
+    Some(serde_json::from_str::<Option<Metadata>>(metadata).ok()?.unwrap_or_default().terms)
+}
+
+impl Client {
+    /// The id of the chain, which every transaction with terms names.
+    ///
+    /// # Errors
+    /// [`TermsError::Protocol`] before protocol 3.
+    pub fn chain_for_terms(&self) -> Result<ChainId> {
+        let status = self.status()?;
+        if !status.rules().has_terms() {
+            return Err(TermsError::Protocol(status.rules()).into());
+        }
+        let chain = serde_json::from_value(status.chain_id.into());
+        chain.map_err(|error| Error::invalid(self.url(), Fault::Json(error)))
+    }
+
+    /// Adds terms and the chain to metadata. Without terms it makes no request, and changes nothing.
+    pub(crate) fn with_terms(&self, metadata: &str, terms: &Terms) -> Result<String> {
+        if *terms == Terms::default() {
+            return Ok(metadata.to_owned());
+        }
+        let terms = Terms { chain: Some(self.chain_for_terms()?), ..terms.clone() };
+        Ok(terms.add_to(metadata).map_err(PaymentError::Build)?)
+    }
+}
+
+pub(crate) fn check_future(until: u64) -> Result<()> {
+    if until > clock::unix_ms() { Ok(()) } else { Err(TermsError::DeadlinePassed(until).into()) }
+}
+
+/// The canonical text of metadata without the terms in which a repeated call can differ: deadlines, the
+/// version of the class, and the chain and group that come with a deadline.
+pub(crate) fn repeatable(metadata: &Value<'_>) -> Vec<u8> {
+    fn strip(terms: &mut Value<'_>) {
+        match terms {
+            Value::Object(members) => {
+                members
+                    .retain(|(name, _)| !["until", "version", "chain", "group"].contains(&&**name));
+                members.iter_mut().for_each(|(_, value)| strip(value));
+            }
+            Value::Array(elements) => elements.iter_mut().for_each(strip),
+            _ => {}
+        }
+    }
+    let (mut metadata, mut text) = (metadata.clone(), Vec::new());
+    if let Value::Object(members) = &mut metadata {
+        members.iter_mut().filter(|(name, _)| name == "$cairn").for_each(|(_, it)| strip(it));
+    }
+    json::write_canonical(&metadata, &mut text);
+    text
+}
+
+/// Parses the JSON text of `what`, such as the metadata.
+pub(crate) fn value_of<'a>(what: &'static str, text: &'a str) -> Result<Value<'a>> {
+    json::parse(text.as_bytes(), Strictness::Strict)
+        .map_err(|error| PaymentError::NotAnObject { what, syntax: Some(error) }.into())
+}
+
+/// JSON text with sorted members, and with numbers as they were written.
+pub(crate) fn text_of(value: &Value<'_>) -> String {
+    let mut text = Vec::new();
+    json::write_spelled(value, Spelling::Written, &mut text);
+    String::from_utf8(text).expect("JSON is UTF-8")
+}
+
+/// The `asset.data` of a transaction.
+pub(crate) fn data_of(transaction: &[u8]) -> String {
+    let whole = json::parse(transaction, Strictness::Lenient).unwrap_or(Value::Null);
+    text_of(whole.get("asset").and_then(|asset| asset.get("data")).unwrap_or(&Value::Null))
+}
