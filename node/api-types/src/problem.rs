@@ -30,6 +30,10 @@ pub struct Problem {
     pub code: ErrorCode,
     /// What is wrong with this request, and which values are valid.
     pub detail: String,
+    /// The field of the transaction that breaks a rule on its terms, such as `asset.data.serial`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub field: Option<String>,
     /// The id of the request in the validator's log.
     pub request_id: String,
     /// `unknown` if the transaction may still be committed.

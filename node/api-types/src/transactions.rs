@@ -5,7 +5,7 @@ use std::fmt;
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
-    refusal::RecordedRefusal,
+    refusal::{RecordedRefusal, Rule},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -42,12 +42,19 @@ pub struct Reason {
     pub code: ErrorCode,
     /// What is wrong, and which values are valid.
     pub message: String,
+    /// The field of the transaction that breaks a rule on its terms, such as `asset.data.serial`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub field: Option<String>,
 }
 
 impl Reason {
     /// The reason that a block recorded.
     pub fn of(why: &RecordedRefusal) -> Self {
-        Self { code: ErrorCode::named(why.code()), message: why.text.clone() }
+        // Blocks record a broken rule as "Class: `field` why", which is part of the protocol.
+        let quoted = || Some(why.text.split_once(": `")?.1.split_once("` ")?.0.to_owned());
+        let field = (why.number >= Rule::Chain as u16).then(quoted).flatten();
+        Self { code: ErrorCode::named(why.code()), message: why.text.clone(), field }
     }
 }
 

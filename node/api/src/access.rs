@@ -40,7 +40,8 @@ pub use tokens::{ALGORITHMS, TokenRules};
 
 use issuer::{Issuer, TokenRejection};
 use keys::{Keys, Owner};
-use rates::{Buckets, network_of};
+pub(crate) use rates::Buckets;
+use rates::network_of;
 use rights::needed;
 
 /// A header for an API key, besides `Authorization`.

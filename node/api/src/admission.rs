@@ -5,24 +5,23 @@
 //! So all requests that arrive during one check are checked together in the next. No request waits
 //! for others to arrive.
 
+mod examination;
 mod undecided;
 
-use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
 use cairn_ledger::{
-    ids::{Height, OutputReference, TransactionId},
-    json::Strictness,
-    refusal::Refusal,
-    rules,
-    transaction::{self, Admitted, Parsed, RespelledNumber},
+    ids::{Height, TransactionId},
+    refusal::{Refusal, Rule},
+    transaction::{Admitted, RespelledNumber},
 };
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use self::undecided::check_after_undecided;
+use self::examination::examine;
 use super::{QuorumHeight, error::ApiError};
 use cairn_base::clock::Stopwatch;
-use cairn_mempool::Mempool;
-use cairn_query::{Query, StoreError};
+use cairn_mempool::{Mempool, Prerequisite};
+use cairn_query::Query;
 use cairn_telemetry::metrics::Metrics;
 
 /// Requests are combined until they have this many transactions. Larger batches are not verified
@@ -45,8 +44,29 @@ pub(super) struct RejectedTransaction {
     pub(super) id: Option<TransactionId>,
     pub(super) refusal: Refusal,
     pub(super) fault: Option<FaultDetail>,
-    /// An input's transaction that this validator does not have, if nothing else is wrong.
-    missing: Option<TransactionId>,
+    /// Set if the signatures are valid, and a block that is not here yet could change the result.
+    missing: Option<Missing>,
+}
+
+/// The part of the state that a transaction, or its group, needs and that this validator lacks.
+#[derive(Clone, Copy, Debug)]
+enum Missing {
+    /// The transaction of an input.
+    Input(TransactionId),
+    /// A class, an asset, a policy or a vote for one.
+    Entry,
+}
+
+impl Missing {
+    fn of(refusal: &Refusal) -> Option<Self> {
+        const OF_POLICIES: [Rule; 4] =
+            [Rule::ClassRequired, Rule::ClassMaker, Rule::PolicyNumber, Rule::PolicyQuorum];
+        match refusal {
+            Refusal::InputUnknown(id) => Some(Self::Input(*id)),
+            Refusal::Rule { rule, .. } if OF_POLICIES.contains(rule) => Some(Self::Entry),
+            _ => Prerequisite::may_cause(refusal.number()).then_some(Self::Entry),
+        }
+    }
 }
 
 /// Details that the refusal's text, which is the same as BigchainDB's, does not contain.
@@ -56,7 +76,7 @@ pub(super) enum FaultDetail {
     Signature { input: usize },
     /// The first input that has too few signatures for its output's condition.
     TooFewSignatures { input: usize, have: usize, need: usize },
-    /// The output that it spends is unknown here, and this validator may be behind the others.
+    /// Something is [`Missing`] here, and this validator may be behind the others.
     Behind(Behind),
     /// The id does not match because the signer spells this number in another way.
     Respelled(Box<RespelledNumber>),
@@ -82,17 +102,6 @@ impl fmt::Display for Behind {
     }
 }
 
-impl RejectedTransaction {
-    /// The rejection of a transaction that cannot be parsed.
-    fn unparsed(bytes: &[u8], refusal: Refusal) -> Self {
-        let fault = match refusal {
-            Refusal::IdMismatch { .. } => respelled(bytes),
-            _ => None,
-        };
-        Self { id: None, refusal, fault, missing: None }
-    }
-}
-
 impl From<RejectedTransaction> for ApiError {
     fn from(rejected: RejectedTransaction) -> Self {
         match rejected {
@@ -103,6 +112,12 @@ impl From<RejectedTransaction> for ApiError {
                 fault: Some(FaultDetail::TooFewSignatures { input, have, need }),
                 ..
             } => Self::Unmet { input, have, need },
+            RejectedTransaction {
+                fault: Some(FaultDetail::Behind(why)),
+                missing: Some(Missing::Entry),
+                refusal,
+                ..
+            } => Self::NotCurrent(format!("here {refusal}, and {why}")),
             RejectedTransaction { fault: Some(FaultDetail::Behind(why)), .. } => Self::behind(why),
             RejectedTransaction {
                 fault: Some(FaultDetail::Respelled(number)), refusal, ..
@@ -119,8 +134,25 @@ impl From<RejectedTransaction> for ApiError {
 /// The result for one transaction.
 pub(super) type AdmissionResult = Result<Arc<Admitted>, RejectedTransaction>;
 
+/// The transactions of a request.
+enum Items {
+    /// If it is a member of a group, it may wait in the mempool for the others.
+    One(Arc<[u8]>),
+    /// A list must have each of its groups whole.
+    List(Vec<Arc<[u8]>>),
+}
+
+impl Items {
+    fn as_slice(&self) -> &[Arc<[u8]>] {
+        match self {
+            Self::One(bytes) => std::slice::from_ref(bytes),
+            Self::List(all) => all,
+        }
+    }
+}
+
 struct AdmissionRequest {
-    items: Vec<Arc<[u8]>>,
+    items: Items,
     /// Receives the results in the order of `items`.
     reply: oneshot::Sender<Result<Vec<AdmissionResult>, ApiError>>,
 }
@@ -164,7 +196,7 @@ impl Admission {
     pub(super) async fn one(&self, bytes: Arc<[u8]>) -> Result<AdmissionResult, ApiError> {
         let looked_at = self.query.height();
         let ask = async |bytes| {
-            let mut answers = self.ask(vec![bytes]).await?;
+            let mut answers = self.ask(Items::One(bytes)).await?;
             Ok::<_, ApiError>(answers.pop().expect("an answer for each item"))
         };
         let mut answer = ask(Arc::clone(&bytes)).await?;
@@ -179,7 +211,7 @@ impl Admission {
         Ok(answer)
     }
 
-    async fn ask(&self, items: Vec<Arc<[u8]>>) -> Result<Vec<AdmissionResult>, ApiError> {
+    async fn ask(&self, items: Items) -> Result<Vec<AdmissionResult>, ApiError> {
         let (reply, answers) = oneshot::channel();
         self.requests
             .try_send(AdmissionRequest { items, reply })
@@ -204,13 +236,13 @@ impl Admission {
     ) -> Result<Vec<AdmissionResult>, ApiError> {
         let Ok(_place) = self.batches.try_acquire() else { return Err(ApiError::Overloaded) };
         let looked_at = self.query.height();
-        let mut answers = self.ask(items.clone()).await?;
+        let mut answers = self.ask(Items::List(items.clone())).await?;
         let catching_up = waiting_for_blocks(&answers);
         if !catching_up.is_empty() {
             match self.catch_up().await? {
                 Ok(()) if self.query.height() > looked_at => {
                     // All are checked, because each may spend what stands before it.
-                    let again = self.ask(items).await?;
+                    let again = self.ask(Items::List(items)).await?;
                     catching_up.iter().for_each(|at| answers[*at].clone_from(&again[*at]));
                 }
                 Ok(()) => (),
@@ -241,12 +273,12 @@ async fn gather(mut queue: mpsc::Receiver<AdmissionRequest>, checker: Checker) {
     loop {
         let Ok(thread) = Arc::clone(&threads).acquire_owned().await else { return };
         let Some(first) = queue.recv().await else { return };
-        let mut items = first.items.len();
+        let mut items = first.items.as_slice().len();
         let mut requests = vec![first];
         while items < GATHERED
             && let Ok(next) = queue.try_recv()
         {
-            items += next.items.len();
+            items += next.items.as_slice().len();
             requests.push(next);
         }
         let checker = checker.clone();
@@ -270,12 +302,13 @@ impl Checker {
     fn serve(&self, requests: Vec<AdmissionRequest>) {
         let (items, waiting): (Vec<_>, Vec<_>) =
             requests.into_iter().map(|AdmissionRequest { items, reply }| (items, reply)).unzip();
-        let counts: Vec<usize> = items.iter().map(Vec::len).collect();
-        match self.examine(items.into_iter().flatten().collect()) {
+        let (watch, count) = (Stopwatch::start(), items.iter().map(|it| it.as_slice().len()).sum());
+        let answers = examine(&self.query, &self.mempool, &items);
+        self.metrics.checked("door", count, watch.seconds());
+        match answers {
             Ok(answers) => {
-                let mut answers = answers.into_iter();
-                for (reply, count) in waiting.into_iter().zip(counts) {
-                    let _ = reply.send(Ok(answers.by_ref().take(count).collect()));
+                for (reply, answers) in waiting.into_iter().zip(answers) {
+                    let _ = reply.send(Ok(answers));
                 }
             }
             Err(error) => {
@@ -286,83 +319,6 @@ impl Checker {
             }
         }
     }
-
-    fn examine(&self, items: Vec<Arc<[u8]>>) -> Result<Vec<AdmissionResult>, StoreError> {
-        let (watch, count) = (Stopwatch::start(), items.len());
-        let answers = examine(&self.query, &self.mempool, items);
-        self.metrics.checked("door", count, watch.seconds());
-        answers
-    }
-}
-
-/// Parses all transactions, then checks signatures and state for all together. BigchainDB reports a
-/// missing input or a double spend before an invalid signature, so the state is checked for
-/// transactions with invalid signatures too.
-#[expect(clippy::result_large_err, reason = "a refusal is the rare case, and is moved once")]
-fn examine(
-    query: &Query,
-    mempool: &Mempool,
-    items: Vec<Arc<[u8]>>,
-) -> Result<Vec<AdmissionResult>, StoreError> {
-    let mut refused = Vec::new();
-    let mut parsed = Vec::new();
-    let mut at_of_parsed = Vec::new();
-    let count = items.len();
-    for (at, answer) in transaction::parse_all(&items, Strictness::Strict).into_iter().enumerate() {
-        match answer {
-            Ok(transaction) => {
-                parsed.push(transaction);
-                at_of_parsed.push(at);
-            }
-            Err(refusal) => {
-                let refusal = rules::refusal_of(&items[at], refusal, &query.electorate());
-                refused.push((at, RejectedTransaction::unparsed(&items[at], refusal)));
-            }
-        }
-    }
-    let admitted = transaction::admit(parsed);
-    let mut checked = query.check(admitted.iter().map(either))?;
-    check_after_undecided(query, mempool, &admitted, &mut checked)?;
-    let mut answers: Vec<Option<AdmissionResult>> = (0..count).map(|_| None).collect();
-    for (at, rejected) in refused {
-        answers[at] = Some(Err(rejected));
-    }
-    for ((at, admitted), checked) in at_of_parsed.into_iter().zip(admitted).zip(checked) {
-        let id = Some(either(&admitted).id());
-        answers[at] = Some(match (checked, admitted) {
-            (Err(refusal), asked) => {
-                let missing = match refusal {
-                    Refusal::InputUnknown(missing) if asked.is_ok() => Some(missing),
-                    _ => None,
-                };
-                let asked = either(&asked);
-                let fault = match refusal {
-                    Refusal::SignatureInvalid => {
-                        asked.unsigned_input().map(|input| FaultDetail::Signature { input })
-                    }
-                    Refusal::OutputUnknown { transaction, index: index @ u32::MAX } => {
-                        let spent = OutputReference { transaction, index };
-                        let written = transaction::written_output_index(asked.bytes(), spent);
-                        written.map(|index| FaultDetail::OutputIndex { transaction, index })
-                    }
-                    Refusal::IdMismatch { .. } => respelled(asked.bytes()),
-                    _ => too_few_signatures(query, asked, &refusal),
-                };
-                Err(RejectedTransaction { id, refusal, fault, missing })
-            }
-            (Ok(()), Err(parsed)) => {
-                let fault = parsed.unsigned_input().map(|input| FaultDetail::Signature { input });
-                Err(RejectedTransaction {
-                    id,
-                    refusal: Refusal::SignatureInvalid,
-                    fault,
-                    missing: None,
-                })
-            }
-            (Ok(()), Ok(admitted)) => Ok(Arc::new(admitted)),
-        });
-    }
-    Ok(answers.into_iter().map(|answer| answer.expect("each was refused or parsed")).collect())
 }
 
 /// The indexes of the results that a block of other validators could change: their unknown input is
@@ -370,8 +326,11 @@ fn examine(
 fn waiting_for_blocks(answers: &[AdmissionResult]) -> Vec<usize> {
     let mut waiting = Vec::new();
     for (at, answer) in answers.iter().enumerate() {
-        let Some(input) = missing(answer) else { continue };
-        let place = answers.iter().position(|other| id_of(other) == Some(input));
+        let place = match missing(answer) {
+            None => continue,
+            Some(Missing::Entry) => None,
+            Some(Missing::Input(id)) => answers.iter().position(|other| id_of(other) == Some(id)),
+        };
         if place.is_none_or(|place| waiting.contains(&place)) {
             waiting.push(at);
         }
@@ -386,8 +345,7 @@ fn mark_undecided(answer: &mut AdmissionResult, why: Behind) {
     }
 }
 
-/// The unknown transaction of an input, if nothing else is wrong.
-fn missing(answer: &AdmissionResult) -> Option<TransactionId> {
+fn missing(answer: &AdmissionResult) -> Option<Missing> {
     answer.as_ref().err()?.missing
 }
 
@@ -395,32 +353,5 @@ fn id_of(answer: &AdmissionResult) -> Option<TransactionId> {
     match answer {
         Ok(admitted) => Some(admitted.id()),
         Err(rejected) => rejected.id,
-    }
-}
-
-/// The number because of which the id does not match, if that is the reason.
-fn respelled(bytes: &[u8]) -> Option<FaultDetail> {
-    transaction::respelled_number(bytes).map(|number| FaultDetail::Respelled(Box::new(number)))
-}
-
-/// Whether an input fails only because signatures are missing. The state has just the condition's
-/// fingerprint; the condition is read from the transaction that made the output.
-fn too_few_signatures(query: &Query, spender: &Parsed, refusal: &Refusal) -> Option<FaultDetail> {
-    let Refusal::ConditionMismatch { input } = *refusal else { return None };
-    let spent = spender.inputs().get(input)?.spends?;
-    let bytes = query.transaction(&spent.transaction).ok()?.found?;
-    let made = transaction::parse(bytes, Strictness::Lenient).ok()?;
-    let condition = &made.outputs().get(usize::try_from(spent.index).ok()?)?.condition;
-    let keys = condition.keys();
-    let signers: BTreeSet<_> = spender.signers(input).filter(|key| keys.contains(key)).collect();
-    let (have, need) = (signers.len(), condition.signatures_needed());
-    // Without any of the required signatures, the reason is a wrong key.
-    (0 < have && have < need).then_some(FaultDetail::TooFewSignatures { input, have, need })
-}
-
-fn either(admitted: &Result<Admitted, Parsed>) -> &Parsed {
-    match admitted {
-        Ok(admitted) => admitted,
-        Err(parsed) => parsed,
     }
 }

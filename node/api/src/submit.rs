@@ -5,11 +5,12 @@ use std::{pin::pin, sync::Arc, time::Duration};
 
 use cairn_ledger::transaction::Admitted;
 use tokio::{
-    sync::watch,
+    sync::{oneshot, watch},
     time::{sleep, timeout},
 };
 
 use super::{Api, NodeStatus, error::ApiError, submission_trace::SubmissionTrace};
+use cairn_base::clock;
 use cairn_mempool::{AdmissionMode, SubmitOutcome};
 
 /// When the client gets its response.
@@ -21,7 +22,8 @@ pub(super) enum Wait {
     Committed(Duration),
 }
 
-/// Submits transactions together: all are taken or none.
+/// Submits transactions together: all are taken or none. A member of a group that comes alone is held
+/// for the others.
 ///
 /// Returns the outcome of each, in order, when the client waits for it; otherwise nothing.
 /// [`SubmitOutcome::Unknown`] means that there was no decision in time.
@@ -39,25 +41,67 @@ pub(super) async fn submit(
         submission.rejected();
         return Ok(Vec::new());
     };
+    check_open(api)?;
+    let count = admitted.len();
+    submission.set_transactions(first, count);
+    let trace = submission.transaction_trace();
+    let waiting = match admitted.as_slice() {
+        [member] if can_wait_for_group(member) => vec![hold(api, Arc::clone(member)).await?],
+        _ if wait == Wait::Accepted && !submission.logs_decision() => {
+            api.mempool.submit_all(admitted, trace).map_err(ApiError::Busy)?;
+            return Ok(Vec::new());
+        }
+        _ => api.mempool.submit_each(admitted, trace).map_err(ApiError::Busy)?,
+    };
+    submission.log_admitted(first, count);
+    let Wait::Committed(commit_timeout) = wait else {
+        if submission.logs_decision() {
+            submission.log_when_decided(waiting);
+        }
+        return Ok(Vec::new());
+    };
+    let outcomes = outcomes(api, waiting, commit_timeout).await;
+    submission.log_decided(&outcomes);
+    Ok(outcomes)
+}
+
+/// Checks that this validator takes transactions.
+pub(super) fn check_open(api: &Api) -> Result<(), ApiError> {
     if is_excluded(&api.status.borrow()) {
         return Err(ApiError::NotAValidator);
     }
     if api.mempool.admission_mode() != AdmissionMode::Open {
         return Err(ApiError::StorageFull);
     }
-    let count = admitted.len();
-    submission.set_transactions(first, count);
-    let trace = submission.transaction_trace();
-    if wait == Wait::Accepted && !submission.logs_decision() {
-        api.mempool.submit_all(admitted, trace).map_err(ApiError::Busy)?;
-        return Ok(Vec::new());
-    }
-    let waiting = api.mempool.submit_each(admitted, trace).map_err(ApiError::Busy)?;
-    submission.log_admitted(first, count);
-    let Wait::Committed(commit_timeout) = wait else {
-        submission.log_when_decided(waiting);
-        return Ok(Vec::new());
-    };
+    Ok(())
+}
+
+/// The number of validators, which limits the size of a group.
+pub(super) fn validators(api: &Api) -> usize {
+    api.query.electorate().voters().len()
+}
+
+/// A member that is past its deadline by the clock goes into a block, which alone can call it expired.
+fn can_wait_for_group(transaction: &Admitted) -> bool {
+    let terms = transaction.terms().filter(|terms| terms.group.is_some());
+    terms.and_then(|terms| terms.until).is_some_and(|until| clock::unix_ms() < until)
+}
+
+async fn hold(
+    api: &Api,
+    member: Arc<Admitted>,
+) -> Result<oneshot::Receiver<SubmitOutcome>, ApiError> {
+    let (mempool, validators) = (Arc::clone(&api.mempool), validators(api));
+    let held = tokio::task::spawn_blocking(move || mempool.hold(&member, validators));
+    held.await.map_err(|_| ApiError::Stopping)?.map_err(ApiError::Group)
+}
+
+/// Waits for decisions, for at most `commit_timeout`.
+pub(super) async fn outcomes(
+    api: &Api,
+    waiting: Vec<oneshot::Receiver<SubmitOutcome>>,
+    commit_timeout: Duration,
+) -> Vec<SubmitOutcome> {
     // One deadline for all, because they were submitted together.
     let mut deadline = pin!(async {
         tokio::select! {
@@ -66,7 +110,7 @@ pub(super) async fn submit(
             () = lasting(api.status.clone(), is_excluded, EXCLUDED_TIMEOUT) => {}
         }
     });
-    let (mut outcomes, mut in_time) = (Vec::with_capacity(count), true);
+    let (mut outcomes, mut in_time) = (Vec::with_capacity(waiting.len()), true);
     for mut outcome in waiting {
         if in_time {
             tokio::select! {
@@ -80,8 +124,7 @@ pub(super) async fn submit(
         }
         outcomes.push(outcome.try_recv().unwrap_or(SubmitOutcome::Unknown));
     }
-    submission.log_decided(&outcomes);
-    Ok(outcomes)
+    outcomes
 }
 
 /// How long a write still waits after its validator was voted out. The last block may have it.

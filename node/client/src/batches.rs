@@ -1,6 +1,7 @@
 //! Sends many signed transactions in few requests.
 
 use cairn_api_types::Report;
+use cairn_ledger::{json::Strictness, terms::GroupMember, transaction};
 use serde::de::DeserializeOwned;
 
 use crate::{Client, Fault, Height, Result, Wait, http::BodyKind};
@@ -49,13 +50,16 @@ impl Client {
     }
 }
 
-/// Divides transactions into requests.
+/// Divides transactions into requests. No group is divided.
 pub fn batches<T: AsRef<[u8]>>(transactions: &[T]) -> Vec<&[T]> {
     let (mut batches, mut from, mut bytes) = (Vec::new(), 0, 0);
     for (at, line) in transactions.iter().map(T::as_ref).enumerate() {
         if at - from == BATCH_MAX || (bytes + line.len() > BATCH_BYTES_MAX && at > from) {
-            batches.push(&transactions[from..at]);
-            (from, bytes) = (at, 0);
+            let before = group_member(line).map(|it| it.index).filter(|index| *index < at - from);
+            let cut = at - before.unwrap_or(0);
+            batches.push(&transactions[from..cut]);
+            from = cut;
+            bytes = transactions[cut..at].iter().map(|it| it.as_ref().len() + 1).sum();
         }
         bytes += line.len() + 1;
     }
@@ -63,6 +67,11 @@ pub fn batches<T: AsRef<[u8]>>(transactions: &[T]) -> Vec<&[T]> {
         batches.push(&transactions[from..]);
     }
     batches
+}
+
+/// The position of a signed transaction in its group.
+pub fn group_member(transaction: &[u8]) -> Option<GroupMember> {
+    transaction::parse(transaction.into(), Strictness::Strict).ok()?.group()
 }
 
 #[cfg(test)]

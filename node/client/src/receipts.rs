@@ -1,9 +1,11 @@
 //! Receipts, which are verified on this machine against the caller's trust file.
 
+use cairn_ledger::{refusal::RecordedRefusal, transaction::claimed_id};
+
 use crate::{
     Client, Error, ErrorCode, Fault, Height, NotFound, Outcome, Proven, Query, Result,
     TransactionId, Trust,
-    http::{Request, Response},
+    http::{BodyKind, Request, Response},
 };
 
 /// A receipt that passed the verification.
@@ -14,6 +16,14 @@ pub struct Receipt {
     pub proven: Proven,
     /// The receipt's file. Anyone with the trust file can verify it offline, by [`Trust::verify`].
     pub json: Vec<u8>,
+}
+
+impl Receipt {
+    /// The code of the refusal that it proves; `None` if it proves a commit.
+    pub fn refusal(&self) -> Option<ErrorCode> {
+        let Outcome::Refused { number, .. } = self.proven.outcome else { return None };
+        Some(ErrorCode::named(RecordedRefusal { number, text: String::new() }.code()))
+    }
 }
 
 impl Client {
@@ -39,10 +49,7 @@ impl Client {
     /// [`Error::InvalidAnswer`] for a receipt that `trust` does not accept.
     pub fn receipt(&self, id: &TransactionId, trust: &Trust) -> Result<Receipt> {
         let path = format!("/api/v2/transactions/{id}/receipt");
-        let query = match trust.checkpoint() {
-            Some(block) => Query::new().parameter("checkpoint", block.height),
-            None => Query::new(),
-        };
+        let query = from_checkpoint(trust);
         let again = format!("{path}{}", query.clone().parameter("min_height", self.seen_height()));
         let first = self.read(&path, query, Height(0));
         let at = first.as_ref().map_or(self.current(), |answer| answer.at);
@@ -62,6 +69,43 @@ impl Client {
             }
         }
         Err(error)
+    }
+
+    /// Proves the fate of a signed transaction that is committed or past its deadline. A new block refuses
+    /// it, and [`Receipt::refusal`] is `EXPIRED`, `TX_DUPLICATE` or `BODY_DUPLICATE`. A member of a group needs
+    /// no other.
+    ///
+    /// The validators get the signed transaction. Until a block has reached the deadline, one that lies or
+    /// whose clock is behind can still commit it; a receipt without a refusal proves that.
+    ///
+    /// # Errors
+    /// The error of the first validator, if none has such a receipt: [`Error::Rejected`] with
+    /// `NOT_CERTIFIABLE` before the deadline, or without one.
+    pub fn certify(&self, transaction: &[u8], trust: &Trust) -> Result<Receipt> {
+        let id = claimed_id(transaction).unwrap_or_default();
+        let path =
+            format!("/api/v2/transactions{}", from_checkpoint(trust).parameter("certify", true));
+        let request = Request { path: &path, body: Some((BodyKind::Json, transaction)) };
+        let conclusive = |answer: Response| {
+            let inconclusive = answer.invalid(Fault::InconclusiveReceipt(id));
+            let receipt = verified(answer, &id, trust)?;
+            self.advance_to(Height(receipt.proven.height));
+            receipt
+                .refusal()
+                .is_none_or(|code| code.is_final())
+                .then_some(receipt)
+                .ok_or(inconclusive)
+        };
+        let first = self.request(self.current(), &request)?;
+        let mut others = self.others(first.at).filter_map(|at| self.ask(at, &request, &mut false));
+        conclusive(first).or_else(|error| others.find_map(|it| conclusive(it).ok()).ok_or(error))
+    }
+}
+
+fn from_checkpoint(trust: &Trust) -> Query {
+    match trust.checkpoint() {
+        Some(block) => Query::new().parameter("checkpoint", block.height),
+        None => Query::new(),
     }
 }
 

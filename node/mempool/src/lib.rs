@@ -5,6 +5,8 @@
 //! behind one lock that is never held across an await. This file contains the tasks that append
 //! batches to the ordered log and expire old transactions. From protocol 3 on the mempool has no log, and
 //! the direct path takes its batches (`outgoing`).
+//!
+//! A group leaves only as a whole, in one batch. `groups` holds the members that arrive one by one.
 
 use std::{sync::Arc, time::Duration};
 
@@ -27,13 +29,17 @@ use cairn_telemetry::{
     traces::{DecisionTimes, TransactionTrace},
 };
 
+mod groups;
 mod outgoing;
+mod prerequisites;
 mod state;
 
 #[cfg(test)]
 mod tests;
 
+pub use groups::{GroupError, check_group_size};
 pub use outgoing::Outgoing;
+pub use prerequisites::Prerequisite;
 use state::{Insertion, MempoolState, TakenBatch};
 
 const LOG_TARGET: &str = "cairn_node::mempool";
@@ -195,9 +201,29 @@ impl Mempool {
         self.enter(entries(transactions, std::iter::repeat_with(|| None), trace))
     }
 
-    /// Whether the transaction is pending here.
+    /// Submits a transaction that a block is expected to refuse. It reserves no output, and the outcome of
+    /// a duplicate is its refusal.
+    pub fn certify(
+        &self,
+        transaction: Arc<Admitted>,
+        trace: Option<Arc<TransactionTrace>>,
+    ) -> Result<oneshot::Receiver<SubmitOutcome>, Busy> {
+        let (sender, receiver) = oneshot::channel();
+        let certifier = Some(sender);
+        self.enter(vec![Insertion { transaction, group: None, waiter: None, certifier, trace }])?;
+        Ok(receiver)
+    }
+
+    /// Whether the transaction is pending here, or held for its group.
     pub fn is_pending(&self, id: &TransactionId) -> bool {
-        self.state.lock().is_pending(id)
+        let state = self.state.lock();
+        state.is_pending(id) || state.held.contains(id)
+    }
+
+    /// The pending transaction that is this prerequisite.
+    pub fn prerequisite(&self, wanted: Prerequisite) -> Option<Arc<Admitted>> {
+        let state = self.state.lock();
+        state.pending(&state.prerequisite(wanted)?)
     }
 
     /// The pending transaction with this id.
@@ -413,13 +439,26 @@ pub fn count_append(metrics: &Metrics, answer: &Result<Position, AppendError>, s
     metrics.appends.with_label_values(&[outcome]).inc();
 }
 
-/// Combines transactions with their receivers; the first one gets the trace.
+/// Combines transactions with their groups and receivers; the first one gets the trace.
 fn entries(
     transactions: Vec<Arc<Admitted>>,
     waiters: impl Iterator<Item = Option<oneshot::Sender<SubmitOutcome>>>,
     trace: Option<Arc<TransactionTrace>>,
 ) -> Vec<Insertion> {
     let traces = std::iter::once(trace).chain(std::iter::repeat_with(|| None));
-    let each = transactions.into_iter().zip(waiters).zip(traces);
-    each.map(|((transaction, waiter), trace)| Insertion { transaction, waiter, trace }).collect()
+    let mut groups = Vec::with_capacity(transactions.len());
+    while groups.len() < transactions.len() {
+        let group = groups::leading(&transactions[groups.len()..]);
+        let members = group.as_ref().map_or(1, |group| group.len());
+        groups.extend(std::iter::repeat_n(group, members));
+    }
+    let each = transactions.into_iter().zip(groups).zip(waiters.zip(traces));
+    let insertion = |((transaction, group), (waiter, trace))| Insertion {
+        transaction,
+        group,
+        waiter,
+        certifier: None,
+        trace,
+    };
+    each.map(insertion).collect()
 }

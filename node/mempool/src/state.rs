@@ -17,7 +17,10 @@ use cairn_ledger::{
 };
 use tokio::{sync::oneshot, time::Instant};
 
-use super::{Busy, MempoolLimits, SubmitOutcome};
+use super::{
+    Busy, GroupError, MempoolLimits, Prerequisite, SubmitOutcome,
+    groups::{Claimants, Group, HeldMembers},
+};
 use cairn_order::Batch;
 use cairn_telemetry::traces::{DecisionTimes, TraceStage, TransactionTrace};
 
@@ -32,10 +35,34 @@ const LENGTH_BYTES: usize = 4;
 /// A transaction that is submitted to the mempool.
 pub(super) struct Insertion {
     pub(super) transaction: Arc<Admitted>,
+    /// Its whole group, if it comes with one.
+    pub(super) group: Option<Group>,
     /// Receives the outcome.
     pub(super) waiter: Option<oneshot::Sender<SubmitOutcome>>,
+    /// Receives the outcome as the block has it, also for a duplicate.
+    pub(super) certifier: Option<oneshot::Sender<SubmitOutcome>>,
     /// The transaction's trace, if it has one.
     pub(super) trace: Option<Arc<TransactionTrace>>,
+}
+
+/// The receivers of an outcome.
+pub(super) type Waiters = Vec<oneshot::Sender<SubmitOutcome>>;
+
+/// Receivers of clients that disconnected are removed, so that repeated requests do not fill memory.
+pub(super) fn add_waiters(
+    waiters: &mut Waiters,
+    new: impl IntoIterator<Item = oneshot::Sender<SubmitOutcome>>,
+) {
+    if waiters.len().is_power_of_two() {
+        waiters.retain(|waiter| !waiter.is_closed());
+    }
+    waiters.extend(new);
+}
+
+pub(super) fn answer(waiters: Waiters, outcome: &SubmitOutcome) {
+    for waiter in waiters {
+        let _ = waiter.send(outcome.clone());
+    }
 }
 
 /// A fast hash: each validator computes it twice for every transaction. A collision only causes
@@ -54,7 +81,9 @@ type EntryId = (TransactionId, u64);
 
 struct Pending {
     transaction: Arc<Admitted>,
-    waiters: Vec<oneshot::Sender<SubmitOutcome>>,
+    group: Option<Group>,
+    waiters: Waiters,
+    certifiers: Waiters,
     fingerprint: u64,
     /// Distinguishes entries with the same id.
     serial: u64,
@@ -62,6 +91,30 @@ struct Pending {
     appends: u8,
     since: Instant,
     trace: Option<Arc<TransactionTrace>>,
+}
+
+impl Pending {
+    /// The transactions that are sent for this entry: its own, or its whole group.
+    fn unit(&self) -> &[Arc<Admitted>] {
+        self.group.as_deref().unwrap_or(std::slice::from_ref(&self.transaction))
+    }
+
+    /// The transactions that it adds to a batch, after an entry with the group `previous`.
+    fn added_after(&self, previous: Option<&Group>) -> &[Arc<Admitted>] {
+        match (&self.group, previous) {
+            (Some(own), Some(previous)) if Arc::ptr_eq(own, previous) => &[],
+            _ => self.unit(),
+        }
+    }
+
+    /// Whether a block has exactly its bytes at this index, amid those of its group. Any validator can put
+    /// bytes into a block that claim its id, or a member without the true others.
+    fn is_at(&self, block: &Block, index: usize) -> bool {
+        let before = self.group.as_ref().and(self.transaction.group()).map_or(0, |own| own.index);
+        let Some(first) = index.checked_sub(before) else { return false };
+        let unit = self.unit();
+        block.body[first..].iter().take(unit.len()).eq(unit.iter().map(|it| it.bytes()))
+    }
 }
 
 /// A batch that is appended to the log.
@@ -96,6 +149,9 @@ pub(super) struct MempoolState {
     /// The first pending transaction that spends each output. Its size is bounded by the bytes of
     /// the pending transactions.
     spending: HashMap<OutputReference, TransactionId>,
+    /// The first pending transaction that declares each version of a class.
+    declaring: HashMap<Prerequisite, TransactionId>,
+    pub(super) held: HeldMembers,
     /// Entries that wait to be appended to the log.
     queue: VecDeque<EntryId>,
     /// Entries in the log that no block has decided yet, by position.
@@ -120,6 +176,8 @@ impl MempoolState {
             pending: HashMap::new(),
             by_fingerprint: HashMap::new(),
             spending: HashMap::new(),
+            declaring: HashMap::new(),
+            held: HeldMembers::default(),
             queue: VecDeque::new(),
             in_log: BTreeMap::new(),
             deferred: BTreeMap::new(),
@@ -151,10 +209,17 @@ impl MempoolState {
         self.pending.get(id).map(|pending| Arc::clone(&pending.transaction))
     }
 
-    /// The pending transactions whose outputs a transaction spends.
-    fn pending_inputs(&self, transaction: &Admitted) -> impl Iterator<Item = TransactionId> {
-        let spent = transaction.inputs().iter().filter_map(|input| input.spends);
-        spent.map(|output| output.transaction).filter(|id| self.is_pending(id))
+    pub(super) fn prerequisite(&self, wanted: Prerequisite) -> Option<TransactionId> {
+        match wanted {
+            Prerequisite::Transaction(id) => self.is_pending(&id).then_some(id),
+            Prerequisite::Class(_) => self.declaring.get(&wanted).copied(),
+        }
+    }
+
+    /// The pending transactions on which an entry, or another member of its group, depends.
+    fn pending_prerequisites(&self, entry: &Pending) -> impl Iterator<Item = TransactionId> {
+        let all = entry.unit().iter().flat_map(|transaction| Prerequisite::of(transaction));
+        all.filter_map(|wanted| self.prerequisite(wanted))
     }
 
     pub(super) fn spender(
@@ -185,7 +250,7 @@ impl MempoolState {
         now: Instant,
     ) -> Result<(), Busy> {
         if self.closed {
-            for waiter in entries.into_iter().filter_map(|entry| entry.waiter) {
+            for waiter in entries.into_iter().filter_map(|entry| entry.waiter.or(entry.certifier)) {
                 let _ = waiter.send(SubmitOutcome::Unknown);
             }
             return Ok(());
@@ -206,19 +271,32 @@ impl MempoolState {
         Ok(())
     }
 
+    /// Holds a member of a group, and returns the claimants of that group. There are none if the member is
+    /// pending already.
+    pub(super) fn hold(
+        &mut self,
+        member: &Arc<Admitted>,
+        waiter: oneshot::Sender<SubmitOutcome>,
+        now: Instant,
+    ) -> Result<Claimants, GroupError> {
+        match self.pending.get_mut(&member.id()) {
+            Some(pending) => add_waiters(&mut pending.waiters, [waiter]),
+            None if self.closed => answer(vec![waiter], &SubmitOutcome::Unknown),
+            None => return self.held.add(member, waiter, now),
+        }
+        Ok(Claimants::new())
+    }
+
     fn enter_one(&mut self, entry: Insertion, fingerprint: u64, now: Instant) {
-        let Insertion { transaction, waiter, trace } = entry;
+        let Insertion { transaction, group, waiter, certifier, trace } = entry;
         if let Some(trace) = &trace {
             trace.reach(TraceStage::Admitted);
         }
         let id = transaction.id();
         if let Some(pending) = self.pending.get_mut(&id) {
-            // Receivers of clients that disconnected are removed, so that repeated requests do not
-            // fill memory.
-            if pending.waiters.len().is_power_of_two() {
-                pending.waiters.retain(|waiter| !waiter.is_closed());
-            }
-            pending.waiters.extend(waiter);
+            add_waiters(&mut pending.waiters, waiter);
+            add_waiters(&mut pending.certifiers, certifier);
+            pending.group = pending.group.take().or(group);
             if let Some(trace) = trace {
                 trace.joined();
             }
@@ -228,15 +306,32 @@ impl MempoolState {
         let entry_id = (id, self.serial);
         self.bytes += transaction.bytes().len();
         self.by_fingerprint.insert(fingerprint, id);
-        for output in transaction.inputs().iter().filter_map(|input| input.spends) {
-            self.spending.entry(output).or_insert(id);
+        if certifier.is_none() {
+            for output in transaction.inputs().iter().filter_map(|input| input.spends) {
+                self.spending.entry(output).or_insert(id);
+            }
+            if let Some(class) = Prerequisite::declared_by(&transaction) {
+                self.declaring.entry(class).or_insert(id);
+            }
         }
         self.queue.push_back(entry_id);
         self.by_age.push_back((now, entry_id));
-        let waiters = waiter.into_iter().collect();
+        let mut waiters = self.held.remove(&id);
+        waiters.extend(waiter);
+        let certifiers = certifier.into_iter().collect();
         let serial = self.serial;
         let (appends, since) = (0, now);
-        let pending = Pending { transaction, waiters, fingerprint, serial, appends, since, trace };
+        let pending = Pending {
+            transaction,
+            group,
+            waiters,
+            certifiers,
+            fingerprint,
+            serial,
+            appends,
+            since,
+            trace,
+        };
         self.pending.insert(id, pending);
     }
 
@@ -258,20 +353,27 @@ impl MempoolState {
     pub(super) fn take_within(&mut self, count: usize, room: usize, overhead: usize) -> TakenBatch {
         let mut batch = Batch::default();
         let mut entry_ids = Vec::new();
-        let mut bytes = 0;
+        let (mut bytes, mut previous) = (0, None);
         while let Some(entry_id) = self.queue.front().copied() {
             let (id, serial) = entry_id;
             if let Some(pending) = self.pending.get_mut(&id).filter(|p| p.serial == serial) {
-                let size = pending.transaction.bytes().len() + overhead;
-                if entry_ids.len() == count || bytes + size > room {
+                let added = pending.added_after(previous.as_ref());
+                let size: usize = added.iter().map(|it| it.bytes().len() + overhead).sum();
+                // Batches have shrunk since this group was admitted, because validators have joined.
+                if added.len() > count || size > room {
+                    self.resolve(&id, &SubmitOutcome::Unknown);
+                    continue;
+                }
+                if batch.transactions.len() + added.len() > count || bytes + size > room {
                     break;
                 }
+                batch.transactions.extend(added.iter().map(|it| Arc::clone(it.bytes())));
+                previous.clone_from(&pending.group);
                 bytes += size;
                 pending.appends += 1;
                 if let Some(trace) = &pending.trace {
                     trace.taken(pending.appends);
                 }
-                batch.transactions.push(Arc::clone(pending.transaction.bytes()));
                 entry_ids.push(entry_id);
             }
             self.queue.pop_front();
@@ -283,9 +385,14 @@ impl MempoolState {
         taken.entry_ids.iter().filter_map(|entry_id| self.pending_entry(entry_id))
     }
 
-    /// The transactions of a batch that are still pending.
+    /// The transactions of a batch that are still pending, with their whole groups.
     pub(super) fn transactions_of(&self, taken: &TakenBatch) -> Vec<Arc<Admitted>> {
-        self.entries_of(taken).map(|pending| Arc::clone(&pending.transaction)).collect()
+        let (mut transactions, mut previous) = (Vec::with_capacity(taken.entry_ids.len()), None);
+        for pending in self.entries_of(taken) {
+            transactions.extend_from_slice(pending.added_after(previous));
+            previous = pending.group.as_ref();
+        }
+        transactions
     }
 
     /// Records that a batch has left on the direct path.
@@ -305,15 +412,11 @@ impl MempoolState {
     }
 
     /// The part of a batch that is still pending.
-    pub(super) fn still_waiting(&self, taken: TakenBatch) -> TakenBatch {
-        let TakenBatch { batch, entry_ids } = taken;
-        let (transactions, entry_ids) = batch
-            .transactions
-            .into_iter()
-            .zip(entry_ids)
-            .filter(|(_, entry_id)| self.is_current(entry_id))
-            .unzip();
-        TakenBatch { batch: Batch { transactions }, entry_ids }
+    pub(super) fn still_waiting(&self, mut taken: TakenBatch) -> TakenBatch {
+        taken.entry_ids.retain(|entry_id| self.is_current(entry_id));
+        let transactions = self.transactions_of(&taken);
+        taken.batch.transactions = transactions.iter().map(|it| Arc::clone(it.bytes())).collect();
+        taken
     }
 
     /// Records that the log has a batch. Returns how many of its transactions are queued again,
@@ -357,15 +460,16 @@ impl MempoolState {
     ) -> BlockEffect {
         let mut decided = BlockEffect::default();
         let duplicate = Refusal::Duplicate(TransactionId::default()).number();
-        let unknown_input = Refusal::InputUnknown(TransactionId::default()).number();
-        let entries = block.body.iter().zip(&block.outcomes).zip(ids).zip(0..);
-        for (((bytes, outcome), id), index) in entries {
+        for ((outcome, id), index) in block.outcomes.iter().zip(ids).zip(0..) {
             let Some(id) = id else { continue };
-            let Some(pending) = self.pending.get(id) else { continue };
             let place = Place { height: block.header.height, index };
-            // Anyone can append bytes to the log that claim this id. A refusal is the outcome only
-            // if it is for exactly the pending bytes.
-            if *outcome != Outcome::Committed && **bytes != **pending.transaction.bytes() {
+            let Some(pending) = self.pending.get(id) else {
+                if *outcome == Outcome::Committed {
+                    answer(self.held.remove(id), &SubmitOutcome::Committed(place));
+                }
+                continue;
+            };
+            if *outcome != Outcome::Committed && !pending.is_at(block, index as usize) {
                 continue;
             }
             if let Some(trace) = &pending.trace {
@@ -377,13 +481,16 @@ impl MempoolState {
                     self.resolve(id, &SubmitOutcome::Committed(place));
                 }
                 Outcome::Refused(refusal) if refusal.number == duplicate => {
+                    let pending = self.pending.get_mut(id).expect("it was found above");
+                    let certifiers = std::mem::take(&mut pending.certifiers);
+                    answer(certifiers, &SubmitOutcome::Refused(place, refusal.clone()));
                     let refusal = refusal.clone();
                     decided.duplicates.push(Duplicate { id: *id, place, refusal });
                 }
                 // The log has it before the one that it depends on. It is deferred below.
                 Outcome::Refused(refusal)
-                    if refusal.number == unknown_input
-                        && self.pending_inputs(&pending.transaction).next().is_some() => {}
+                    if (pending.group.is_some() || Prerequisite::may_cause(refusal.number))
+                        && self.pending_prerequisites(pending).next().is_some() => {}
                 Outcome::Refused(refusal) => {
                     self.resolve(id, &SubmitOutcome::Refused(place, refusal.clone()));
                 }
@@ -404,13 +511,13 @@ impl MempoolState {
         }
     }
 
-    /// Queues the deferred entries whose inputs are decided or are queued here before them, in order
+    /// Queues the deferred entries whose prerequisites are decided or are queued here before them, in order
     /// of arrival. Returns their number.
     pub(super) fn queue_deferred(&mut self) -> u64 {
         let mut queued = HashSet::new();
         for (serial, id) in std::mem::take(&mut self.deferred) {
             let Some(pending) = self.pending_entry(&(id, serial)) else { continue };
-            if self.pending_inputs(&pending.transaction).any(|input| !queued.contains(&input)) {
+            if self.pending_prerequisites(pending).any(|before| !queued.contains(&before)) {
                 self.deferred.insert(serial, id);
             } else if pending.appends >= APPENDS_MAX {
                 self.resolve(&id, &SubmitOutcome::Unknown);
@@ -434,6 +541,11 @@ impl MempoolState {
                 self.spending.remove(&output);
             }
         }
+        if let Some(class) = Prerequisite::declared_by(&pending.transaction)
+            && self.declaring.get(&class) == Some(id)
+        {
+            self.declaring.remove(&class);
+        }
         if let Some(trace) = pending.trace {
             match outcome {
                 SubmitOutcome::Committed(place) => trace.committed(*place),
@@ -441,13 +553,13 @@ impl MempoolState {
                 SubmitOutcome::Unknown => trace.given_up(),
             }
         }
-        for waiter in pending.waiters {
-            let _ = waiter.send(outcome.clone());
-        }
+        answer(pending.waiters, outcome);
+        answer(pending.certifiers, outcome);
     }
 
     /// Removes transactions that have been pending for too long.
     pub(super) fn expire(&mut self, now: Instant) {
+        self.held.expire(now, self.limits.timeout);
         while let Some((since, entry_id)) = self.by_age.front().copied() {
             let is_current = self.is_current(&entry_id);
             if is_current && now.saturating_duration_since(since) < self.limits.timeout {
@@ -469,6 +581,7 @@ impl MempoolState {
     /// Resolves all transactions as unknown and accepts no more.
     pub(super) fn close(&mut self) {
         self.closed = true;
+        self.held.expire(Instant::now(), Duration::ZERO);
         let ids: Vec<TransactionId> = self.pending.keys().copied().collect();
         for id in &ids {
             self.resolve(id, &SubmitOutcome::Unknown);

@@ -12,16 +12,20 @@ use cairn_ledger::{
     genesis::Genesis,
     idempotency::IdempotencyKey,
     ids::{Height, OutputReference, PublicKey, TransactionId},
-    refusal::{RecordedRefusal, Refusal},
-    rules::{self, Reads, View},
-    transaction::{Operation, Parsed, operation_of},
+    refusal::RecordedRefusal,
+    transaction::{Operation, operation_of},
 };
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 pub mod as_of;
+mod checks;
+pub mod origin;
 mod receipts;
+mod registry;
 pub mod streams;
+
+pub use checks::Checks;
 
 use cairn_history::History;
 use cairn_store::{Located, StoreReader};
@@ -160,34 +164,6 @@ impl Query {
         matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_)))
     }
 
-    /// Checks transactions against the state, without their signatures. Each result is that of a
-    /// next block with this transaction alone.
-    pub fn check<'a>(
-        &self,
-        transactions: impl IntoIterator<Item = &'a Parsed> + Clone,
-    ) -> Result<Vec<Result<(), Refusal>>, StoreError> {
-        let (view, electorate) = self.view(transactions.clone())?;
-        let (federation, next) = (self.history().tip(), self.height().next());
-        let check = |transaction| {
-            rules::check(&view, transaction, &electorate)?;
-            federation.record().admits(next, transaction)
-        };
-        Ok(transactions.into_iter().map(check).collect())
-    }
-
-    /// The part of the state that checking these transactions needs, and the voters in elections.
-    pub fn view<'a>(
-        &self,
-        transactions: impl IntoIterator<Item = &'a Parsed>,
-    ) -> Result<(View, Arc<Electorate>), StoreError> {
-        let electorate = self.electorate();
-        let mut reads = Reads::default();
-        for transaction in transactions {
-            rules::reads(transaction, &electorate, &mut reads);
-        }
-        Ok((self.store.view(&reads)?, electorate))
-    }
-
     /// The decision on a transaction, if there is one.
     pub fn decision(&self, id: &TransactionId) -> Result<At<Option<Decision>>, StoreError> {
         self.at(|| match self.store.locate(id)? {
@@ -205,7 +181,7 @@ impl Query {
 
     /// The committed transaction that has an idempotency key.
     pub fn user_of(&self, key: &IdempotencyKey) -> Result<At<Option<TransactionId>>, StoreError> {
-        self.at(|| Ok(self.spenders(vec![key.row()], self.height())?.pop().flatten()))
+        self.at(|| self.entry(key.row(), self.height()))
     }
 
     /// A committed transaction, byte for byte as its client sent it.
@@ -244,6 +220,9 @@ impl Query {
                     return Ok(vec![newest]);
                 }
             }
+            if self.is_reissuable(*asset)? {
+                return self.issues_or_transfers(asset, is_wanted, last);
+            }
             let mut places = self.places_by_operation(asset, operation)?;
             if last {
                 places.reverse();
@@ -255,6 +234,29 @@ impl Query {
             }
             up_to(ROWS_BYTES_MAX, wanted)
         })
+    }
+
+    /// The wanted transactions of an asset whose CREATEs may be anywhere among its transfers. If the asset has
+    /// too many to search them, the list is not filtered, so that it exceeds a limit and shows that it is cut.
+    fn issues_or_transfers(
+        &self,
+        asset: &TransactionId,
+        is_wanted: impl Fn(&Arc<[u8]>) -> bool,
+        last: bool,
+    ) -> Result<Transactions, StoreError> {
+        let all =
+            Stretch { to: self.height(), newest_first: last, after: None, most: self.list_max + 1 };
+        let places = self.store.transactions_along(asset, &all)?;
+        let bodies = places.iter().map(|place| self.body_of(*place));
+        let mut wanted = bodies.filter(|body| body.as_ref().map_or(true, &is_wanted));
+        if last && let Some(newest) = wanted.next() {
+            return Ok(vec![newest?]);
+        }
+        if places.len() > self.list_max {
+            self.bodies_of(places.iter().copied())
+        } else {
+            up_to(ROWS_BYTES_MAX, wanted)
+        }
     }
 
     /// Places of an asset's transactions with the given operation.

@@ -29,7 +29,7 @@ const SWEEP_NS: u64 = 1_000_000_000;
 
 /// The buckets of many clients. Full buckets are removed, because a new one is full too.
 #[derive(Debug)]
-pub(super) struct Buckets<K> {
+pub(crate) struct Buckets<K> {
     most: usize,
     state: Mutex<State<K>>,
 }
@@ -44,7 +44,7 @@ struct State<K> {
 
 impl<K: Eq + Hash> Buckets<K> {
     /// With buckets for at most `most` clients.
-    pub(super) fn new(most: usize) -> Self {
+    pub(crate) fn new(most: usize) -> Self {
         let state = State { full_again: HashMap::new(), others: 0, swept: 0 };
         Self { most, state: Mutex::new(state) }
     }
@@ -53,7 +53,7 @@ impl<K: Eq + Hash> Buckets<K> {
     ///
     /// # Errors
     /// How long the client has to wait until there is a token.
-    pub(super) fn take(
+    pub(crate) fn take(
         &self,
         client: K,
         tokens: u32,

@@ -1,59 +1,95 @@
-//! Lets a transaction spend what another one makes that is not decided yet: one before it in the same
-//! request, or one in the mempool. A block executes both in this order.
+//! Lets a transaction use an output, an asset or a class of another one that is not decided yet: one before
+//! it in the same request, or one in the mempool. A block executes both in this order.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 use cairn_ledger::{
+    election::Electorate,
     execution::row_of,
-    ids::{OutputReference, TransactionId},
-    refusal::Refusal,
-    rules::{self, OutputState, View},
+    ids::OutputReference,
+    rules::{self, OutputState, Reads, View},
     transaction::{Admitted, Parsed},
 };
 
-use cairn_mempool::Mempool;
-use cairn_query::{Query, StoreError};
+use cairn_mempool::{Mempool, Prerequisite};
 
-/// Checks the transactions again whose inputs are unknown to the ledger.
-pub(super) fn check_after_undecided(
-    query: &Query,
-    mempool: &Mempool,
-    admitted: &[Result<Admitted, Parsed>],
-    checked: &mut [Result<(), Refusal>],
-) -> Result<(), StoreError> {
-    let is_unknown = |at: &usize| matches!(checked[*at], Err(Refusal::InputUnknown(_)));
-    let again = (0..admitted.len()).filter(is_unknown);
-    let again: Vec<(usize, &Admitted)> =
-        again.filter_map(|at| Some((at, admitted[at].as_ref().ok()?))).collect();
-    if again.is_empty() {
-        return Ok(());
-    }
-    let (mut view, electorate) =
-        query.view(again.iter().map(|(_, transaction)| &***transaction))?;
-    let known = admitted.iter().enumerate();
-    let known: HashMap<TransactionId, (usize, &Admitted)> =
-        known.filter_map(|(at, it)| it.as_ref().ok().map(|it| (it.id(), (at, it)))).collect();
-    for (at, transaction) in again {
-        for spent in transaction.inputs().iter().filter_map(|input| input.spends) {
-            let before = known.get(&spent.transaction).filter(|(before, _)| *before < at);
-            match before.filter(|(before, _)| checked[*before].is_ok()) {
-                Some((_, maker)) => add(&mut view, spent, maker),
-                None => {
-                    let maker: Option<Arc<Admitted>> = mempool.pending(&spent.transaction);
-                    maker.iter().for_each(|maker| add(&mut view, spent, maker));
-                }
-            }
-        }
-        checked[at] = rules::check(&view, transaction, &electorate);
-    }
-    Ok(())
+/// The undecided transactions that admission knows.
+pub(super) struct Undecided<'a> {
+    mempool: &'a Mempool,
+    /// Admitted in this check, and not in `admitted` yet: most checks never need that map.
+    unindexed: Vec<Arc<Admitted>>,
+    admitted: HashMap<Prerequisite, Arc<Admitted>>,
 }
 
-/// Adds an output to the view as if its transaction were committed.
-fn add(view: &mut View, spent: OutputReference, maker: &Admitted) {
-    view.transactions.insert(spent.transaction, true);
-    let Some(output) = maker.outputs().get(spent.index as usize) else { return };
-    if view.outputs.get(&spent) == Some(&OutputState::Unknown) {
-        view.outputs.insert(spent, OutputState::Unspent(row_of(maker.asset(), output)));
+impl<'a> Undecided<'a> {
+    pub(super) fn new(mempool: &'a Mempool) -> Self {
+        Self { mempool, unindexed: Vec::new(), admitted: HashMap::new() }
+    }
+
+    pub(super) fn add(&mut self, admitted: &Arc<Admitted>) {
+        self.unindexed.push(Arc::clone(admitted));
+    }
+
+    /// The rows of these transactions, as if their undecided prerequisites were committed. It is a view of
+    /// their own: in a shared one, a prerequisite that is sent again would be a duplicate of itself.
+    pub(super) fn view_for(
+        &mut self,
+        transactions: &[&Parsed],
+        stored: &View,
+        electorate: &Electorate,
+    ) -> View {
+        let mut reads = Reads::default();
+        transactions.iter().for_each(|it| rules::reads(it, electorate, &mut reads));
+        let Reads { transactions: ids, outputs } = reads;
+        let mut view = View {
+            transactions: ids.into_iter().map(|id| (id, stored.transactions[&id])).collect(),
+            outputs: outputs.into_iter().map(|at| (at, stored.outputs[&at].clone())).collect(),
+        };
+        let mut wanted: Vec<_> = transactions.iter().flat_map(|it| Prerequisite::of(it)).collect();
+        let mut seen = HashSet::new();
+        while let Some(next) = wanted.pop() {
+            if seen.insert(next)
+                && let Some(maker) = self.find(next)
+            {
+                assume_committed(&mut view, &maker);
+                wanted.extend(Prerequisite::class_of(&maker));
+            }
+        }
+        view
+    }
+
+    fn find(&mut self, wanted: Prerequisite) -> Option<Arc<Admitted>> {
+        for admitted in self.unindexed.drain(..) {
+            if let Some(class) = Prerequisite::declared_by(&admitted) {
+                self.admitted.entry(class).or_insert_with(|| Arc::clone(&admitted));
+            }
+            self.admitted.insert(Prerequisite::Transaction(admitted.id()), admitted);
+        }
+        self.admitted.get(&wanted).cloned().or_else(|| self.mempool.prerequisite(wanted))
+    }
+}
+
+fn assume_committed(view: &mut View, maker: &Admitted) {
+    let id = maker.id();
+    view.transactions.insert(id, true);
+    for (index, output) in (0..).zip(maker.outputs()) {
+        let at = OutputReference { transaction: id, index };
+        if let Some(state @ OutputState::Unknown) = view.outputs.get_mut(&at) {
+            *state = match maker.retired() == Some(at) {
+                true => OutputState::Spent(id),
+                false => OutputState::Unspent(row_of(maker.asset(), output)),
+            };
+        }
+    }
+    // A refusal because of an idempotency key or a unique value says that its user is committed. So a block
+    // decides these conflicts.
+    let class = Prerequisite::declared_by(maker);
+    for (key, value) in maker.entries() {
+        if *value != id || class == Some(Prerequisite::Class(*key)) {
+            view.outputs.insert(*key, OutputState::Spent(*value));
+        }
     }
 }

@@ -107,7 +107,9 @@ impl Awaited {
     fn enter(&self, bytes: &[u8]) -> Result<Option<AwaitedEntry<'_>>, TransactionId> {
         let Some(id) = transaction::claimed_id(bytes) else { return Ok(None) };
         if !self.0.lock().insert(id) {
-            return Err(id);
+            // Other parties have a member of a group too, and must not make its sender fail.
+            let parsed = transaction::parse(bytes.into(), Strictness::Strict);
+            return if parsed.is_ok_and(|it| it.group().is_some()) { Ok(None) } else { Err(id) };
         }
         Ok(Some(AwaitedEntry(self, id)))
     }

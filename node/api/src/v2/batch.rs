@@ -1,14 +1,14 @@
 //! `POST /api/v2/transactions`: submits one transaction or a list.
 //!
 //! The transactions of a list are checked and submitted together. Each has its own result, and
-//! invalid ones do not affect the others.
+//! invalid ones do not affect the others, except the members of their group.
 
 use std::{collections::HashSet, sync::Arc};
 
 use axum::{
     Json,
     extract::{Request, State},
-    http::{HeaderMap, StatusCode, Uri, header},
+    http::{HeaderMap, StatusCode, header},
     response::Response,
 };
 use cairn_api_types::{Problem, Report, TransactionStatus, schema};
@@ -23,18 +23,19 @@ use super::{
     super::{
         Api, ApiState,
         access::charge,
-        admission::RejectedTransaction,
+        admission::{AdmissionResult, RejectedTransaction},
         at,
         error::ApiError,
         submission_trace::SubmissionTrace,
-        submit::{Wait, submit},
+        submit::{Wait, submit, validators},
     },
+    certify::certify,
     parameters::QueryParameters,
     respond,
     slices::{self, Form, NotAList},
     transactions::{alone, status_of},
 };
-use cairn_mempool::SubmitOutcome;
+use cairn_mempool::{SubmitOutcome, check_group_size};
 use cairn_query::Decision;
 use cairn_telemetry::traces::TraceStage;
 
@@ -65,6 +66,18 @@ pub(super) enum Reports {
     One(Report),
     /// One report for each transaction, in order.
     Many(Vec<Report>),
+    /// With `certify=true`, the receipt.
+    Receipt(Certified),
+}
+
+/// A receipt, as `cairn verify receipt` reads it. It has further fields.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "only its schema is used")]
+pub(super) struct Certified {
+    /// The transaction, as it was sent.
+    transaction: String,
+    /// The header of the block that refused it.
+    header: String,
 }
 
 /// Maximum size of a single transaction's body. It is larger than the maximum size of a
@@ -80,12 +93,19 @@ const SINGLE_BYTES_MAX: usize = 1024 * 1024;
 ///
 /// A single transaction that is rejected results in a problem document; in a list, its report has a
 /// `reason`.
+///
+/// The members of a group stand next to each other in a list, in their order. A member that is sent as
+/// a single transaction is pending until this validator has the others.
 #[utoipa::path(
     post,
     path = "/api/v2/transactions",
     operation_id = "send_transactions",
     tag = "transactions",
-    params(("wait" = Option<String>, Query, description = "When to respond. `accepted` (default): once the transaction is pending; `committed`: once it is decided", pattern = "^(accepted|committed)$")),
+    params(
+        ("wait" = Option<String>, Query, description = "When to respond. `accepted` (default): once the transaction is pending; `committed`: once it is decided", pattern = "^(accepted|committed)$"),
+        ("certify" = Option<bool>, Query, description = "For one transaction that is expired or committed: lets a block refuse it, and responds with the receipt of that refusal"),
+        ("checkpoint" = Option<u64>, Query, description = "With `certify`: the height of the checkpoint in the trust file that will verify the receipt"),
+    ),
     request_body(
         description = "Signed transactions of the BigchainDB 2.0 specification, at most 4 MiB together, 64 KiB each",
         content((SubmittedBody = "application/json"), (String = "application/x-ndjson")),
@@ -95,7 +115,7 @@ const SINGLE_BYTES_MAX: usize = 1024 * 1024;
         (status = 202, description = "The transaction is pending", body = Report),
         (status = 400, description = "The transaction is invalid", body = Problem, content_type = "application/problem+json"),
         (status = 408, description = "The body was not received in time", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "An input is spent, a pending transaction spends it, or the idempotency key is used", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "An input is spent, a pending transaction spends it, the idempotency key is used, or the terms conflict with the ledger", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "Too large", body = Problem, content_type = "application/problem+json"),
         (status = 415, description = "`Content-Type` must be application/json or application/x-ndjson", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "Too many requests; retry after `Retry-After`", body = Problem, content_type = "application/problem+json"),
@@ -114,7 +134,8 @@ async fn take(
     request: Request,
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
-    let wait = wait_of(request.uri(), api)?;
+    let parameters = QueryParameters::of(request.uri(), &["wait", "certify", "checkpoint"])?;
+    let (wait, certified_from) = (wait_of(&parameters, api)?, certified_from(&parameters)?);
     let lines = is_lines(request.headers())?;
     let (head, body) = request.into_parts();
     let received = api.bodies.read(&head, body, BODY_BYTES_MAX).await?;
@@ -129,7 +150,14 @@ async fn take(
                 return Err(ApiError::BodyTooLarge(SINGLE_BYTES_MAX));
             }
             let bytes = Arc::from(received.bytes.as_slice());
-            return take_one(api, bytes, wait, submission).await;
+            return match certified_from {
+                Some(checkpoint) => certify(api, bytes, checkpoint, submission).await,
+                None => take_one(api, bytes, wait, submission).await,
+            };
+        }
+        Form::Array | Form::Lines if certified_from.is_some() => {
+            let text = "needs one transaction as application/json; of a group, any one member";
+            return Err(ApiError::Parameter { name: "certify", text });
         }
         Form::Array => slices::array(&received.bytes, ITEMS_MAX)
             .map_err(|NotAList { what, at }| ApiError::BatchSyntax { what, at })?,
@@ -145,8 +173,16 @@ async fn take(
     Ok(at(height.unwrap_or_else(|| api.query.height()), Json(reports)))
 }
 
-fn wait_of(uri: &Uri, api: &Api) -> Result<Wait, ApiError> {
-    let parameters = QueryParameters::of(uri, &["wait"])?;
+/// The checkpoint of the receipt, if the request asks for one.
+fn certified_from(parameters: &QueryParameters) -> Result<Option<Height>, ApiError> {
+    match (parameters.boolean("certify")?, parameters.height("checkpoint")?) {
+        (Some(true), checkpoint) => Ok(Some(checkpoint.unwrap_or(Height(0)))),
+        (_, None) => Ok(None),
+        (_, Some(_)) => Err(ApiError::Parameter { name: "checkpoint", text: "needs certify=true" }),
+    }
+}
+
+fn wait_of(parameters: &QueryParameters, api: &Api) -> Result<Wait, ApiError> {
     let words =
         [("accepted", Wait::Accepted), ("committed", Wait::Committed(api.settings.commit_timeout))];
     Ok(parameters.word("wait", &words)?.unwrap_or(Wait::Accepted))
@@ -203,8 +239,8 @@ async fn take_one(
 /// The result of admission for one transaction of a list.
 enum Item {
     Rejected(RejectedTransaction),
-    /// A pending transaction spends the same output.
-    Contested(TransactionId, ApiError),
+    /// A pending transaction spends an input of it or of its group, or the group is too large.
+    NotTaken(TransactionId, ApiError),
     Admitted(Arc<Admitted>),
 }
 
@@ -221,16 +257,7 @@ async fn take_many(
     submission: &SubmissionTrace,
 ) -> Result<Vec<Report>, ApiError> {
     let height = api.query.height();
-    let checked = api.admission.many(items).await?.into_iter();
-    let answers: Vec<Item> = checked
-        .map(|answer| match answer {
-            Err(rejected) => Item::Rejected(rejected),
-            Ok(admitted) => match may_spend(api, &admitted) {
-                Err(failure) => Item::Contested(admitted.id(), failure),
-                Ok(()) => Item::Admitted(admitted),
-            },
-        })
-        .collect();
+    let answers = for_mempool(api, api.admission.many(items).await?);
     submission.reach(TraceStage::Checked);
     let admitted: Vec<Arc<Admitted>> = answers.iter().filter_map(Item::admitted).collect();
     let ids = admitted.iter().map(|admitted| admitted.id());
@@ -249,7 +276,7 @@ async fn take_many(
                 let failure = ApiError::from(rejected);
                 report.because(failure.reason())
             }
-            Item::Contested(id, failure) => {
+            Item::NotTaken(id, failure) => {
                 let report = Report::new(Some(id), TransactionStatus::Refused, height);
                 report.because(failure.reason())
             }
@@ -264,6 +291,28 @@ async fn take_many(
         });
     }
     Ok(reports)
+}
+
+/// Finds the admitted transactions that the mempool takes: of a group, all members or none.
+fn for_mempool(api: &Api, checked: Vec<AdmissionResult>) -> Vec<Item> {
+    let (mut items, mut unit) = (Vec::with_capacity(checked.len()), Vec::new());
+    for answer in checked {
+        match answer {
+            Err(rejected) => items.push(Item::Rejected(rejected)),
+            Ok(admitted) => unit.push(admitted),
+        }
+        let size = match unit.first().and_then(|first| first.group()) {
+            Some(group) if unit.len() < group.size => continue,
+            Some(_) => check_group_size(&unit, validators(api)).map_err(ApiError::Group),
+            None => Ok(()),
+        };
+        let taken = size.and_then(|()| unit.iter().try_for_each(|it| may_spend(api, it)));
+        items.extend(unit.drain(..).map(|admitted| match &taken {
+            Ok(()) => Item::Admitted(admitted),
+            Err(failure) => Item::NotTaken(admitted.id(), failure.clone()),
+        }));
+    }
+    items
 }
 
 fn report(id: TransactionId, outcome: SubmitOutcome, as_of: Height, api: &Api) -> Report {

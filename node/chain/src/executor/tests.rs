@@ -137,7 +137,7 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
         let mut executor = executor(&federation);
         executor.take(prepare(&entries, |_| None));
         let (tip, candidates) = (executor.store.tip().0, candidates(&body, |_| None));
-        let execution = executor.run(&candidates).unwrap();
+        let execution = executor.run(&candidates, 0).unwrap();
         let header = match protocol {
             1 => block::seal(&tip, Position(1), &candidates, &execution, 0, 1000),
             _ => executor.build_block(proposer(&federation), 1000).unwrap().unwrap(),

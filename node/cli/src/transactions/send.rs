@@ -7,8 +7,8 @@ use std::{
 };
 
 use cairn_base::text::without_mark;
-use cairn_client::BATCH_BYTES_MAX;
-use cairn_ledger::transaction::claimed_id;
+use cairn_client::{BATCH_BYTES_MAX, batches, group_member};
+use cairn_ledger::{limits::GROUP_MEMBERS_MAX, transaction::claimed_id};
 use clap::Args;
 use flate2::bufread::MultiGzDecoder;
 
@@ -59,7 +59,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
                  committed, and sending all again does no harm: {}",
                 ids(&batch)
             );
-            let post = || client.send_batch(&Vec::from_iter(lines(&batch)), arguments.wait.into());
+            let post = || post(&client, &batch, arguments.wait);
             let reports = interrupt::explained(note, post).map_err(|failure| Failure {
                 message: format!(
                     "{failure} ({sent} were answered before; sending all again does no harm)"
@@ -99,6 +99,15 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     Err(Failure::general(format!("{bad} of {sent} transactions were not accepted{advice}")))
 }
 
+/// A batch that was extended to the end of a group may need two requests.
+fn post(client: &Client, batch: &[u8], wait: Wait) -> Result<Vec<Json>, Failure> {
+    let (all, mut reports) = (Vec::from_iter(lines(batch)), Vec::new());
+    for request in batches(&all) {
+        reports.extend(client.send_batch(request, wait.into())?);
+    }
+    Ok(reports)
+}
+
 /// The ids of a batch, as far as they fit in a message.
 fn ids(batch: &[u8]) -> String {
     const SHOWN: usize = 5;
@@ -111,7 +120,7 @@ fn ids(batch: &[u8]) -> String {
     text
 }
 
-fn lines(batch: &[u8]) -> impl Iterator<Item = &[u8]> {
+fn lines(batch: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
     batch.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
 }
 
@@ -150,11 +159,17 @@ fn plain(mut reader: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     Ok(reader)
 }
 
-/// The next batch, and whether it is the last. Items before an invalid one are sent.
+/// The next batch, and whether it is the last. Items before an invalid one are sent. A batch does not end
+/// within a group.
 fn gather<R: BufRead>(items: &mut Items<R>, most: u64) -> (Vec<u8>, Result<bool, ItemError>) {
     let mut batch = Vec::new();
     let end = items.found + most;
-    while items.found < end && batch.len() < BATCH_BYTES_MAX {
+    let mut further_members = 1..GROUP_MEMBERS_MAX;
+    let mut ends_within_group = |batch: &[u8]| {
+        let last = lines(batch).next_back().and_then(group_member);
+        last.is_some_and(|it| it.index + 1 < it.size) && further_members.next().is_some()
+    };
+    while items.found < end && batch.len() < BATCH_BYTES_MAX || ends_within_group(&batch) {
         match items.next_item() {
             Ok(Some(item)) => {
                 batch.extend_from_slice(&item);

@@ -119,6 +119,7 @@ impl Response {
             status: self.status,
             code: body["code"].as_str().map(ErrorCode::named),
             detail,
+            field: body["field"].as_str().map(str::to_owned),
             spent_by: body["spent_by"].as_str().and_then(|id| id.parse().ok()),
         }
     }

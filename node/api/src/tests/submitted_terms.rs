@@ -1,0 +1,261 @@
+//! Submits transactions with terms. Block `n` has the time `1000 * n`, far behind the clock.
+
+use cairn_ledger::transaction::{
+    build::{self, Share, Spend},
+    group,
+    prepared::Prepared,
+};
+
+use super::*;
+
+const COMMIT: &str = "/api/v2/transactions?wait=committed";
+const CERTIFY: &str = "/api/v2/transactions?certify=true";
+const V1: &str = "/api/v1/transactions";
+
+/// A deadline that the clock has not reached.
+const FAR: u64 = 1 << 45;
+
+fn world_with(limits: MempoolLimits) -> World {
+    World::open(Federation::newest(4), limits, ApiSettings::default(), Traces::off(), &NoPages)
+}
+
+fn world() -> World {
+    World::newest(&NoPages)
+}
+
+fn metadata(mut terms: Value) -> String {
+    terms["chain"] = json!(Federation::newest(4).genesis.chain());
+    json!({"$cairn": terms}).to_string()
+}
+
+/// Key 1 signs and owns everything.
+fn creation(data: Value, terms: Value) -> Prepared {
+    let own = key(1).public();
+    build::prepare_create(&data.to_string(), &metadata(terms), &[Share::to(own, 1)], &[own])
+        .unwrap()
+}
+
+fn spending(asset: &Signed, maker: &Signed, terms: Value) -> Prepared {
+    let own = key(1).public();
+    let spends = [Spend::of(own, maker.output(0))];
+    build::prepare(asset.id, &metadata(terms), &spends, &[Share::to(own, 1)]).unwrap()
+}
+
+fn signed(mut prepared: Prepared) -> Signed {
+    prepared.sign(&[&key(1)]);
+    let bytes = prepared.signed().unwrap();
+    Signed { id: transaction::claimed_id(&bytes).unwrap(), bytes: bytes.into() }
+}
+
+fn bound<const N: usize>(members: [Prepared; N]) -> [Signed; N] {
+    Vec::from_iter(group::bind(&members).into_iter().map(signed)).try_into().unwrap()
+}
+
+fn group_of<const N: usize>(note: &str, until: u64) -> [Signed; N] {
+    bound([(); N].map(|()| creation(json!({"note": note}), json!({"until": until}))))
+}
+
+/// Another transaction that claims the position of a member.
+fn impostor(member: &Signed, number: usize) -> Signed {
+    let member: Value = serde_json::from_slice(&member.bytes).unwrap();
+    signed(creation(json!({"false": number}), member["metadata"]["$cairn"].clone()))
+}
+
+async fn reports(world: &World, path: &str, list: &[&Signed]) -> Vec<Value> {
+    let body = Vec::from_iter(list.iter().map(|it| text(it))).join(",");
+    serde_json::from_str(&world.post(path, format!("[{body}]")).await.text).unwrap()
+}
+
+/// The code of each refusal, or else the status.
+async fn results(world: &World, path: &str, list: &[&Signed]) -> Vec<Value> {
+    let result = |it: &Value| it["reason"].get("code").unwrap_or(&it["status"]).clone();
+    reports(world, path, list).await.iter().map(result).collect()
+}
+
+/// Decides a block of another validator.
+fn decide(world: &World, list: &[&Signed]) {
+    let body = Vec::from_iter(list.iter().map(|it| Arc::clone(&it.bytes)));
+    let block = world.order.federation.commit(&*world.store, &body);
+    let ids = Vec::from_iter(list.iter().map(|it| Some(it.id)));
+    world.api.mempool.decided(&block, &ids, &Default::default());
+}
+
+/// The ids in the next batch of the direct path, which is then lost.
+async fn lost_batch(world: &World, transactions: usize) -> Vec<TransactionId> {
+    let batch = world.api.mempool.next_batch(transactions, 1 << 20).await;
+    batch.transactions().iter().map(|it| it.id()).collect()
+}
+
+fn class() -> Signed {
+    let class = json!({
+        "name": "gem", "version": 1, "administrators": [], "issuers": [key(1).public()],
+        "unique": ["serial"], "reissuable": true,
+    });
+    signed(creation(class, json!({"declares": "class"})))
+}
+
+fn gem(colour: &str) -> Signed {
+    let class = json!({"name": "gem", "version": 1, "unique": ["serial"]});
+    signed(creation(json!({"serial": 7, "colour": colour}), json!({"class": class})))
+}
+
+#[tokio::test]
+async fn a_transaction_may_use_the_classes_and_assets_of_undecided_ones() {
+    let (class, stone) = (class(), gem("red"));
+    let issue = json!({"class": {"name": "gem", "version": 1}, "issue": stone.id});
+    let more = signed(creation(Value::Null, issue));
+    let statement = signed(creation(json!({"grade": "D"}), json!({"about": {"asset": stone.id}})));
+    let retired = signed(spending(&stone, &more, json!({"retire": 0})));
+    let revived = signed(spending(&stone, &retired, json!({})));
+    let sold = signed(spending(&statement, &statement, json!({})));
+    let story = [&class, &stone, &more, &statement, &retired];
+    assert_eq!(results(&world(), COMMIT, &story).await, ["committed"; 5]);
+
+    let (world, accept) = (world(), "/api/v2/transactions");
+    world.api.mempool.set_order(None);
+    for step in story {
+        assert_eq!(results(&world, accept, &[step]).await, ["pending"]);
+    }
+    let found = results(&world, accept, &[&revived, &sold, &retired]).await;
+    assert_eq!(found, ["OUTPUT_RETIRED", "NOT_TRANSFERABLE", "pending"]);
+    decide(&world, &[&stone]);
+    assert!(world.api.mempool.is_pending(&stone.id), "it only came before its class");
+}
+
+#[tokio::test]
+async fn a_broken_rule_names_its_field_at_admission_and_in_a_block() {
+    let world = world();
+    let in_block = reports(&world, COMMIT, &[&class(), &gem("red"), &gem("blue")]).await.remove(2);
+    assert_eq!(in_block["height"], 1);
+    for reason in [&in_block["reason"], &world.post(COMMIT, text(&gem("green"))).await.json()] {
+        assert_eq!([&reason["code"], &reason["field"]], ["CLASS_UNIQUE", "asset.data.serial"]);
+    }
+}
+
+#[tokio::test]
+async fn a_validator_that_may_be_behind_calls_no_class_unknown() {
+    let world = world();
+    assert_eq!(results(&world, COMMIT, &[&gem("red")]).await, ["CLASS_UNKNOWN"]);
+    *world.others.0.lock() = None;
+    assert_eq!(results(&world, COMMIT, &[&gem("red")]).await, ["NOT_CURRENT"]);
+}
+
+#[tokio::test]
+async fn only_the_time_of_a_block_makes_a_transaction_expire() {
+    let world = world();
+    let [first, second] =
+        [1, 2].map(|it| signed(creation(json!({"n": it}), json!({"until": 2000}))));
+    let table = [
+        (&first, "committed", 1),
+        (&second, "EXPIRED", 2),
+        (&second, "EXPIRED", 2),
+        (&first, "committed", 2),
+    ];
+    for (transaction, result, height) in table {
+        assert_eq!(results(&world, COMMIT, &[transaction]).await, [result]);
+        assert_eq!(world.api.query.height(), Height(height));
+    }
+}
+
+#[tokio::test]
+async fn a_list_has_a_group_whole_or_none_of_it_is_taken() {
+    let (world, plain) = (world(), asset("plain"));
+    let [a, b] = group_of("pair", FAR);
+    let until = json!({"until": FAR});
+    let [c, unfunded] =
+        bound([creation(Value::Null, until.clone()), spending(&plain, &plain, until)]);
+    let large = group_of::<9>(&"x".repeat(60_000), FAR);
+    let table: [(&[&Signed], &[&str]); 5] = [
+        (&[&a], &["GROUP_INCOMPLETE"]),
+        (&[&b, &a], &["GROUP_INCOMPLETE"; 2]),
+        (&[&a, &impostor(&b, 0)], &["GROUP_INCOMPLETE"; 2]),
+        (&[&c, &unfunded], &["GROUP_REFUSED", "INPUT_NOT_FOUND"]),
+        (&large.each_ref(), &["GROUP_TOO_LARGE"; 9]),
+    ];
+    for (list, expected) in table {
+        assert_eq!(results(&world, COMMIT, list).await, expected);
+    }
+    for _ in 0..2 {
+        let list = [&a, &b, &plain, &c, &unfunded, &a, &b];
+        assert_eq!(results(&world, COMMIT, &list).await, ["committed"; 7]);
+        assert_eq!(world.api.query.height(), Height(1));
+    }
+}
+
+#[tokio::test]
+async fn members_that_come_one_by_one_are_committed_in_spite_of_false_ones() {
+    let world = world();
+    let [a, b, c] = group_of("three", FAR);
+    for early in [&impostor(&c, 0), &c, &impostor(&c, 1), &impostor(&b, 0), &a, &impostor(&a, 0)] {
+        assert_eq!(world.post(V1, text(early)).await.status, StatusCode::ACCEPTED);
+    }
+    assert_eq!(world.api.mempool.waiting(), 0);
+    decide(&world, &[&a]);
+    assert_eq!(
+        world.get(&format!("/api/v2/transactions/{}", a.id)).await.json()["status"],
+        "pending"
+    );
+    world.commit(&b).await;
+    assert_eq!(world.store.block(Height(2)).unwrap().unwrap().body, [a, b, c].map(|it| it.bytes));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_senders_of_a_held_member_learn_of_a_commit_or_of_the_timeout() {
+    let world = world_with(MempoolLimits { timeout: Duration::from_secs(5), ..Default::default() });
+    let [a, b] = group_of("pair", FAR);
+    assert_eq!(world.post(COMMIT, text(&a)).await.json()["outcome"], "unknown");
+    assert!(!world.api.mempool.is_held(&a.id));
+    let elsewhere = async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        decide(&world, &[&a, &b]);
+    };
+    tokio::join!(world.commit(&a), world.commit(&a), elsewhere);
+}
+
+#[tokio::test]
+async fn too_many_false_members_leave_the_way_through_a_list() {
+    let world = world();
+    let members = group_of::<12>("twelve", FAR);
+    for member in &members[1..] {
+        for early in [&impostor(member, 0), member] {
+            assert_eq!(world.post(V1, text(early)).await.status, StatusCode::ACCEPTED);
+        }
+    }
+    assert_eq!(world.post(V1, text(&members[0])).await.status, StatusCode::TOO_MANY_REQUESTS);
+    assert_eq!(results(&world, COMMIT, &members.each_ref()).await, ["committed"; 12]);
+}
+
+#[tokio::test]
+async fn a_pending_group_leaves_whole_until_a_block_has_it_whole() {
+    let (world, plain) = (world(), asset("plain"));
+    world.api.mempool.set_order(None);
+    let [a, b] = group_of("pair", FAR);
+    assert_eq!(results(&world, "/api/v2/transactions", &[&plain, &a, &b]).await, ["pending"; 3]);
+    assert_eq!(lost_batch(&world, 2).await, [plain.id]);
+    for lie in [&[&a, &plain, &b][..], &[&b, &a], &[&a, &impostor(&b, 0)]] {
+        decide(&world, lie);
+        assert_eq!(world.api.mempool.waiting(), 2);
+        assert_eq!(lost_batch(&world, 2).await, [a.id, b.id]);
+    }
+    decide(&world, &[&a, &a, &b]);
+    assert_eq!(world.api.mempool.waiting(), 0);
+}
+
+#[tokio::test]
+async fn only_an_expired_or_committed_transaction_is_certified_and_at_a_limited_rate() {
+    let (world, plain) = (world(), asset("plain"));
+    let ([expired, _], [open, _]) = (group_of("old", 500), group_of("open", FAR));
+    for live in [&plain, &open] {
+        assert_eq!(world.post(CERTIFY, text(live)).await.json()["code"], "NOT_CERTIFIABLE");
+    }
+    let certified = async |transaction| {
+        let receipt = world.post(CERTIFY, text(transaction)).await;
+        let proven = cairn_verifier::verify(receipt.text.as_bytes(), &world.trusted()).unwrap();
+        (proven.height, proven.to_json()["refusal"]["number"].clone())
+    };
+    assert_eq!(certified(&expired).await, (1, json!(52)));
+    world.commit(&plain).await;
+    assert_eq!(certified(&plain).await, (3, json!(29)));
+    world.api.certify_limit.take(1_000_000).unwrap();
+    assert_eq!(world.post(CERTIFY, text(&expired)).await.json()["code"], "RATE_LIMITED");
+}
