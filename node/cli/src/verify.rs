@@ -1,4 +1,7 @@
-//! `cairn verify`: verifies proofs offline; the only trusted input is a trust file or a genesis.
+//! `cairn verify`: verifies proofs; the only trusted input is a trust file or a genesis.
+
+mod file;
+mod summary;
 
 use std::{
     fs::File,
@@ -11,8 +14,9 @@ use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
 use clap::Subcommand;
 use serde_json::Value;
 
+use self::summary::Content;
 use super::{
-    Output,
+    Context, Output,
     json::Json,
     ledger,
     print::{self, Printed},
@@ -42,6 +46,15 @@ pub(super) enum Command {
         #[arg(long, visible_alias = "trust", value_name = "FILE")]
         genesis: PathBuf,
     },
+    /// Verify that a committed transaction has attached this file, byte for byte
+    #[command(
+        after_help = "The exit code is 0 if a valid receipt proves it, else 1. Online, a revoked statement does not count.\n\n\
+        Examples:\n  \
+        cairn verify file deed.pdf --trust trust.json --receipt receipt.json     offline\n  \
+        cairn verify file deed.pdf --trust trust.json --asset ID\n  \
+        cairn verify file deed.pdf --trust trust.json                            finds it by its hash"
+    )]
+    File(Box<file::Arguments>),
     /// Verify an exported ledger: every certificate, signature and rule
     #[command(
         after_help = "The ledger must pass through the checkpoint of the trust file, and have no recovery\n\
@@ -59,19 +72,25 @@ pub(super) enum Command {
     },
 }
 
-pub(super) fn run(command: &Command, output: Output) -> Result<Printed, Failure> {
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
-        Command::Receipt { files, genesis } => receipts(files, genesis, output),
+        Command::Receipt { files, genesis } => receipts(files, genesis, context.output),
+        Command::File(arguments) => file::run(arguments, context),
         Command::Ledger { file, genesis } => ledger::verify(file, genesis),
     }
 }
 
-fn receipts(files: &[PathBuf], genesis: &Path, output: Output) -> Result<Printed, Failure> {
+/// Reads a trust file or a genesis for the verifier.
+pub(super) fn read_trust(genesis: &Path) -> Result<Trust, Failure> {
     let unsound = |why: &dyn std::fmt::Display| {
         Failure::new(ExitCode::Genesis, format!("{}: {why}", genesis.display()))
     };
     let text = read(genesis).map_err(|why| unsound(&why))?;
-    let trust = Trust::read(&text).map_err(|invalid| unsound(&invalid))?;
+    Trust::read(&text).map_err(|invalid| unsound(&invalid))
+}
+
+fn receipts(files: &[PathBuf], genesis: &Path, output: Output) -> Result<Printed, Failure> {
+    let trust = read_trust(genesis)?;
     let checks: Vec<ReceiptCheck> =
         files.iter().map(|file| ReceiptCheck::on(file, &trust)).collect();
     let bad: Vec<String> = checks.iter().filter_map(ReceiptCheck::complaint).collect();
@@ -86,9 +105,12 @@ fn receipts(files: &[PathBuf], genesis: &Path, output: Output) -> Result<Printed
     Err(Failure::general(bad.join("\ncairn: ")))
 }
 
-/// The result for one file.
-struct ReceiptCheck<'a> {
-    file: &'a Path,
+/// The result for one receipt.
+struct ReceiptCheck {
+    /// Its file, or the transaction for which it was fetched.
+    source: String,
+    /// Means nothing unless the receipt is valid.
+    content: Content,
     /// Whether the receipt has a hash in place of the free-form data.
     without_data: bool,
     answer: Result<Proven, ReceiptFault>,
@@ -100,17 +122,21 @@ enum ReceiptFault {
     Invalid(VerifyError),
 }
 
-impl<'a> ReceiptCheck<'a> {
-    fn on(file: &'a Path, trust: &Trust) -> Self {
-        let read = read(file).map_err(ReceiptFault::Unreadable);
-        let receipt = read.as_ref().ok().and_then(|text| Json::parse(text).ok());
-        let without_data = receipt.is_some_and(|receipt| !receipt["data_hash"].is_null());
+impl ReceiptCheck {
+    fn on(file: &Path, trust: &Trust) -> Self {
+        Self::of(file.display().to_string(), read(file).map_err(ReceiptFault::Unreadable), trust)
+    }
+
+    fn of(source: String, read: Result<Vec<u8>, ReceiptFault>, trust: &Trust) -> Self {
+        let receipt =
+            read.as_ref().ok().and_then(|text| Json::parse(text).ok()).unwrap_or_default();
+        let (content, without_data) = (Content::of(&receipt), !receipt["data_hash"].is_null());
         let verify = |text: Vec<u8>| trust.verify(&text).map_err(ReceiptFault::Invalid);
-        Self { file, without_data, answer: read.and_then(verify) }
+        Self { source, content, without_data, answer: read.and_then(verify) }
     }
 
     fn complaint(&self) -> Option<String> {
-        let file = self.file.display();
+        let file = &self.source;
         match self.answer.as_ref().err()? {
             ReceiptFault::Unreadable(why) => Some(format!("{file}: {why}")),
             ReceiptFault::Invalid(invalid) => Some(format!("{file}: proves nothing: {invalid}")),
@@ -125,7 +151,7 @@ impl<'a> ReceiptCheck<'a> {
                 serde_json::json!({"valid": false, "field": "receipt", "reason": why})
             }
         };
-        json["file"] = self.file.display().to_string().into();
+        json["file"] = self.source.clone().into();
         if self.without_data {
             json["without_data"] = true.into();
         }
@@ -134,7 +160,7 @@ impl<'a> ReceiptCheck<'a> {
 }
 
 /// One result for one file, a list for several.
-fn print_all(checks: &[ReceiptCheck<'_>]) -> Printed {
+fn print_all(checks: &[ReceiptCheck]) -> Printed {
     let tables: Vec<String> = checks
         .iter()
         .filter_map(|check| Some(table(check, check.answer.as_ref().ok()?, checks.len() > 1)))
@@ -144,12 +170,12 @@ fn print_all(checks: &[ReceiptCheck<'_>]) -> Printed {
     Printed { table: tables.join("\n"), json: json.map(Into::into) }
 }
 
-fn table(check: &ReceiptCheck<'_>, proven: &Proven, named: bool) -> String {
+fn table(check: &ReceiptCheck, proven: &Proven, named: bool) -> String {
     let Proven { chain, chain_id: _, transaction_id, outcome, height, index, .. } = proven;
     let Proven { block_id: _, time_ms, signers, signed_power, total_power, .. } = proven;
     let mut fields = Vec::new();
     if named {
-        fields.push(("receipt", check.file.display().to_string()));
+        fields.push(("receipt", check.source.clone()));
     }
     fields.push(("proven", format!("the federation of {chain} decided this transaction")));
     let id = transaction_id.map_or_else(|| "without an id".to_owned(), hex::encode);
@@ -161,6 +187,7 @@ fn table(check: &ReceiptCheck<'_>, proven: &Proven, named: bool) -> String {
             fields.push(("reason", text.clone()));
         }
     }
+    fields.extend(check.content.rows());
     if check.without_data {
         fields.push((
             "data",
@@ -181,7 +208,7 @@ fn table(check: &ReceiptCheck<'_>, proven: &Proven, named: bool) -> String {
 }
 
 /// Reads a file, or stdin, up to the verifier's limit.
-fn read(file: &Path) -> Result<Vec<u8>, String> {
+pub(super) fn read(file: &Path) -> Result<Vec<u8>, String> {
     let fail = |error: std::io::Error| format!("cannot be read: {error}");
     let source: Box<dyn Read> = match file.to_str() {
         Some("-") => Box::new(std::io::stdin()),

@@ -3,7 +3,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 
 const [page, module, out] = process.argv.slice(2)
-const library = await readFile(new URL('index.mjs', import.meta.url), 'utf8')
+const source = (name) => readFile(new URL(name, import.meta.url), 'utf8')
+const library = `${await source('index.mjs')}\n${await source('summary.mjs')}`
 const parts = {
   '/* LIBRARY */': library.replace(/^export /gm, ''),
   '/* MODULE */': (await readFile(module)).toString('base64'),
