@@ -2,7 +2,10 @@
 
 use cairn_api_types::accounts::{Amounts, Balance, Movement};
 use cairn_base::{terminal::harmless, text::is_blank};
-use cairn_ledger::ids::{Height, PublicKey};
+use cairn_ledger::{
+    ids::{Height, PublicKey},
+    json::{self, Strictness, Value},
+};
 use jiff::Timestamp;
 
 /// The columns of an account statement.
@@ -13,6 +16,28 @@ pub const STATEMENT_HEAD: [&str; 17] = [
     "own", "joint", "escrow_in", "escrow_out",
     "retired", "counterparties", "transaction_id", "group",
 ];
+
+/// Longer unique values are cut.
+const VALUE_CHARS_MAX: usize = 60;
+
+/// The name of the asset of a committed CREATE: its class, with its first unique value. Other data could imitate
+/// those.
+pub fn asset_name(create: &[u8]) -> String {
+    let create = json::parse(create, Strictness::Lenient).unwrap_or(Value::Null);
+    let class = |member| create.get("metadata")?.get("$cairn")?.get("class")?.get(member);
+    let Some(name) = class("name").and_then(Value::as_str) else { return "(no class)".to_owned() };
+    let field =
+        class("unique").and_then(|it| it.as_array()?.iter().filter_map(Value::as_str).min());
+    let value: &str = match field.and_then(|it| create.get("asset")?.get("data")?.get(it)) {
+        Some(Value::String(text)) => text,
+        Some(Value::Number(digits)) => digits,
+        _ => return name.to_owned(),
+    };
+    match value.char_indices().nth(VALUE_CHARS_MAX) {
+        None => format!("{name}/{value}"),
+        Some((end, _)) => format!("{name}/{}…", &value[..end]),
+    }
+}
 
 /// One record with its line break. Text that a spreadsheet would take for a formula gets an apostrophe.
 pub fn line(cells: &[impl AsRef<str>]) -> String {
@@ -89,6 +114,22 @@ fn defused(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_asset_is_named_by_its_class_and_its_first_unique_value() {
+        #[rustfmt::skip]
+        let table = [
+            (r#"{"class": {"name": "diamond", "unique": ["serial"]}}"#,   "diamond/P-1"),
+            (r#"{"class": {"name": "lot", "unique": ["serial", "no"]}}"#, "lot/17"),
+            (r#"{"class": {"name": "eur"}}"#,                             "eur"),
+            (r#"{"until": 1}"#,                                           "(no class)"),
+        ];
+        for (terms, name) in table {
+            let asset = r#"{"data": {"no": 17, "serial": "P-1"}}"#;
+            let create = format!(r#"{{"asset": {asset}, "metadata": {{"$cairn": {terms}}}}}"#);
+            assert_eq!(asset_name(create.as_bytes()), name);
+        }
+    }
 
     #[test]
     fn text_never_becomes_a_formula_and_numbers_stay_numbers() {

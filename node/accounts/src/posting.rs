@@ -111,15 +111,20 @@ impl Posting {
         parts.retain(|_, part| part.net != Amounts::default());
         let keys =
             |is: fn(&Part) -> bool| parts.iter().filter(move |(_, it)| is(it)).map(|(key, _)| key);
-        let payers: Vec<_> = keys(Part::loses).chain(&self.issuers).collect();
+        // Anybody can name any key in a joint output or an escrow, so only signers count as the source of shares.
+        let signers: BTreeSet<_> = self.inputs.iter().flat_map(|(_, signers)| signers).collect();
+        let payers: Vec<_> =
+            keys(Part::loses).filter(|it| signers.contains(it)).chain(&self.issuers).collect();
         let payees: Vec<_> = keys(Part::gains).collect();
         let movement = |(key, part): (&PublicKey, &Part)| {
-            let payers = payers.iter().take_while(|_| part.gains());
+            let gets_escrow = part.net.escrow_in > 0;
+            let payers = payers.iter().take_while(|_| part.gains() || gets_escrow);
             let payees = payees.iter().take_while(|_| part.loses());
             let mut seen = BTreeSet::from([key]);
             let mut others = part
                 .partners
                 .iter()
+                .filter(|it| !gets_escrow || signers.contains(it))
                 .chain(payers.chain(payees).copied())
                 .filter(|it| seen.insert(*it));
             let counterparties = others.by_ref().take(COUNTERPARTIES_MAX).copied().collect();

@@ -106,10 +106,11 @@ impl Names {
         // Of two equal names, the one from another key says more.
         let name =
             given.filter(|given| own.as_ref().is_none_or(|own| own.text == given.text)).or(own)?;
-        let filter = Filter::parse(&format!(
-            "asset.name = {}",
-            data::text(&Value::String(name.stated.as_str().into()))
-        ));
+        // A browser shows any white space between words as one space.
+        let spaced = name.stated.split_whitespace().collect::<Vec<_>>().join(" ");
+        let equals =
+            |text: &str| format!("asset.name = {}", data::text(&Value::String(text.into())));
+        let filter = Filter::parse(&format!("{} or {}", equals(&name.stated), equals(&spaced)));
         let all = catalog::statements(Vec::new(), reader.height);
         let oldest = filter.ok().and_then(|it| {
             self.first(reader, Selection { filter: Some(it), spent: Some(false), ..all })
@@ -131,7 +132,7 @@ impl Names {
             {
                 return Some(Name {
                     text,
-                    stated: stated.trim().to_owned(),
+                    stated,
                     about,
                     is_taken: false,
                     statement: id,

@@ -12,7 +12,8 @@ use cairn_api::{
     reads::unspent::UnspentLimits,
     testing::{KeyFile, Reply, World, ask, asset, given, text},
 };
-use cairn_store::testing::{Signed, create, key, transfer};
+use cairn_ledger::terms::Subject;
+use cairn_store::testing::{Draft, Signed, create, key, transfer};
 
 use crate::Explorer;
 
@@ -36,6 +37,20 @@ fn world_with(access: AccessSettings) -> World {
 async fn browse(world: &World, path: &str, header: (&str, &str)) -> Reply {
     let request = Request::get(path).header(header.0, header.1).body(Body::empty()).unwrap();
     ask(&world.router, request).await
+}
+
+#[tokio::test]
+async fn a_copied_name_is_marked_whatever_its_white_space() {
+    let world = World::newest(&Explorer);
+    for (number, name) in (1..).zip(["Mine A", "Mine  A", " Mine\u{a0}A"]) {
+        let signer = Arc::new(key(number));
+        let statement = Draft::create(&signer, serde_json::json!({"name": name}));
+        world
+            .commit(&statement.with(|it| it.about = Some(Subject::Key(signer.public()))).sign())
+            .await;
+        let page = browse(&world, &format!("/explorer/keys/{}", signer.public()), HTML).await.text;
+        assert_eq!(page.contains("another key had this name first"), number > 1, "{name:?}");
+    }
 }
 
 #[tokio::test]

@@ -12,7 +12,6 @@ use super::when_indexed;
 use crate::{
     Context, Output,
     client::{Client, failure},
-    json::Json,
     print::{self, Row, Rows},
 };
 
@@ -75,7 +74,7 @@ impl<'a> Sheet<'a> {
         Ok(())
     }
 
-    /// The class of an asset, with its first unique value. Other data could imitate those. JSON has no names.
+    /// The name of an asset. JSON has no names.
     pub(super) fn asset_name(&mut self, id: &TransactionId) -> Result<String, Failure> {
         if self.context.output == Output::Json {
             return Ok(String::new());
@@ -83,22 +82,7 @@ impl<'a> Sheet<'a> {
         if let Some(name) = self.asset_names.get(id) {
             return Ok(name.clone());
         }
-        let create = self.client.transaction(id)?;
-        let name = match create
-            .terms()
-            .and_then(|terms| terms.class.as_ref())
-            .map(|it| (&it.name, it.unique.first()))
-        {
-            None => "(no class)".to_owned(),
-            Some((class, None)) => class.clone(),
-            Some((class, Some(field))) => {
-                let json = Json::parse(create.bytes()).unwrap_or_default();
-                format!(
-                    "{class}/{}",
-                    print::clip(&print::cell(&json["asset"]["data"][field.as_str()]))
-                )
-            }
-        };
+        let name = csv::asset_name(self.client.transaction(id)?.bytes());
         self.asset_names.insert(*id, name.clone());
         Ok(name)
     }

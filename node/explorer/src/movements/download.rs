@@ -11,13 +11,12 @@ use cairn_accounts::{Listed, csv};
 use cairn_api::{
     Api, ApiState, PathSegment, at,
     pages::{ApiError, QueryParameters},
-    reads::assets,
 };
 use cairn_api_types::accounts::Balance;
 use cairn_query::{At, Query, StoreError};
 
 use super::{AccountStatement, Scope};
-use crate::{reader, respond_failure};
+use crate::respond_failure;
 
 /// Most movements of a file, and balances.
 const ROWS_MAX: usize = if cfg!(test) { 150 } else { 10_000 };
@@ -57,13 +56,8 @@ async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError
 fn text(query: &Query, scope: Scope, statement: &AccountStatement) -> Result<String, StoreError> {
     let mut labels = HashMap::new();
     for id in statement.assets() {
-        let asset = query
-            .committed_at(&id, scope.as_of)?
-            .map(|place| assets::created_at(query, place, None));
-        labels.insert(
-            id,
-            asset.transpose()?.map(|(asset, _)| reader::label(&asset)).unwrap_or_default(),
-        );
+        let create = query.committed_at(&id, scope.as_of)?.map(|place| query.body_of(place));
+        labels.insert(id, create.transpose()?.map(|it| csv::asset_name(&it)).unwrap_or_default());
     }
     let balances = |kind, height, side: &Listed<Balance>| -> Vec<_> {
         side.items
