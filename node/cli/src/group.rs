@@ -88,6 +88,10 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 }
 
 impl GroupFile {
+    pub(super) fn is_stdin(&self) -> bool {
+        self.file == Path::new("-")
+    }
+
     pub(super) fn review(&self, context: &Context) -> Result<(Client, Review), Failure> {
         let client = Client::new(&self.connection, context)?;
         let review = client.library().review(read(&self.file)?).map_err(in_file(&self.file))?;
@@ -115,19 +119,21 @@ pub(super) fn committed(members: &[Sent], mut json: Value) -> Printed {
 
 /// The failure of a group, with `remedy` if it is expired or stale.
 pub(super) fn failed(error: Error, remedy: &str) -> Failure {
-    let is_over = match &error {
-        Error::OutcomeUnknown { .. } => {
-            return failure(error).advise("sending the same file again is safe");
-        }
-        Error::Terms(cause) => {
-            matches!(**cause, TermsError::Stale(_) | TermsError::DeadlinePassed(_))
-        }
-        _ => matches!(
-            error.code(),
-            Some(ErrorCode::Expired | ErrorCode::DoubleSpend | ErrorCode::ClassVersion)
+    let terms = if let Error::Terms(cause) = &error { Some(&**cause) } else { None };
+    let again = "it may still be committed, and sending the same file again is safe";
+    let advice = match (terms, error.code()) {
+        _ if matches!(error, Error::OutcomeUnknown { .. }) => again,
+        (_, Some(ErrorCode::InputPending)) => again,
+        (Some(TermsError::DeadlinePassed(_)), _) => &format!(
+            "{remedy}. If all have signed this one, wait for a block after its deadline: only that makes the expiry final"
         ),
+        (Some(TermsError::Stale(_)), _)
+        | (_, Some(ErrorCode::Expired | ErrorCode::DoubleSpend | ErrorCode::ClassVersion)) => {
+            remedy
+        }
+        _ => return failure(error),
     };
-    if is_over { failure(error).advise(remedy) } else { failure(error) }
+    failure(error).advise(advice)
 }
 
 fn sign(file: &GroupFile, signer: &Signer, context: &Context) -> Result<Printed, Failure> {

@@ -123,6 +123,12 @@ fn accept(
     Accept { give, get, yes, signer, file }: &Accept,
     context: &Context,
 ) -> Result<Printed, Failure> {
+    let asks = !yes && give.is_empty();
+    if asks && file.is_stdin() {
+        return Err(Failure::general(
+            "stdin has the offer, so the command cannot ask: state the deal with --give and --get, or add --yes",
+        ));
+    }
     let key = only_signer(signer, context)?;
     let (client, offer) = file.review(context)?;
     let side = offer.side_of(key.public()).map_err(failure)?;
@@ -142,7 +148,7 @@ fn accept(
                 "this offer waits for {other}, who has to accept it"
             )));
         }
-        if !yes && give.is_empty() && io::stdin().is_terminal() {
+        if asks && io::stdin().is_terminal() {
             confirm()?;
         }
     }

@@ -175,6 +175,7 @@ fn a_swap_is_accepted_once_and_only_as_it_was_offered() {
         "swap accept offer.json --key b --give EUR:9 --get stone/1 --get stone/2",
         "differs from --give",
     );
+    market.refuses("swap accept - --key b", "cannot ask");
     market.twice("swap accept offer.json --key b");
     market.refuses("swap accept rival.json --key b", "a new offer");
     assert_eq!([market.holdings("EUR"), market.holdings("stone/2")], [[90, 10, 0], [0, 1, 0]]);

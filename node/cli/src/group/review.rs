@@ -63,10 +63,11 @@ fn printed(review: &Review, mut fields: Fields) -> Printed {
             missing = group.missing();
             ("open", String::new())
         }
-        GroupState::Committed(members) => {
-            ("committed", format!(", with transaction {}", members[0].id))
-        }
-        GroupState::Expired => ("expired", String::new()),
+        GroupState::Committed(members) => (
+            "committed",
+            format!(", says one validator: cairn tx receipt {} fetches the proof", members[0].id),
+        ),
+        GroupState::Expired => ("expired", ", by the clock of this machine".to_owned()),
         GroupState::Stale(it) => {
             ("stale", format!(": output {}:{} is spent", it.transaction, it.index))
         }
