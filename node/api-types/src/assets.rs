@@ -1,11 +1,16 @@
 //! Assets, their transactions and their outputs.
 
-use cairn_ledger::ids::{Height, OutputReference, TransactionId};
+use cairn_ledger::{
+    ids::{Height, OutputReference, TransactionId},
+    terms::Subject,
+};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::{OperationName, schema};
+use crate::{
+    Action, AssetClass, AssetKind, AssetOrigin, AttachedFile, OperationName, OutputEscrow, schema,
+};
 
 /// JSON text as submitted; `None` for `null`.
 pub type Raw = Option<Box<RawValue>>;
@@ -55,11 +60,27 @@ pub struct Asset {
     /// Public keys that signed the transaction that created it.
     #[schema(value_type = Vec<schema::PublicKey>)]
     pub issuers: Vec<String>,
-    /// Number of shares. It never changes.
+    /// Number of shares at its creation, without further issues and retirements.
     #[schema(value_type = schema::Amount)]
     pub amount: String,
     /// Block and time of its creation.
     pub created: DecisionTime,
+    /// Whether it is an asset with shares, a statement or a declaration.
+    #[serde(default)]
+    pub kind: AssetKind,
+    /// Its class. Anybody can create an asset without a class, with any data.
+    pub class: Option<AssetClass>,
+    /// What a statement is about: `{"asset": ID}` or `{"key": PUBLICKEY}`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub about: Option<Subject>,
+    /// The assets from which it was made.
+    #[serde(default)]
+    #[schema(value_type = Vec<schema::Id>)]
+    pub parents: Vec<TransactionId>,
+    /// The files that were attached at its creation.
+    #[serde(default)]
+    pub files: Vec<AttachedFile>,
 }
 
 /// An asset and its current state.
@@ -123,6 +144,9 @@ pub struct Holder {
     pub public_keys: Vec<String>,
     #[schema(value_type = schema::Amount)]
     pub amount: String,
+    /// Its escrow, if it was created with one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub escrow: Option<OutputEscrow>,
 }
 
 /// An output.
@@ -151,6 +175,15 @@ pub struct Output {
     /// The transaction that spent it at or before `as_of`.
     #[schema(value_type = Option<schema::Id>)]
     pub spent_by: Option<TransactionId>,
+    /// `true` if its shares have left circulation. `spent_by` is then the transaction that created it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retired: bool,
+    /// Its escrow, if it was created with one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub escrow: Option<OutputEscrow>,
+    /// With `include=asset`: the class and the issuers of its asset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub asset: Option<AssetOrigin>,
 }
 
 /// A transaction of an asset.
@@ -171,6 +204,14 @@ pub struct Step {
     pub inputs: Vec<StepInput>,
     /// The outputs, in order.
     pub outputs: Vec<StepOutput>,
+    /// The asset that it creates, issues or transfers.
+    #[schema(value_type = Option<schema::Id>)]
+    pub asset_id: Option<TransactionId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub action: Option<Action>,
+    /// The files that it attaches.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<AttachedFile>,
 }
 
 /// An input.
@@ -197,4 +238,10 @@ pub struct StepOutput {
     /// The transaction that spent it at or before `as_of`.
     #[schema(value_type = Option<schema::Id>)]
     pub spent_by: Option<TransactionId>,
+    /// `true` if its shares have left circulation. `spent_by` is then the transaction that created it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retired: bool,
+    /// Its escrow, if it was created with one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub escrow: Option<OutputEscrow>,
 }

@@ -4,9 +4,10 @@ use std::{fmt, str::FromStr};
 
 use cairn_ledger::ids::{BlockId, Height, TransactionId};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::{OperationName, Reason, TransactionStatus, schema};
+use crate::{Action, AssetOrigin, OperationName, Reason, TransactionStatus, schema};
 
 /// An event of any kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,11 +25,16 @@ pub enum Event {
 
 impl<'de> Deserialize<'de> for Event {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let fields = serde_json::Value::deserialize(deserializer)?;
-        let event = EventKind::deserialize(&fields["event"]).and_then(|kind| match kind {
-            EventKind::Transaction => serde_json::from_value(fields).map(Self::Transaction),
-            EventKind::Block => serde_json::from_value(fields).map(Self::Block),
-            EventKind::Progress => serde_json::from_value(fields).map(Self::Progress),
+        #[derive(Deserialize)]
+        struct Named {
+            event: EventKind,
+        }
+        // The text is read twice, so that the numbers of a transaction keep their spelling.
+        let text = Box::<RawValue>::deserialize(deserializer)?;
+        let event = serde_json::from_str(text.get()).and_then(|Named { event }| match event {
+            EventKind::Transaction => serde_json::from_str(text.get()).map(Self::Transaction),
+            EventKind::Block => serde_json::from_str(text.get()).map(Self::Block),
+            EventKind::Progress => serde_json::from_str(text.get()).map(Self::Progress),
             EventKind::Other => Ok(Self::Other),
         });
         event.map_err(D::Error::custom)
@@ -73,7 +79,7 @@ pub struct TransactionEvent {
     /// Its id; null when it was refused and has none that can be read.
     #[schema(value_type = Option<String>)]
     pub id: Option<TransactionId>,
-    /// The asset that it makes or moves: for CREATE and elections its own id.
+    /// The asset that it creates, issues or transfers. A new asset has the id of the transaction.
     #[schema(value_type = Option<String>)]
     pub asset_id: Option<TransactionId>,
     /// As in `CREATE`; null when it was refused and names none that is known.
@@ -86,7 +92,31 @@ pub struct TransactionEvent {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<schema::Refused>)]
     pub reason: Option<Reason>,
+    /// The time of the block, in Unix milliseconds.
+    pub time_ms: Option<u64>,
+    /// What it does, where its operation does not say it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub action: Option<Action>,
+    /// With `include=asset`: the class and the issuers of a committed transaction's asset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub asset: Option<Box<AssetOrigin>>,
+    /// With `include=transaction`: the transaction as submitted, with spaces for line breaks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub transaction: Option<EventTransaction>,
 }
+
+/// The JSON text of the transaction in an event.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct EventTransaction(pub Box<RawValue>);
+
+impl PartialEq for EventTransaction {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.get() == other.0.get()
+    }
+}
+
+impl Eq for EventTransaction {}
 
 /// A decided block. Its event follows those of its transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -15,8 +15,9 @@ pub use crate::{
     v2::{
         batch::post as submit_transactions,
         blocks::name_of,
+        lists::newest,
         parameters::{QueryParameters, number},
-        select::{newest, outputs as find_outputs},
+        select::outputs as find_outputs,
         transactions::status_of,
     },
 };

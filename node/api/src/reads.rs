@@ -1,6 +1,7 @@
 //! Reads of assets and transactions that API v2 and the pages share.
 
 pub mod assets;
+pub mod catalog;
 pub mod owners;
 pub mod stored;
 pub mod unspent;

@@ -391,7 +391,7 @@ async fn unknown_paths_and_methods_are_rejected() {
     for (method, path, allow) in [
         ("DELETE", "/api/v1/transactions", "GET,HEAD,POST"),
         ("POST", "/api/v1/blocks", "GET,HEAD"),
-        ("GET", "/api/v2/transactions", "POST"),
+        ("GET", "/api/v2/receipts/verify", "POST"),
     ] {
         let reply = world.send(method, path, "", Body::empty()).await;
         assert_eq!(reply.status, StatusCode::METHOD_NOT_ALLOWED, "{path}");
@@ -725,7 +725,7 @@ async fn unknown_paths_have_the_error_format_of_their_version() {
         ("GET",    "/api/v2/transactions/..%2f..%2fetc".to_owned(),   404, "NOT_FOUND", ""),
         ("GET",    format!("/api/v2/transactions/{id}"),              404, "NOT_FOUND", ""),
         ("GET",    format!("/api/v2/transactions/{id}/receipt"),      404, "NOT_FOUND", ""),
-        ("GET",    "/api/v2/transactions".to_owned(),                 405, "METHOD",    "POST"),
+        ("GET",    "/api/v2/receipts/verify".to_owned(),              405, "METHOD",    "POST"),
         ("DELETE", format!("/api/v2/transactions/{id}"),              405, "METHOD",    "GET,HEAD"),
         ("PUT",    format!("/api/v2/transactions/{id}/receipt"),      405, "METHOD",    "GET,HEAD"),
     ];

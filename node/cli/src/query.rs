@@ -1,15 +1,20 @@
-//! `cairn query`: finds assets and outputs by fields or words, and prints them page by page.
+//! `cairn query`: finds assets, transactions and outputs by fields or words, and prints them page by page.
 
-use cairn_client::{PublicKey, Query, TransactionId, api::Explain};
+use cairn_client::{
+    PublicKey, Query,
+    api::{Count, Explain},
+    ledger::ids::Hash,
+};
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::{
     Context,
-    asset::required_signers,
+    asset::{cells, history, required_signers},
     client::{Client, failure, json_of, query, text},
     dates::{self, Moment},
     json::Json,
-    names, number,
+    names::{self, AssetName},
+    number,
     pages::{Item, rows_of},
     pasted::pasted,
     print::{Printed, Row, Rows, cell, harmless},
@@ -28,9 +33,15 @@ pub(super) enum Command {
     #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
         cairn query assets --filter 'asset.kind = \"car\" and metadata.km < 1000' --sort -asset.price\n  \
         cairn query assets --all --output json > assets.ndjson\n  \
+        cairn query assets --class diamond --issuer mine-a --count\n  \
         cairn query assets --since 2026-12-01    created in December or later\n  \
         cairn query assets --as-of 1042          the state at this height"))]
     Assets(Assets),
+    /// Find committed transactions by their fields, class, issuer, date, group or file
+    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
+        cairn query transactions --class diamond --since 2026-12-01 --until 2026-12-31\n  \
+        cairn query transactions --sha256 HASH    those that attach a file"))]
+    Transactions(Transactions),
     /// Find outputs by their fields, owner or asset
     #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
         cairn query outputs --public-key PUBLICKEY --unspent\n  \
@@ -50,6 +61,12 @@ pub(super) struct Selection {
     /// Only rows that match this expression
     #[arg(long, value_name = "EXPR")]
     filter: Option<String>,
+    /// Only rows of assets of this class
+    #[arg(long, value_name = "NAME", value_parser = names::class)]
+    class: Option<String>,
+    /// Only rows of assets that this key has issued
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    issuer: Option<PublicKey>,
     /// Sort by this field, or by height; a - before it reverses the order
     #[arg(long, value_name = "FIELD", allow_hyphen_values = true)]
     sort: Option<String>,
@@ -80,6 +97,27 @@ pub(super) struct Selection {
 
 #[derive(Debug, Args)]
 pub(super) struct Assets {
+    /// Only assets that were made from this one
+    #[arg(long, value_name = "ASSET")]
+    parent: Option<AssetName>,
+    #[command(flatten)]
+    transactions: Transactions,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Transactions {
+    /// Only rows whose transaction attaches the file with this SHA-256
+    #[arg(long, value_name = "HASH", value_parser = pasted::<Hash>)]
+    sha256: Option<Hash>,
+    /// Only rows whose transaction is a member of this group
+    #[arg(long, value_name = "HASH", value_parser = pasted::<Hash>)]
+    group: Option<Hash>,
+    /// Only rows whose id begins with these digits, at least 8
+    #[arg(long, value_name = "DIGITS")]
+    id_prefix: Option<String>,
+    /// Print the number of rows instead of the rows
+    #[arg(long, conflicts_with_all = ["sort", "limit", "cursor", "explain"])]
+    count: bool,
     #[command(flatten)]
     selection: Selection,
 }
@@ -90,8 +128,8 @@ pub(super) struct Outputs {
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
     public_key: Option<PublicKey>,
     /// Only outputs of this asset
-    #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>)]
-    asset: Option<TransactionId>,
+    #[arg(long, value_name = "ASSET")]
+    asset: Option<AssetName>,
     /// Only spent outputs
     #[arg(long, conflicts_with = "unspent")]
     spent: bool,
@@ -127,15 +165,21 @@ enum TextCollection {
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
-        Command::Assets(Assets { selection }) => {
-            let rows = Rows::new(context.output, &["height", "asset", "amount", "data"]);
-            select("/api/v2/assets", Vec::new(), selection, context, (rows, asset))
+        Command::Assets(Assets { parent, transactions }) => {
+            let parent = transactions.selection.resolve(parent.as_ref(), context)?;
+            let rows = Rows::new(context.output, &["height", "asset", "amount", "data", "class"]);
+            let pairs = Vec::from_iter(parent.map(|id| ("parent", id)));
+            transactions.print("/api/v2/assets", pairs, context, (rows, asset))
+        }
+        Command::Transactions(transactions) => {
+            let rows = Rows::new(context.output, history::HEAD);
+            transactions.print("/api/v2/transactions", Vec::new(), context, (rows, history::lines))
         }
         Command::Outputs(outputs) => {
             let Outputs { public_key, asset, spent, unspent, selection } = outputs;
             let mut pairs = Vec::new();
             pairs.extend(public_key.map(|key| ("public_key", key.to_string())));
-            pairs.extend(asset.map(|id| ("asset_id", id.to_string())));
+            pairs.extend(selection.resolve(asset.as_ref(), context)?.map(|id| ("asset_id", id)));
             if *spent || *unspent {
                 pairs.push(("spent", spent.to_string()));
             }
@@ -153,6 +197,61 @@ type RowFormat = fn(&Json) -> Vec<Vec<String>>;
 /// Most rows of one page; a limit of the API.
 const PAGE_MAX: u64 = 1000;
 
+impl Transactions {
+    /// Prints the rows of a list, or their number.
+    fn print(
+        &self,
+        path: &str,
+        mut pairs: Vec<(&'static str, String)>,
+        context: &Context,
+        format: (Rows, RowFormat),
+    ) -> Result<Printed, Failure> {
+        let Self { sha256, group, id_prefix, count, selection } = self;
+        pairs.extend(sha256.map(|hash| ("file", hash.to_string())));
+        pairs.extend(group.map(|hash| ("group", hash.to_string())));
+        pairs.extend(id_prefix.clone().map(|digits| ("id_prefix", digits)));
+        if !count {
+            return select(path, pairs, selection, context, format);
+        }
+        let client = Client::new(&selection.connection, context)?;
+        pairs.extend(selection.conditions(&client)?);
+        pairs.extend(selection.since.map(|time| ("since", dates::utc(time.start_ms()))));
+        if selection.as_of.is_none() {
+            // A search index that lags would count fewer.
+            let status = client.library().status().map_err(failure)?;
+            pairs.push(("min_height", status.height.to_string()));
+        }
+        let answer = client.get(&format!("{path}/count{}", query(pairs)))?;
+        let Count { count, .. } = answer.typed()?;
+        Ok(Printed { table: format!("{count}\n"), json: Some(answer.json()?) })
+    }
+}
+
+impl Selection {
+    fn resolve(
+        &self,
+        asset: Option<&AssetName>,
+        context: &Context,
+    ) -> Result<Option<String>, Failure> {
+        let id = asset.map(|asset| asset.resolve(&Client::new(&self.connection, context)?));
+        Ok(id.transpose()?.map(|id| id.to_string()))
+    }
+
+    /// The parameters that a list and its count share.
+    fn conditions(&self, client: &Client) -> Result<Vec<(&'static str, String)>, Failure> {
+        self.since.inspect(|time| time.note_zone("--since"));
+        self.until.inspect(|time| time.note_zone("--until"));
+        let as_of = self.until.map(|until| until.height_until(client)).transpose()?.or(self.as_of);
+        let pairs = [
+            self.filter.clone().map(|filter| ("filter", filter)),
+            self.class.clone().map(|name| ("class", name)),
+            self.issuer.map(|key| ("issuer", key.to_string())),
+            as_of.map(|height| ("as_of", height.to_string())),
+        ];
+        Ok(pairs.into_iter().flatten().collect())
+    }
+}
+
 fn select(
     path: &str,
     mut pairs: Vec<(&'static str, String)>,
@@ -161,19 +260,14 @@ fn select(
     (mut rows, show): (Rows, RowFormat),
 ) -> Result<Printed, Failure> {
     let client = Client::new(&selection.connection, context)?;
-    let Selection { filter, sort, limit, all, as_of, since, until, cursor, explain, connection: _ } =
-        selection;
-    since.inspect(|time| time.note_zone("--since"));
-    until.inspect(|time| time.note_zone("--until"));
-    let as_of = until.map(|until| until.height_until(&client)).transpose()?.or(*as_of);
+    let Selection { sort, limit, all, since, cursor, explain, .. } = selection;
+    pairs.extend(selection.conditions(&client)?);
     let since = since.map(|since| since.height_before(&client)).transpose()?;
     let sort = sort.clone().or_else(|| since.map(|_| "-height".to_owned()));
     let mut left = if *all { u64::MAX } else { *limit };
     let of_asset = pairs.iter().find(|(name, _)| *name == "asset_id").map(|(_, id)| id.parse());
     let mut is_empty = true;
-    pairs.extend(filter.clone().map(|filter| ("filter", filter)));
     pairs.extend(sort.map(|sort| ("sort", sort)));
-    pairs.extend(as_of.map(|height| ("as_of", height.to_string())));
     pairs.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
     pairs.extend(explain.then(|| ("explain", "true".to_owned())));
     let query = pairs.into_iter().fold(Query::new(), |all, (name, it)| all.parameter(name, it));
@@ -182,7 +276,7 @@ fn select(
         pages.set_page_size(left.min(PAGE_MAX));
         let Some(mut page) = pages.next().transpose().map_err(failure)? else { break };
         is_empty &= page.items.is_empty();
-        let is_old = |item: &Item| json_of(item)["created"]["height"].as_u64() <= since;
+        let is_old = |item: &Item| height_of(&json_of(item)) <= since;
         if let Some(end) = since.and_then(|_| page.items.iter().position(is_old)) {
             page.items.truncate(end);
             rows.print(rows_of(&page, show))?;
@@ -210,9 +304,19 @@ fn select(
     Ok(Printed::nothing())
 }
 
+fn height_of(item: &Json) -> Option<u64> {
+    item["created"]["height"].as_u64().or(item["height"].as_u64())
+}
+
 fn asset(item: &Json) -> Vec<Vec<String>> {
     let height = &item["created"]["height"];
-    vec![vec![cell(height), text(&item["id"]), cell(&item["amount"]), free(&item["data"])]]
+    vec![vec![
+        cell(height),
+        text(&item["id"]),
+        cell(&item["amount"]),
+        free(&item["data"]),
+        cells::class(item),
+    ]]
 }
 
 fn output(item: &Json) -> Vec<Vec<String>> {
@@ -221,8 +325,8 @@ fn output(item: &Json) -> Vec<Vec<String>> {
         format!("{}:{}", text(&item["transaction_id"]), item["output_index"]),
         text(&item["asset_id"]),
         cell(&item["amount"]),
-        required_signers(&item["condition"]["details"]),
-        cell(&item["spent_by"]),
+        cells::escrow(item).unwrap_or_else(|| required_signers(&item["condition"]["details"])),
+        if item["retired"] == true { "(retired)".to_owned() } else { cell(&item["spent_by"]) },
     ];
     vec![cells]
 }
@@ -308,7 +412,7 @@ mod tests {
         let shown = asset(&Json::from(json!({
             "id": "a", "data": { "k": "v" }, "amount": "5", "created": { "height": 7 },
         })));
-        assert_eq!(shown, [["7", "a", "5", "{\"k\":\"v\"}"]]);
+        assert_eq!(shown, [["7", "a", "5", "{\"k\":\"v\"}", "-"]]);
         let explain = json!({ "index": "fields", "steps": ["one", "two"], "examined": 3 });
         let explain = serde_json::from_value(explain).unwrap();
         assert_eq!(explained(&explain), "explain: index fields, 3 rows examined: one; two");

@@ -1,15 +1,15 @@
 //! `cairn watch`: prints decided transactions and blocks. After a lost connection it continues with
 //! the next event, at another validator if needed.
 
-use cairn_client::{PublicKey, RawEvent, Subscription, TransactionId};
+use cairn_client::{ErrorCode, PublicKey, RawEvent, Subscription, TransactionId};
 use clap::{Args, ValueEnum};
 
 use super::{
     Context, Output,
+    asset::cells,
     client::{Client, failure, text},
     json::Json,
-    names,
-    pasted::pasted,
+    names::{self, AssetName},
     print::{self, Printed, Row, Rows, cell},
     profile::Connection,
 };
@@ -28,14 +28,24 @@ Examples:
   cairn watch                                     starts with the next event
   cairn watch --from 1 --events transaction       all transactions, then new ones
   cairn watch --asset ID --output json | jq .id
+  cairn watch --class diamond --include transaction --output json
   cairn watch --from 1042:7                       starts after that event")]
 pub(super) struct Arguments {
     /// Start at this height, or after this event [default: with the next event]
     #[arg(long, value_name = "HEIGHT[:INDEX]")]
     from: Option<String>,
     /// Only transactions of this asset; repeat it for several
-    #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>)]
-    asset: Vec<TransactionId>,
+    #[arg(long, value_name = "ASSET")]
+    asset: Vec<AssetName>,
+    /// Only committed transactions of assets of this class; repeat it for several
+    #[arg(long, value_name = "NAME", value_parser = names::class, conflicts_with = "refused")]
+    class: Vec<String>,
+    /// Only committed transactions of assets that this key has issued; repeat it for several
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key, conflicts_with = "refused")]
+    issuer: Vec<PublicKey>,
+    /// Further fields of the events in JSON: the class and issuers of the asset, or the whole transaction
+    #[arg(long, value_name = "FIELD", value_delimiter = ',', value_parser = ["asset", "transaction"])]
+    include: Vec<String>,
     /// Only transactions with this operation, as in CREATE
     #[arg(long, value_name = "OPERATION")]
     operation: Vec<String>,
@@ -63,9 +73,27 @@ enum EventKind {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let client = Client::new(&arguments.connection, context)?;
-    let mut stream = client.library().stream(subscription(arguments)).map_err(failure)?;
-    let mut rows =
-        Rows::new(context.output, &["event", "operation", "transaction", "asset", "status"]);
+    let assets: Vec<_> =
+        arguments.asset.iter().map(|it| it.resolve(&client)).collect::<Result<_, _>>()?;
+    for name in &arguments.class {
+        if client.library().class(name).map_err(failure)?.is_none() {
+            note!("this chain has no class {name} yet: cairn class list shows its classes");
+        }
+    }
+    let wanted = subscription(arguments, &assets);
+    let is_table = context.output == Output::Table;
+    let first = if is_table { wanted.clone().with_assets() } else { wanted.clone() };
+    let stream = match client.library().stream(first) {
+        // Validators of earlier versions have no classes.
+        Err(error) if is_table && error.code() == Some(&ErrorCode::ParamUnknown) => {
+            client.library().stream(wanted)
+        }
+        stream => stream,
+    };
+    let mut stream = stream.map_err(failure)?;
+    let head =
+        ["event", "operation", "transaction", "asset", "status", "time", "class", "issued by"];
+    let mut rows = Rows::new(context.output, &head);
     loop {
         let event = stream.next_raw().map_err(failure)?;
         let has_reader = match context.output {
@@ -80,10 +108,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 }
 
 /// The validator checks `--from` and `--operation`: it may know operations that this program does not.
-fn subscription(arguments: &Arguments) -> Subscription {
-    let Arguments { from, asset, operation, public_key, events, refused, connection: _ } =
+fn subscription(arguments: &Arguments, assets: &[TransactionId]) -> Subscription {
+    let Arguments { from, class, issuer, include, operation, public_key, events, refused, .. } =
         arguments;
-    let all = asset.iter().fold(Subscription::new(), Subscription::asset);
+    let all = assets.iter().fold(Subscription::new(), Subscription::asset);
+    let all = class.iter().fold(all, |all, name| all.class(name));
+    let all = issuer.iter().fold(all, Subscription::issuer);
+    let all = include.iter().fold(all, |all, field| all.parameter("include", field));
     let all =
         operation.iter().fold(all, |all, it| all.parameter("operation", it.to_ascii_uppercase()));
     let all = public_key.iter().fold(all, Subscription::owner);
@@ -99,7 +130,7 @@ fn subscription(arguments: &Arguments) -> Subscription {
 fn lines(event: &RawEvent) -> Vec<Vec<String>> {
     let data = Json::parse(event.data.as_bytes()).unwrap_or_default();
     let id = event.id.clone().unwrap_or_else(|| "-".to_owned());
-    let cells = if event.name == "block" {
+    let mut line = if event.name == "block" {
         let count = &data["transactions"];
         let what = match count.as_u64() {
             Some(1) => "1 transaction".to_owned(),
@@ -112,9 +143,15 @@ fn lines(event: &RawEvent) -> Vec<Vec<String>> {
             None => text(&data["status"]),
         };
         let of = |name: &str| cell(&data[name]);
-        vec![id, of("operation"), of("id"), of("asset_id"), status]
+        vec![id, cells::operation(&data), of("id"), of("asset_id"), status]
     };
-    vec![cells]
+    let asset = &data["asset"];
+    line.extend([
+        cells::time(&data["time_ms"]),
+        cells::class(asset),
+        cells::keys(&asset["issuers"]),
+    ]);
+    vec![line]
 }
 
 #[cfg(test)]
@@ -130,12 +167,16 @@ mod tests {
         };
         let row = lines(&event(
             "transaction",
-            r#"{"operation":"CREATE","id":"a","asset_id":"a","status":"committed"}"#,
+            r#"{"operation":"CREATE","id":"a","asset_id":"a","status":"committed","action":"issue",
+                "time_ms":0,"asset":{"class":{"name":"kwh"},"issuers":["K"]}}"#,
         ));
-        assert_eq!(row, [["3:1", "CREATE", "a", "a", "committed"]]);
+        assert_eq!(
+            row,
+            [["3:1", "ISSUE", "a", "a", "committed", "1970-01-01T00:00:00Z", "kwh", "K"]]
+        );
         for (count, text) in [(1, "1 transaction"), (2, "2 transactions")] {
             let row = lines(&event("block", &format!(r#"{{"id":"b","transactions":{count}}}"#)));
-            assert_eq!(row, [["3:1", "block", "b", "-", text]]);
+            assert_eq!(row, [["3:1", "block", "b", "-", text, "-", "-", "-"]]);
         }
     }
 }

@@ -69,6 +69,26 @@ impl Subscription {
         self.parameter("public_key", key)
     }
 
+    /// Only committed transactions of assets of this class.
+    pub fn class(self, name: &str) -> Self {
+        self.parameter("class", name)
+    }
+
+    /// Only committed transactions of assets that this key has issued.
+    pub fn issuer(self, key: &PublicKey) -> Self {
+        self.parameter("issuer", key)
+    }
+
+    /// Events have the class and the issuers of their asset.
+    pub fn with_assets(self) -> Self {
+        self.parameter("include", "asset")
+    }
+
+    /// Events have their transaction.
+    pub fn with_transactions(self) -> Self {
+        self.parameter("include", "transaction")
+    }
+
     /// No events of blocks.
     pub fn only_transactions(self) -> Self {
         self.parameter("events", "transaction")

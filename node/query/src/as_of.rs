@@ -1,7 +1,7 @@
 //! Reads at a height that the caller chooses, at or below the last stored block. They read only
 //! blocks up to that height, which never change.
 
-use std::sync::Arc;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Header, Place},
@@ -31,6 +31,19 @@ impl Query {
     pub fn time_of(&self, height: Height) -> Result<u64, StoreError> {
         let header = self.store.header(height)?;
         Ok(header.ok_or_else(|| missing_at(Place { height, index: 0 }))?.time_ms)
+    }
+
+    /// The blocks up to `as_of` with a time from `since_ms` to `until_ms`, both included. Times rise with heights.
+    pub fn heights_between(
+        &self,
+        since_ms: Option<u64>,
+        until_ms: Option<u64>,
+        as_of: Height,
+    ) -> Result<RangeInclusive<Height>, StoreError> {
+        let before = |ms| last_where(as_of.0, |height| Ok(self.time_of(Height(height))? < ms));
+        let first = since_ms.map_or(Ok(0), before)? + 1;
+        let last = until_ms.map_or(Ok(as_of.0), |ms| before(ms.saturating_add(1)))?;
+        Ok(Height(first)..=Height(last))
     }
 
     /// The place of a transaction that was committed at or before `as_of`.
@@ -87,4 +100,17 @@ impl Query {
     pub fn validators_at(&self, height: Height) -> Arc<ValidatorSet> {
         Arc::clone(self.history().at(height))
     }
+}
+
+/// The last number from 1 to `most` with a property that all smaller ones have too; 0 if there is none.
+pub(crate) fn last_where(
+    most: u64,
+    holds: impl Fn(u64) -> Result<bool, StoreError>,
+) -> Result<u64, StoreError> {
+    let (mut low, mut high) = (0, most);
+    while low < high {
+        let middle = high - (high - low) / 2;
+        if holds(middle)? { low = middle } else { high = middle - 1 }
+    }
+    Ok(low)
 }

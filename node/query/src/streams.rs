@@ -29,7 +29,7 @@ pub mod place;
 mod tests;
 
 pub use events::Portion;
-pub use filter::Filter;
+pub use filter::{Details, Filter};
 pub use place::{EventId, StreamPosition};
 
 use events::BlockEvents;
@@ -38,7 +38,7 @@ use events::BlockEvents;
 const PORTION_BYTES: usize = 32 * 1024;
 
 /// Number of blocks whose events are cached: the newest, which most readers need, and others that
-/// were read recently. The events of a full block have about 2 MB.
+/// were read recently. The events of a full block have about 2 MB, and 6 MB with its transactions.
 const BLOCKS_KEPT: usize = 8;
 
 /// A reader gets its position after this many blocks without a selected event.
@@ -134,7 +134,7 @@ pub struct Streams {
     /// time for consensus.
     readers: Semaphore,
     /// Events of recently used blocks, the last used first.
-    recent: Mutex<VecDeque<(Height, SharedEvents)>>,
+    recent: Mutex<VecDeque<((Height, Details), SharedEvents)>>,
 }
 
 impl Streams {
@@ -184,12 +184,18 @@ impl Streams {
     }
 
     /// The events of a stored block.
-    async fn events_at(&self, height: Height) -> Result<Arc<BlockEvents>, StoreError> {
-        let shared = self.shared(height);
+    async fn events_at(
+        &self,
+        height: Height,
+        details: Details,
+    ) -> Result<Arc<BlockEvents>, StoreError> {
+        let shared = self.shared((height, details));
         let made = shared.get_or_try_init(|| async {
             let _permit = self.readers.acquire().await.expect("the semaphore is never closed");
             let query = Arc::clone(&self.query);
-            let read = move || Ok(query.decided(height)?.map(|block| BlockEvents::of(&block)));
+            let read = move || {
+                query.decided(height)?.map(|it| BlockEvents::of(&it, details, &query)).transpose()
+            };
             let read = tokio::task::spawn_blocking(read).await;
             let read: Result<Option<BlockEvents>, StoreError> =
                 read.unwrap_or_else(|_| Err(gone(height, "reading it was given up")));
@@ -198,13 +204,13 @@ impl Streams {
         made.await.map(Arc::clone)
     }
 
-    fn shared(&self, height: Height) -> SharedEvents {
+    fn shared(&self, wanted: (Height, Details)) -> SharedEvents {
         let mut recent = self.recent.lock();
-        let at = recent.iter().position(|(kept, _)| *kept == height);
+        let at = recent.iter().position(|(kept, _)| *kept == wanted);
         let kept = at.and_then(|at| recent.remove(at));
         let (_, shared) = kept.unwrap_or_default();
         recent.truncate(BLOCKS_KEPT - 1);
-        recent.push_front((height, Arc::clone(&shared)));
+        recent.push_front((wanted, Arc::clone(&shared)));
         shared
     }
 }
@@ -264,7 +270,7 @@ impl EventStream {
                 () = is_stored(&mut self.heights, height) => {}
                 () = sleep_until(quiet_until) => break,
             }
-            let block = match self.streams.events_at(height).await {
+            let block = match self.streams.events_at(height, self.filter.needed_details()).await {
                 // It is fetched from a peer: the reader waits, and misses nothing.
                 Err(error) if self.streams.query.is_being_fetched(&error) => {
                     if Instant::now() >= quiet_until {

@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
+use cairn_api_types::AssetOrigin;
 use cairn_ledger::{
     ids::{PublicKey, TransactionId},
     json::{self, Strictness, Value},
+    terms::Terms,
 };
+use cairn_query::origin::{origin_of, terms_in};
 
 use super::{Collection, text::Wanted};
 
@@ -27,14 +30,15 @@ impl Root {
 
 /// A committed transaction, parsed as JSON.
 #[derive(Debug)]
-pub(super) struct Transaction<'a>(Value<'a>);
+pub(super) struct Transaction<'a>(Value<'a>, Terms);
 
 impl<'a> Transaction<'a> {
     /// Parses a committed transaction. `None` if it is not a transaction, which cannot happen in a
     /// valid block. Such bytes have no words and no fields.
     pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
         let value = json::parse(bytes, Strictness::Lenient).ok()?;
-        let read = Self(value);
+        let terms = terms_in(value.get("metadata"));
+        let read = Self(value, terms);
         read.id().is_some().then_some(read)
     }
 
@@ -42,9 +46,18 @@ impl<'a> Transaction<'a> {
         self.0.get("id")?.as_str()?.parse().ok()
     }
 
-    /// The asset's data, if this transaction creates an asset (CREATE and elections).
+    pub(super) fn terms(&self) -> &Terms {
+        &self.1
+    }
+
+    /// The origin of its asset. `earlier` is that of the asset's CREATE, if this is a later transaction.
+    pub(super) fn origin(&self, earlier: Option<AssetOrigin>) -> AssetOrigin {
+        origin_of(&self.0, self.terms(), earlier)
+    }
+
+    /// The asset's data, if this transaction creates an asset: an election, or a CREATE that is no further issue.
     pub(super) fn data(&self) -> Option<&Value<'a>> {
-        self.0.get("asset")?.get("data")
+        self.0.get("asset")?.get("data").filter(|_| self.terms().issue.is_none())
     }
 
     /// The asset's data as JSON text, for callers that do not keep the transaction.
@@ -63,7 +76,7 @@ impl<'a> Transaction<'a> {
     pub(super) fn asset(&self) -> Option<TransactionId> {
         match self.0.get("asset")?.get("id") {
             Some(id) => id.as_str()?.parse().ok(),
-            None => self.id(),
+            None => self.terms().issue.or_else(|| self.id()),
         }
     }
 

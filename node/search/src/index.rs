@@ -23,6 +23,7 @@ mod scrub;
 mod tests;
 
 use std::{
+    ops::RangeInclusive,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     sync::Arc,
@@ -38,7 +39,7 @@ use parking_lot::{Mutex, RwLock};
 use tantivy::{
     DocAddress, Searcher, Term,
     collector::TopDocs,
-    query::{BooleanQuery, Occur, Query, TermQuery},
+    query::{AllQuery, BooleanQuery, EmptyQuery, Occur, Query, TermQuery},
     schema::IndexRecordOption,
 };
 use tokio::sync::watch;
@@ -53,7 +54,7 @@ use self::{
     scrub::Scrub,
 };
 use super::{
-    Collection, IndexProblem, Matches, Rows, Selection, SortBy,
+    Collection, IndexProblem, Label, Matches, Rows, Selection, SortBy,
     document::Transaction,
     order::{Order, Position},
     text::Wanted,
@@ -367,7 +368,7 @@ impl Index {
                 by_field,
                 descending: selection.descending,
                 from: from.cloned(),
-                to: self.last_place(snapshot, selection),
+                places: self.places(snapshot, selection),
                 most,
             };
             self.collect(snapshot, clauses, &first)
@@ -386,20 +387,54 @@ impl Index {
         self.ask(|| {
             let lookup = self.lookup(snapshot);
             let Some(odd) = lookup.odd(path)? else { return Ok(none) };
-            let (mut clauses, within) = self.clauses(&lookup, selection)?;
-            clauses.push((Occur::Must, lookup.term(odd)));
-            let to = self.last_place(snapshot, selection);
-            let first = First {
-                within,
-                column: None,
-                by_field: true,
-                descending: false,
-                from: None,
-                to,
-                most,
-            };
-            self.collect(snapshot, clauses, &first)
+            self.narrowed(snapshot, selection, (Occur::Must, lookup.term(odd)), most)
         })
+    }
+
+    /// The number of documents that certainly match, and up to `most` others that may.
+    pub(super) fn count(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        most: usize,
+    ) -> Result<(u64, Vec<Position>), StoreError> {
+        self.ask(|| {
+            let certain: Box<dyn Query> = match &selection.filter {
+                // The index has only a part of each id.
+                _ if selection.labels.iter().any(|it| matches!(it, Label::Id(_))) => {
+                    Box::new(EmptyQuery)
+                }
+                Some(filter) => self.lookup(snapshot).query(&filter.0, false)?,
+                None => Box::new(AllQuery),
+            };
+            let counted =
+                self.narrowed(snapshot, selection, (Occur::Must, certain.box_clone()), 0)?;
+            let doubtful = self.narrowed(snapshot, selection, (Occur::MustNot, certain), most)?;
+            Ok((counted.matched, doubtful.documents))
+        })
+    }
+
+    /// The first documents of the chain that may match the selection and a further clause.
+    fn narrowed(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        clause: (Occur, Box<dyn Query>),
+        most: usize,
+    ) -> tantivy::Result<Found> {
+        let (mut clauses, within) = self.clauses(&self.lookup(snapshot), selection)?;
+        clauses.push(clause);
+        let places = self.places(snapshot, selection);
+        let first = First {
+            within,
+            column: None,
+            by_field: true,
+            descending: false,
+            from: None,
+            places,
+            most,
+        };
+        self.collect(snapshot, clauses, &first)
     }
 
     /// Describes how the parts of a selection are looked up.
@@ -428,9 +463,10 @@ impl Index {
         Lookup { fields: &self.state.fields, columns, searcher }
     }
 
-    fn last_place(&self, snapshot: &Snapshot, selection: &Selection) -> u64 {
-        let height = selection.as_of.min(snapshot.height);
-        pack(Place { height, index: u32::MAX })
+    fn places(&self, snapshot: &Snapshot, selection: &Selection) -> RangeInclusive<u64> {
+        let (first, last) = selection.heights.clone().into_inner();
+        let last = last.min(selection.as_of).min(snapshot.height);
+        pack(Place { height: first, index: 0 })..=pack(Place { height: last, index: u32::MAX })
     }
 
     fn clauses(
@@ -442,6 +478,7 @@ impl Index {
         if selection.rows == Rows::Assets {
             clauses.push((Occur::Must, lookup.term(MAKES)));
         }
+        clauses.extend(selection.labels.iter().flat_map(|label| lookup.labelled(label)));
         if let Some(filter) = &selection.filter {
             let (query, within) = lookup.may(&filter.0)?;
             clauses.push((Occur::Must, query));

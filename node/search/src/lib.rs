@@ -5,7 +5,7 @@
 //! from them when it is lost or damaged. Every answer contains the height up to which it is
 //! complete.
 
-use std::{path::Path as FilePath, sync::Arc, time::Duration};
+use std::{ops::RangeInclusive, path::Path as FilePath, sync::Arc, time::Duration};
 
 use cairn_ledger::{
     block::Place,
@@ -21,6 +21,7 @@ use cairn_telemetry::metrics::Metrics;
 mod document;
 mod filter;
 mod index;
+mod label;
 mod naive;
 mod order;
 mod select;
@@ -31,6 +32,7 @@ mod words;
 pub use filter::{
     COMPARISONS_MAX, FILTER_BYTES_MAX, Filter, FilterError, NESTING_MAX, ORDER_BYTES_MAX, Path,
 };
+pub use label::{IdPrefix, Label};
 
 /// What a text search covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +52,8 @@ pub enum Rows {
     /// Outputs: `asset.…` is the data of the asset of which they hold a share, `metadata.…` the
     /// metadata of the transaction that created the output.
     Outputs,
+    /// Committed transactions: `asset.…` is the data of their asset, `metadata.…` their own metadata.
+    Transactions,
 }
 
 /// The order of the rows.
@@ -71,6 +75,10 @@ pub struct Selection {
     pub rows: Rows,
     /// Only rows that match this filter.
     pub filter: Option<Filter>,
+    /// Only rows whose transaction has all of these labels.
+    pub labels: Vec<Label>,
+    /// Only rows whose transaction is in one of these blocks.
+    pub heights: RangeInclusive<Height>,
     /// Only outputs that have this key among their owners.
     pub owner: Option<PublicKey>,
     /// Only outputs of this asset.
@@ -90,9 +98,27 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// The first 100 rows of a kind, in the order of the chain.
+    pub fn all(rows: Rows, as_of: Height) -> Self {
+        Self {
+            rows,
+            filter: None,
+            labels: Vec::new(),
+            heights: Height(0)..=Height(u64::MAX),
+            owner: None,
+            asset: None,
+            spent: None,
+            sort: SortBy::Chain,
+            descending: false,
+            after: None,
+            as_of,
+            most: 100,
+        }
+    }
+
     /// Whether the rows are found with the search index, and not by their owner or asset.
     pub fn needs_index(&self) -> bool {
-        self.rows == Rows::Assets || (self.owner.is_none() && self.asset.is_none())
+        self.rows != Rows::Outputs || (self.owner.is_none() && self.asset.is_none())
     }
 }
 
@@ -107,7 +133,7 @@ pub struct Row {
     pub place: Place,
     /// The id of that transaction.
     pub transaction: TransactionId,
-    /// The index of the output; `None` for an asset.
+    /// The index of the output; `None` for an asset or a transaction.
     pub output: Option<u32>,
     /// The transaction that had spent the output at the height `as_of`.
     pub spent_by: Option<TransactionId>,
@@ -304,6 +330,20 @@ impl Search {
         let height = self.store.tip().0.height;
         let found = naive::select(&*self.store, height, selection)?;
         Ok(At { height, found })
+    }
+
+    /// The exact number of assets or transactions in all pages of a selection. Blocks the thread.
+    ///
+    /// # Panics
+    /// For outputs: the index does not know how many a transaction has.
+    pub fn count(&self, selection: &Selection) -> Result<u64, SearchError> {
+        assert_ne!(selection.rows, Rows::Outputs, "outputs cannot be counted");
+        let all =
+            Selection { sort: SortBy::Chain, after: None, most: usize::MAX, ..selection.clone() };
+        match &self.index {
+            Some(index) => select::count(&*self.store, index, &all),
+            None => Ok(self.select(&all)?.found.rows.len() as u64),
+        }
     }
 
     /// From now on, reads all files of the index once in each period. If one is damaged, the index

@@ -113,12 +113,13 @@ impl<'s> Scan<'s> {
         }
         if let Ok(parsed) = transaction::parse(Arc::clone(bytes), Strictness::Lenient) {
             let spends = parsed.inputs().iter().filter_map(|input| input.spends);
-            self.spent.extend(spends.map(|spent| (spent, id)));
+            self.spent.extend(spends.chain(parsed.retired()).map(|spent| (spent, id)));
         }
-        let Selection { rows, filter, owner, asset: wanted_asset, .. } = self.selection;
+        let Selection { rows, filter, labels, heights, owner, asset: wanted_asset, .. } =
+            self.selection;
         let outputs = match rows {
             Rows::Assets if !read.makes() => return,
-            Rows::Assets => vec![None],
+            Rows::Assets | Rows::Transactions => vec![None],
             Rows::Outputs => (0..read.outputs()).map(Some).collect(),
         };
         if *rows == Rows::Outputs && wanted_asset.is_some_and(|wanted| wanted != asset) {
@@ -129,7 +130,10 @@ impl<'s> Scan<'s> {
         let data = made.as_ref().and_then(Transaction::data);
         let document = Document { asset: data, metadata: read.metadata() };
         self.examined += 1;
-        if filter.as_ref().is_some_and(|filter| !filter.holds(&document)) {
+        if filter.as_ref().is_some_and(|filter| !filter.holds(&document))
+            || !read.has_labels(labels, made.as_ref())
+            || !heights.contains(&place.height)
+        {
             return;
         }
         let key = self.order.key(&document);

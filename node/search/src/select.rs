@@ -42,11 +42,7 @@ pub(super) fn page(
     // Outputs of an owner or an asset are found in the store.
     let snapshot = if selection.needs_index() { Some(index.snapshot()?) } else { None };
     let height = snapshot.as_ref().map_or_else(|| store.tip().0.height, |read| read.height);
-    let as_of = selection.as_of.min(height);
-    let (assets, explained) = (HashMap::new(), Explained::default());
-    let (room, ended_at) = (0, None);
-    let mut reading =
-        Reading { store, selection, order, after, as_of, assets, explained, room, ended_at };
+    let mut reading = Reading { after, ..Reading::new(store, selection, height) };
     let mut rows = match snapshot {
         _ if selection.most == 0 => Vec::new(),
         None if selection.sort == super::SortBy::Chain => reading.walk()?,
@@ -77,6 +73,25 @@ pub(super) fn page(
     Ok(At { height, found: page })
 }
 
+/// The number of rows. Only the transactions are read of which the index cannot say whether they match.
+pub(super) fn count(
+    store: &dyn StoreReader,
+    index: &Index,
+    selection: &Selection,
+) -> Result<u64, SearchError> {
+    let snapshot = index.snapshot()?;
+    let (mut count, doubtful) = index.count(&snapshot, selection, EXAMINED_MAX + 1)?;
+    let mut reading = Reading::new(store, selection, snapshot.height);
+    reading.few(
+        doubtful.len(),
+        "too many transactions would have to be read to count them: add a condition with =, or dates",
+    )?;
+    for document in doubtful {
+        count += reading.rows_of(document.place, None)?.len() as u64;
+    }
+    Ok(count)
+}
+
 /// Reads transactions, and selects their rows.
 pub(super) struct Reading<'s> {
     pub(super) store: &'s dyn StoreReader,
@@ -93,7 +108,22 @@ pub(super) struct Reading<'s> {
     pub(super) ended_at: Option<Position>,
 }
 
-impl Reading<'_> {
+impl<'s> Reading<'s> {
+    /// Begins with the first row. `height` is the last block that can be read.
+    fn new(store: &'s dyn StoreReader, selection: &'s Selection, height: Height) -> Self {
+        Self {
+            store,
+            selection,
+            order: Order { sort: &selection.sort, descending: selection.descending },
+            after: None,
+            as_of: selection.as_of.min(height),
+            assets: HashMap::new(),
+            explained: Explained::default(),
+            room: 0,
+            ended_at: None,
+        }
+    }
+
     /// All matching outputs of the selected owner or asset, to be sorted by a field.
     fn named(&mut self) -> Result<Vec<Placed>, SearchError> {
         let mut rows = Vec::new();
@@ -198,7 +228,7 @@ impl Reading<'_> {
         place: Place,
         only: Option<&[u32]>,
     ) -> Result<Vec<Placed>, StoreError> {
-        if place.height > self.as_of {
+        if place.height > self.as_of || !self.selection.heights.contains(&place.height) {
             return Ok(Vec::new());
         }
         self.explained.examined += 1;
@@ -208,7 +238,7 @@ impl Reading<'_> {
         let selection = self.selection;
         let outputs: Vec<Option<u32>> = match (selection.rows, only) {
             (Rows::Assets, _) if !read.makes() => return Ok(Vec::new()),
-            (Rows::Assets, _) => vec![None],
+            (Rows::Assets | Rows::Transactions, _) => vec![None],
             (Rows::Outputs, Some(only)) => only.iter().copied().map(Some).collect(),
             (Rows::Outputs, None) => {
                 let owns = |output: &u32| {
@@ -221,11 +251,14 @@ impl Reading<'_> {
         {
             return Ok(Vec::new());
         }
-        let made = if read.makes() || !self.asks_for_assets() { None } else { self.made(asset)? };
+        let needs_asset = self.asks_for_assets() || read.needs_origin(&selection.labels);
+        let made = if read.makes() || !needs_asset { None } else { self.made(asset)? };
         let made = made.as_ref().and_then(|bytes| Transaction::read(bytes));
         let data = made.as_ref().unwrap_or(&read).data();
         let document = Document { asset: data, metadata: read.metadata() };
-        if selection.filter.as_ref().is_some_and(|filter| !filter.holds(&document)) {
+        if selection.filter.as_ref().is_some_and(|filter| !filter.holds(&document))
+            || !read.has_labels(&selection.labels, made.as_ref())
+        {
             return Ok(Vec::new());
         }
         let key = self.order.key(&document);

@@ -59,7 +59,7 @@ pub(super) fn needed(method: &Method, path: &str) -> Right {
         || path.starts_with("/api/v2/docs/");
     if method == Method::OPTIONS || (reading && about_the_api) {
         Right::None
-    } else if reading || path == "/api/v2/receipts/verify" {
+    } else if reading || matches!(path, "/api/v2/receipts/verify" | "/api/v2/unique-values") {
         Right::Read
     } else {
         Right::Write
@@ -91,6 +91,7 @@ mod tests {
             ("HEAD",    "/api/v2/blocks",                  Right::Read,  ""),
             ("GET",     "/api/v2/stream",                  Right::Read,  "following is reading"),
             ("POST",    "/api/v2/receipts/verify",         Right::Read,  "changes nothing"),
+            ("POST",    "/api/v2/unique-values",           Right::Read,  "changes nothing"),
             ("POST",    "/api/v1/transactions/",           Right::Write, ""),
             ("POST",    "/api/v2/transactions",            Right::Write, ""),
             ("POST",    "/",                               Right::Write, "not known to be harmless"),

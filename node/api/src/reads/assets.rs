@@ -2,10 +2,13 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use cairn_api_types::{Asset, DecisionTime, Raw, Reference, Step, StepInput, StepOutput};
+use cairn_api_types::{
+    Action, Asset, AssetClass, AssetKind, DecisionTime, Raw, Reference, Step, StepInput, StepOutput,
+};
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
+    terms::Terms,
     transaction::Operation,
 };
 use cairn_query::{Query, StoreError, Stretch};
@@ -13,7 +16,7 @@ use cairn_query::{Query, StoreError, Stretch};
 use super::{
     PAGE_BYTES_MAX,
     owners::Owners,
-    stored::{StoredTransaction, decision_time},
+    stored::{Output, StoredTransaction, decision_time},
 };
 use crate::{Api, error::ApiError, v2::parameters::stored};
 
@@ -24,6 +27,10 @@ pub struct AssetTransaction {
     pub id: TransactionId,
     /// Its operation.
     pub operation: Operation,
+    /// The asset that it creates, issues or transfers.
+    pub asset: TransactionId,
+    /// The terms in its metadata.
+    pub terms: Terms,
     /// Its block and time.
     pub decided: DecisionTime,
     /// Its metadata.
@@ -36,10 +43,21 @@ pub struct AssetTransaction {
 
 impl From<AssetTransaction> for Step {
     fn from(transaction: AssetTransaction) -> Self {
-        let AssetTransaction { id, operation, decided, metadata, inputs, outputs } = transaction;
+        let AssetTransaction { id, operation, asset, terms, decided, metadata, inputs, outputs } =
+            transaction;
         let inputs = inputs.into_iter().map(|(input, _)| input).collect();
         let outputs = outputs.into_iter().map(|(output, _)| output).collect();
-        Self { id, operation: operation.into(), decided, metadata, inputs, outputs }
+        Self {
+            id,
+            operation: operation.into(),
+            decided,
+            metadata,
+            inputs,
+            outputs,
+            asset_id: Some(asset),
+            action: Action::of(&terms),
+            files: terms.files.into_iter().map(Into::into).collect(),
+        }
     }
 }
 
@@ -66,8 +84,21 @@ pub fn created_at(
     let (mut stored, bytes) = StoredTransaction::at(query, place, body)?;
     let created = decision_time(query, place)?;
     let (id, issuers, amount) = (stored.id, stored.signers(), stored.amount().to_string());
-    let metadata = stored.metadata.take();
-    Ok((Asset { id, data: stored.data(), metadata, issuers, amount, created }, bytes.len()))
+    let (metadata, terms) = (stored.metadata.take(), std::mem::take(&mut stored.terms));
+    let asset = Asset {
+        id,
+        data: stored.data(),
+        metadata,
+        issuers,
+        amount,
+        created,
+        kind: AssetKind::of(&terms),
+        class: AssetClass::of(&terms),
+        about: terms.about,
+        parents: terms.parents,
+        files: terms.files.into_iter().map(Into::into).collect(),
+    };
+    Ok((asset, bytes.len()))
 }
 
 /// Transactions of an asset, and the place of the last one if there are more.
@@ -101,7 +132,17 @@ pub fn transaction_at(
     place: Place,
     as_of: Height,
 ) -> Result<AssetTransaction, StoreError> {
-    PageReader { query, as_of, amounts: HashMap::new(), bytes: 0 }.step(place)
+    Ok(measured_at(query, place, as_of)?.0)
+}
+
+/// The same as [`transaction_at`], with the number of bytes that were read for it.
+pub(crate) fn measured_at(
+    query: &Query,
+    place: Place,
+    as_of: Height,
+) -> Result<(AssetTransaction, usize), StoreError> {
+    let mut reading = PageReader { query, as_of, amounts: HashMap::new(), bytes: 0 };
+    Ok((reading.step(place)?, reading.bytes))
 }
 
 /// Reads the transactions of a page, and keeps the amounts of outputs that later ones spend, with their
@@ -127,7 +168,8 @@ impl PageReader<'_> {
         let stored = self.read(place)?;
         let decided = decision_time(self.query, place)?;
         let spenders = self.query.spenders(stored.references(), self.as_of)?;
-        let StoredTransaction { id, operation, metadata, inputs, outputs, .. } = stored;
+        let asset = stored.asset();
+        let StoredTransaction { id, operation, terms, metadata, inputs, outputs, .. } = stored;
         let mut shown = Vec::with_capacity(inputs.len());
         for input in inputs {
             let spent = match &input.fulfills {
@@ -141,12 +183,14 @@ impl PageReader<'_> {
         }
         let outputs = (0..).zip(outputs).zip(spenders).map(|((output_index, output), spent_by)| {
             let owners = output.owners();
-            let (public_keys, amount) = (output.public_keys, output.amount);
-            (StepOutput { output_index, public_keys, amount, spent_by }, owners)
+            let Output { public_keys, amount, retired, escrow, .. } = output;
+            (StepOutput { output_index, public_keys, amount, spent_by, retired, escrow }, owners)
         });
         Ok(AssetTransaction {
             id,
             operation,
+            asset,
+            terms,
             decided,
             metadata,
             inputs: shown,

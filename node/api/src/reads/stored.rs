@@ -3,17 +3,23 @@
 
 use std::sync::Arc;
 
-use cairn_api_types::{DecisionTime, Raw, Reference, operation_named};
+use cairn_api_types::{DecisionTime, OutputEscrow, Raw, Reference, operation_named};
 use cairn_ledger::{
     block::Place,
     ids::{OutputReference, TransactionId},
+    json::{self, Strictness},
+    terms::{Escrow, Terms},
     transaction::Operation,
 };
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::value::RawValue;
 
 use super::owners::Owners;
-use cairn_query::{Query, StoreError, unreadable};
+use cairn_query::{
+    Query, StoreError,
+    origin::{signers_in, terms_in},
+    unreadable,
+};
 
 /// The parts of a committed transaction that responses contain.
 #[derive(Debug, Deserialize)]
@@ -31,6 +37,9 @@ pub struct StoredTransaction {
     pub inputs: Vec<Input>,
     /// Its outputs.
     pub outputs: Vec<Output>,
+    /// The terms in its metadata.
+    #[serde(skip)]
+    pub terms: Terms,
 }
 
 #[derive(Debug, Deserialize)]
@@ -44,7 +53,8 @@ struct Asset {
 /// An input: the output that it spends, and the public keys that signed.
 #[derive(Debug, Deserialize)]
 pub struct Input {
-    /// The public keys that signed.
+    fulfillment: String,
+    /// The owners of the output, or the issuers. Under a threshold not all have signed.
     pub owners_before: Vec<String>,
     /// The output that it spends; `None` if its transaction creates an asset.
     #[serde(default, deserialize_with = "reference")]
@@ -60,6 +70,12 @@ pub struct Output {
     pub public_keys: Vec<String>,
     /// The condition as submitted.
     pub condition: Box<RawValue>,
+    /// Whether its transaction retires it.
+    #[serde(skip)]
+    pub retired: bool,
+    /// Its escrow.
+    #[serde(skip)]
+    pub escrow: Option<OutputEscrow>,
 }
 
 fn operation<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Operation, D::Error> {
@@ -84,7 +100,28 @@ fn reference<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Refere
 impl StoredTransaction {
     /// Parses the bytes of the transaction at `place`.
     pub fn of(bytes: &[u8], place: Place) -> Result<Self, StoreError> {
-        serde_json::from_slice(bytes).map_err(|error| unreadable(place, error))
+        let mut stored: Self =
+            serde_json::from_slice(bytes).map_err(|error| unreadable(place, error))?;
+        stored.read_terms();
+        Ok(stored)
+    }
+
+    fn read_terms(&mut self) {
+        // The dollar sign of the reserved name may be escaped.
+        let Some(text) = self.metadata.as_ref().filter(|it| it.get().contains(['$', '\\'])) else {
+            return;
+        };
+        self.terms =
+            terms_in(json::parse(text.get().as_bytes(), Strictness::Lenient).ok().as_ref());
+        for (index, output) in (0..).zip(&mut self.outputs) {
+            output.retired = self.terms.retire == Some(index);
+            let escrow = self.terms.escrow.iter().find(|escrow| escrow.output == index);
+            output.escrow = escrow.map(|&Escrow { receiver, until, .. }| {
+                let mut keys = output.public_keys.iter().filter_map(|key| key.parse().ok());
+                let sender = keys.find(|key| *key != receiver).unwrap_or(receiver);
+                OutputEscrow { receiver, sender, until_ms: until }
+            });
+        }
     }
 
     /// Parses the transaction at `place`. Reads it from the store unless `body` has it.
@@ -97,9 +134,9 @@ impl StoredTransaction {
         Ok((Self::of(&bytes, place)?, bytes))
     }
 
-    /// The id of the asset that it creates or transfers.
+    /// The id of the asset that it creates, issues or transfers.
     pub fn asset(&self) -> TransactionId {
-        self.asset.id.unwrap_or(self.id)
+        self.asset.id.or(self.terms.issue).unwrap_or(self.id)
     }
 
     /// The data of the asset that it creates.
@@ -110,9 +147,13 @@ impl StoredTransaction {
     /// The public keys that signed its inputs, each once, in order.
     pub fn signers(&self) -> Vec<String> {
         let mut keys: Vec<String> = Vec::new();
-        for key in self.inputs.iter().flat_map(|input| &input.owners_before) {
-            if !keys.contains(key) {
-                keys.push(key.clone());
+        for Input { fulfillment, owners_before, .. } in &self.inputs {
+            let mut signers: Vec<_> = signers_in(fulfillment).map(|key| key.to_string()).collect();
+            signers.sort_by_key(|key| owners_before.iter().position(|owner| owner == key));
+            for key in signers {
+                if !keys.contains(&key) {
+                    keys.push(key);
+                }
             }
         }
         keys
@@ -170,7 +211,7 @@ mod tests {
         let stored = StoredTransaction::of(text, place).unwrap();
         assert_eq!(stored.metadata.as_ref().unwrap().get(), r#"{"k":1E3}"#);
         assert_eq!(stored.inputs[0].fulfills.as_ref().unwrap().output_index, 0);
-        assert_eq!((stored.signers().len(), stored.amount()), (1, 9_000_000_000_000_000_000));
+        assert_eq!((stored.signers().len(), stored.amount()), (0, 9_000_000_000_000_000_000));
         assert_eq!(stored.asset(), stored.id);
         let data = stored.data().unwrap();
         assert_eq!(data.get(), r#"{"n":1.50,"big":123456789012345678901234567890, "s":"\ud800"}"#);

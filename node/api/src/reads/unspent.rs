@@ -44,7 +44,8 @@ pub fn of_asset(
     as_of: Height,
     limits: UnspentLimits,
 ) -> Result<(Vec<Unspent>, bool), StoreError> {
-    // The number of shares is constant, so the list is complete once it has all of them.
+    // With a fixed supply, the list is complete once all shares are found to be held or retired.
+    let is_fixed = asset.class.is_none() || !query.is_reissuable(asset.id)?;
     let (mut missing, mut bytes) = (asset.amount.parse::<u128>().unwrap_or_default(), 0);
     // The transaction that spends an output is newer than the output, and so is read first.
     let (mut found, mut spent) = (Vec::new(), HashSet::new());
@@ -53,17 +54,19 @@ pub fn of_asset(
         let places = query.transactions_along(&asset.id, &stretch)?;
         for place in &places {
             let (stored, body) = StoredTransaction::at(query, *place, None)?;
+            let is_first = stored.id == asset.id;
             let inputs = stored.inputs.iter().filter_map(|input| input.fulfills.as_ref());
             spent.extend(inputs.map(|input| (input.transaction_id, input.output_index)));
             for unspent in outputs_of(stored) {
                 if !spent.remove(&(unspent.reference.transaction, unspent.reference.index)) {
                     missing = missing.saturating_sub(unspent.output.amount());
-                    found.push(unspent);
+                    found.extend(Some(unspent).filter(|it| !it.output.retired));
                 }
             }
             bytes += body.len();
-            if missing == 0 || bytes > limits.read_bytes {
-                return Ok((found, missing == 0));
+            let is_complete = is_first || is_fixed && missing == 0;
+            if is_complete || bytes > limits.read_bytes {
+                return Ok((found, is_complete));
             }
         }
         let Some(last) = places.last() else { return Ok((found, false)) };
@@ -71,7 +74,7 @@ pub fn of_asset(
     }
 }
 
-/// All unspent outputs that list a key, newest first. `None` if finding them takes too much work.
+/// All unspent outputs with shares that list a key, newest first. `None` if finding them takes too much work.
 pub fn of_key(
     query: &Query,
     key: &PublicKey,
@@ -93,6 +96,9 @@ pub fn of_key(
         bytes += body.len();
         if bytes > limits.read_bytes {
             return Ok(None);
+        }
+        if !stored.terms.has_shares() {
+            continue;
         }
         let outputs = outputs_of(stored).filter(|output| unspent.contains(&output.reference));
         found.insert((place.height, place.index), outputs.collect::<Vec<_>>());

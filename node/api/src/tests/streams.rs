@@ -206,7 +206,7 @@ async fn v2_tells_server_sent_events_byte_for_byte_and_goes_on_behind_an_id() {
     assert_eq!(until(&mut stream, "\n\n").await, "retry: 1000\n: still here\nid: 0\n\n");
     let id = made.id;
     let created = format!(
-        "id: 1:0\nevent: transaction\ndata: {{\"event\":\"transaction\",\"event_id\":\"1:0\",\"height\":1,\"index\":0,\"id\":\"{id}\",\"asset_id\":\"{id}\",\"operation\":\"CREATE\",\"status\":\"committed\"}}\n\n"
+        "id: 1:0\nevent: transaction\ndata: {{\"event\":\"transaction\",\"event_id\":\"1:0\",\"height\":1,\"index\":0,\"id\":\"{id}\",\"asset_id\":\"{id}\",\"operation\":\"CREATE\",\"status\":\"committed\",\"time_ms\":1000}}\n\n"
     );
     assert_eq!(until(&mut stream, "\n\n").await, created);
     let decided = format!(

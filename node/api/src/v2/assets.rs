@@ -35,7 +35,7 @@ use crate::{
 
 /// An asset
 ///
-/// Its data, issuers and shares, and who holds them at the height `as_of`, by default the latest.
+/// Its data, class, issuers and shares, and who holds them at the height `as_of`, by default the latest.
 #[utoipa::path(
     get,
     path = "/api/v2/assets/{id}",
@@ -87,6 +87,7 @@ fn now(
         output: Reference { transaction_id: reference.transaction, output_index: reference.index },
         public_keys: output.public_keys,
         amount: output.amount,
+        escrow: output.escrow,
     };
     let holders = outputs.into_iter().map(holder).collect();
     Ok(Some(AssetNow { asset, last_transaction, holders, holders_complete, as_of }))

@@ -15,7 +15,10 @@ use axum::{
 use bytes::Bytes;
 use cairn_api_types::{EventKind, Problem, TransactionEvent, operation_named};
 use cairn_base::text::bare;
-use cairn_ledger::{ids::Height, transaction::Operation};
+use cairn_ledger::{
+    ids::{Height, PublicKey},
+    transaction::Operation,
+};
 use futures_util::stream;
 
 use super::{
@@ -25,12 +28,13 @@ use super::{
         server::ServerShutdown,
         websocket::{self, MessageFormat},
     },
+    filters::{CLASS_NAME, class_name},
     openapi::CommonFailures,
     parameters, respond,
 };
 use cairn_query::streams::{
-    DisconnectReason, EventId, EventStream, Filter, StreamKind, StreamPosition, StreamUpdate,
-    events,
+    Details, DisconnectReason, EventId, EventStream, Filter, StreamKind, StreamPosition,
+    StreamUpdate, events,
 };
 
 const LOG_TARGET: &str = "cairn_node::api::v2::stream";
@@ -42,8 +46,18 @@ const VALUES_MAX: usize = 64;
 const LAST_EVENT: &str = "lastEventId";
 
 /// Parameters of a query, besides `min_height`.
-const PARAMETERS: &[&str] =
-    &["from", LAST_EVENT, "asset_id", "operation", "public_key", "events", "refused"];
+const PARAMETERS: &[&str] = &[
+    "from",
+    LAST_EVENT,
+    "asset_id",
+    "operation",
+    "public_key",
+    "class",
+    "issuer",
+    "events",
+    "refused",
+    "include",
+];
 
 /// How long a disconnected client waits before it connects again, in milliseconds.
 const RETRY_MS: u32 = 1000;
@@ -74,6 +88,12 @@ const RETRY_MS: u32 = 1000;
             these operations, for example CREATE. Repeat it for several."),
         ("public_key" = Option<Vec<String>>, Query, description = "Only transactions with one of these \
             among the owners of their inputs or outputs. Repeat it for several."),
+        ("class" = Option<Vec<String>>, Query, description = "Only committed transactions of assets of \
+            these classes. Repeat it for several."),
+        ("issuer" = Option<Vec<String>>, Query, description = "Only committed transactions of assets that \
+            one of these keys has issued. Repeat it for several."),
+        ("include" = Option<Vec<String>>, Query, description = "Further fields of events: `transaction`, \
+            or `asset` with kind, class and issuers. Repeat it for both."),
         ("events" = Option<Vec<String>>, Query, description = "Only events of this kind: transaction or block."),
         ("refused" = Option<bool>, Query, description = "Whether to include refused transactions, with their reasons."),
         ("lastEventId" = Option<String>, Query, description = "The same as the header `Last-Event-ID`, for clients that cannot set it."),
@@ -173,12 +193,13 @@ fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
                 let known = operation_named(&text.to_ascii_uppercase());
                 filter.operations.push(known.ok_or_else(unknown_operation)?);
             }
-            "public_key" => {
-                let key = bare(text).parse().ok();
-                filter.owners.push(
-                    key.ok_or_else(|| invalid("public_key", "must be an ed25519 key in base58"))?,
-                );
+            "public_key" => filter.owners.push(key("public_key", text)?),
+            "issuer" => filter.issuers.push(key("issuer", text)?),
+            "class" => {
+                let wrong = || invalid("class", &format!("must be {CLASS_NAME}"));
+                filter.classes.push(class_name(text).ok_or_else(wrong)?);
             }
+            "include" => include(text, &mut filter.details)?,
             "events" => kinds.push(kind(text)?),
             "refused" => {
                 let said = text.to_ascii_lowercase().parse().ok();
@@ -210,6 +231,21 @@ fn from(text: &str) -> Result<StreamPosition, ApiError> {
         Some(_) => StreamPosition::behind(id),
         None => StreamPosition::of(id.height),
     })
+}
+
+fn key(name: &'static str, text: &str) -> Result<PublicKey, ApiError> {
+    bare(text).parse().map_err(|_| invalid(name, "must be an ed25519 key in base58"))
+}
+
+fn include(fields: &str, details: &mut Details) -> Result<(), ApiError> {
+    for field in fields.split(',') {
+        match field {
+            "asset" => details.asset = true,
+            "transaction" => details.transaction = true,
+            _ => return Err(invalid("include", "must be asset or transaction")),
+        }
+    }
+    Ok(())
 }
 
 fn kind(text: &str) -> Result<EventKind, ApiError> {

@@ -1,15 +1,20 @@
-//! `cairn asset list`: what a key owns of each asset, alone and with others.
+//! `cairn asset list`: what a key owns of each asset, alone, with others and in escrow.
 
 use std::collections::BTreeMap;
 
-use cairn_client::{Condition, PublicKey, TransactionId, Unspent};
+use cairn_client::{
+    Condition, ErrorCode, PublicKey, Query, TransactionId,
+    api::{AssetOrigin, Output, OutputEscrow},
+    condition_of,
+};
 use clap::Args;
 use serde_json::json;
 
-use super::{show::signers_of, signers};
+use super::{cells, show::signers_of, signers};
 use crate::{
     Context,
-    client::{Client, failure},
+    client::{Client, failure, json_of},
+    json::Json,
     names,
     print::{Printed, Row, Rows},
     profile::{Connection, Signer},
@@ -21,6 +26,12 @@ pub(crate) struct Arguments {
     /// Public key of the owner [default: that of --key]
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
     owner: Option<PublicKey>,
+    /// Only holdings of this class; `cairn query assets --class NAME` lists the assets of all owners
+    #[arg(long, value_name = "NAME", value_parser = names::class)]
+    class: Option<String>,
+    /// Only holdings of assets whose CREATE this key has signed
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    issuer: Option<PublicKey>,
     #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
@@ -30,7 +41,7 @@ pub(crate) struct Arguments {
 /// The sum and the number of some outputs.
 #[derive(Clone, Copy, Default)]
 struct Total {
-    amount: u64,
+    amount: u128,
     outputs: u64,
 }
 
@@ -40,6 +51,10 @@ struct Holding {
     own: Total,
     /// By the description of the condition.
     joint: BTreeMap<String, (Condition, Total)>,
+    /// By the description of the escrow.
+    escrowed: BTreeMap<String, (OutputEscrow, Total)>,
+    /// `None` from a validator without classes.
+    origin: Option<AssetOrigin>,
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
@@ -48,12 +63,15 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         Some(owner) => vec![owner],
         None => signers(&arguments.signer, context)?.iter().map(|key| key.public()).collect(),
     };
-    let mut rows = Rows::new(context.output, &["asset", "owner", "amount", "outputs"]);
+    let mut rows =
+        Rows::new(context.output, &["asset", "owner", "amount", "outputs", "class", "issued by"]);
     for owner in owners {
-        let mut held = BTreeMap::<TransactionId, Holding>::new();
-        for output in client.library().unspent(&owner, None) {
-            let output = output.map_err(failure)?;
-            held.entry(output.asset).or_default().add(output);
+        let mut held = holdings(&client, &owner, arguments)?;
+        // The API's `issuer` also selects by the signer of a further issue, and so parts of holdings.
+        if let Some(key) = &arguments.issuer {
+            held.retain(|_, it| {
+                it.origin.as_ref().is_some_and(|origin| origin.issuers.contains(key))
+            });
         }
         if !rows.print(held.iter().map(|(asset, holding)| holding.row(asset, &owner)).collect())? {
             break;
@@ -62,25 +80,66 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     Ok(Printed::nothing())
 }
 
+fn holdings(
+    client: &Client,
+    owner: &PublicKey,
+    arguments: &Arguments,
+) -> Result<BTreeMap<TransactionId, Holding>, Failure> {
+    let query = Query::new().owner(owner).spent(false).page_size(1000);
+    let query = arguments.class.as_deref().into_iter().fold(query, Query::class);
+    let read = |query| client.library().outputs(query).items().peekable();
+    let mut outputs = read(query.clone().parameter("include", "asset"));
+    let is_earlier_version = matches!(outputs.peek(), Some(Err(error)) if error.code() == Some(&ErrorCode::ParamUnknown));
+    if is_earlier_version && arguments.issuer.is_none() {
+        outputs = read(query);
+    }
+    let mut held = BTreeMap::<_, Holding>::new();
+    for output in outputs {
+        let output = output.map_err(failure)?;
+        let invalid =
+            || Failure::general(format!("{} lists an output that is invalid", client.url()));
+        held.entry(output.asset_id).or_default().add(output).ok_or_else(invalid)?;
+    }
+    Ok(held)
+}
+
 impl Holding {
-    fn add(&mut self, Unspent { amount, spend, .. }: Unspent) {
-        let total = if spend.owners.len() == 1 {
+    /// `None` if the output is invalid.
+    fn add(&mut self, output: Output) -> Option<()> {
+        let total = if let Some(escrow) = output.escrow {
+            let entry = self.escrowed.entry(cells::escrow(&json!({ "escrow": escrow }).into())?);
+            &mut entry.or_insert((escrow, Total::default())).1
+        } else if output.public_keys.len() == 1 {
             &mut self.own
         } else {
-            let entry = self.joint.entry(signers_of(&spend.condition));
-            &mut entry.or_insert((spend.condition, Total::default())).1
+            let condition = condition_of(&json_of(&output.condition)["details"].to_string())?;
+            &mut self.joint.entry(signers_of(&condition)).or_insert((condition, Total::default())).1
         };
-        total.amount = total.amount.saturating_add(amount);
+        total.amount += u128::from(output.amount.parse::<u64>().ok()?);
         total.outputs += 1;
+        self.origin = output.asset;
+        Some(())
     }
 
     fn row(&self, asset: &TransactionId, owner: &PublicKey) -> Row {
+        let origin = Json::from(json!(self.origin));
         let line = |owner: &str, Total { amount, outputs }: Total| {
-            vec![asset.to_string(), owner.to_owned(), amount.to_string(), outputs.to_string()]
+            vec![
+                asset.to_string(),
+                owner.to_owned(),
+                amount.to_string(),
+                outputs.to_string(),
+                cells::class(&origin),
+                cells::keys(&origin["issuers"]),
+            ]
         };
         let own = (self.own.outputs > 0).then(|| line(&owner.to_string(), self.own));
         let joint = self.joint.iter().map(|(owners, (_, total))| line(owners, *total));
-        let lines = own.into_iter().chain(joint).collect();
+        let escrowed = self.escrowed.iter().map(|(parties, (_, total))| line(parties, *total));
+        let lines = own.into_iter().chain(joint).chain(escrowed).collect();
+        let escrowed = self.escrowed.values().map(|(escrow, total)| {
+            json!({ "escrow": escrow, "amount": total.amount.to_string(), "outputs": total.outputs })
+        });
         let joint = self.joint.values().map(|(condition, total)| {
             json!({
                 "public_keys": condition.keys(), "signatures": condition.signatures_needed(),
@@ -90,6 +149,7 @@ impl Holding {
         let json = json!({
             "asset_id": asset, "owner": owner, "amount": self.own.amount.to_string(),
             "outputs": self.own.outputs, "joint": joint.collect::<Vec<_>>(),
+            "escrowed": escrowed.collect::<Vec<_>>(), "asset": self.origin,
         });
         Row::lines(lines, &json)
     }

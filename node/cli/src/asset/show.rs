@@ -1,22 +1,35 @@
-//! `cairn asset show`: the data of an asset and its current owners.
+//! `cairn asset show`: the class, the data and the current owners of an asset.
 
-use cairn_client::{Condition, Query, TransactionId, condition_of};
+use cairn_client::{Condition, PublicKey, Query, condition_of};
+use clap::Args;
 use serde_json::json;
 
+use super::{cells, relations};
 use crate::{
     Context, Output,
     client::{Client, failure, json_of, text},
     json::Json,
+    names::{self, AssetName},
     pages::Item,
     print::{Printed, cell, table},
+    profile::Connection,
 };
 use cairn_base::exit::Failure;
 
-pub(super) fn run(
-    client: &Client,
-    id: &TransactionId,
-    context: &Context,
-) -> Result<Printed, Failure> {
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    asset: AssetName,
+    /// Only the statements that this key has signed
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    statements_by: Option<PublicKey>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let client = &Client::new(&arguments.connection, context)?;
+    let id = &arguments.asset.resolve(client)?;
     let path = format!("/api/v2/assets/{id}");
     let answer = match client.find(&path)? {
         Some(answer) => answer,
@@ -24,16 +37,18 @@ pub(super) fn run(
         None => client.check_asset(id).and_then(|()| client.get(&path))?,
     };
     let mut asset = answer.json()?;
+    // A validator that does not name the kind has neither classes nor statements.
+    if !asset["kind"].is_null() {
+        relations::add(client, id, &mut asset, arguments.statements_by.as_ref())?;
+    }
     let is_cut = asset["holders_complete"] == false;
     if context.output == Output::Json {
-        let mut text = String::from_utf8_lossy(&answer.body).trim_end().to_owned();
         if is_cut {
             asset
                 .set("holders", Json::Array(unspent(client, &asset)?.iter().map(holder).collect()));
             asset.set("holders_complete", json!(true));
-            text = asset.to_string();
         }
-        return Ok(Printed { table: format!("{text}\n"), json: None });
+        return Ok(Printed { table: format!("{asset}\n"), json: None });
     }
     // `holders` has no conditions, which say how many of several owners must sign.
     let is_joint = |held: &Json| held["public_keys"].elements().len() > 1;
@@ -45,30 +60,38 @@ pub(super) fn run(
 
 /// All unspent outputs of an asset at the height of its state, newest first.
 fn unspent(client: &Client, asset: &Json) -> Result<Vec<Json>, Failure> {
-    let amount = |of: &Json| text(&of["amount"]).parse::<u128>().unwrap_or_default();
     let query = Query::new().parameter("asset_id", text(&asset["id"])).spent(false).sort("-height");
     let query = query.parameter("as_of", &asset["as_of"]).page_size(1000);
-    let mut pages = client.library().pages::<Item>("/api/v2/outputs", query);
     let (mut outputs, mut missing) = (Vec::new(), amount(asset));
-    while missing > 0 {
-        let page = pages.next().transpose().map_err(failure)?.ok_or_else(|| {
-            Failure::general(format!("the server lists no holders of {missing} shares"))
-        })?;
-        for item in &page.items {
+    for page in client.library().pages::<Item>("/api/v2/outputs", query) {
+        for item in &page.map_err(failure)?.items {
             let mut output = json_of(item);
             // Metadata may be large.
             output.set("metadata", Json::Null);
             missing = missing.saturating_sub(amount(&output));
             outputs.push(output);
         }
+        // Only an asset of a class can have more shares than at its creation.
+        if missing == 0 && asset["class"].is_null() {
+            break;
+        }
+    }
+    // Shares cannot be retired at a validator that does not name the kind.
+    if missing > 0 && asset["kind"].is_null() {
+        return Err(Failure::general(format!("the server lists no holders of {missing} shares")));
     }
     Ok(outputs)
 }
 
+fn amount(of: &Json) -> u128 {
+    text(&of["amount"]).parse().unwrap_or_default()
+}
+
 /// The fields of an output that `holders` has.
 fn holder(output: &Json) -> Json {
-    let fields = ["amount", "output_index", "public_keys", "transaction_id"];
-    Json::Object(fields.map(|name| (name.to_owned(), output[name].clone())).to_vec())
+    let fields = ["amount", "escrow", "output_index", "public_keys", "transaction_id"];
+    let fields = fields.into_iter().filter(|name| !output[*name].is_null());
+    Json::Object(fields.map(|name| (name.to_owned(), output[name].clone())).collect())
 }
 
 /// Whose signatures an output needs, from the details of its condition.
@@ -77,7 +100,7 @@ pub(crate) fn required_signers(details: &Json) -> String {
 }
 
 /// Whose signatures a condition needs.
-pub(super) fn signers_of(condition: &Condition) -> String {
+pub(crate) fn signers_of(condition: &Condition) -> String {
     let (threshold, subconditions) = match condition {
         Condition::Ed25519(key) => return key.to_string(),
         Condition::Threshold { threshold, subconditions } => (*threshold, subconditions),
@@ -94,31 +117,88 @@ pub(super) fn signers_of(condition: &Condition) -> String {
 }
 
 fn described(asset: &Json) -> String {
-    let last = &asset["last_transaction"];
-    let mut head = vec![
-        ("asset", text(&asset["id"])),
-        ("data", asset["data"].to_string()),
-        ("metadata", asset["metadata"].to_string()),
-        ("amount", cell(&asset["amount"])),
-        ("created", format!("in block {}", asset["created"]["height"])),
-        ("issued by", owners(&asset["issuers"])),
-    ];
-    if last["id"] != asset["id"] {
-        let newest = format!("{} in block {}", text(&last["id"]), last["height"]);
-        head.extend([("newest", newest), ("its metadata", last["metadata"].to_string())]);
-    }
-    let head: Vec<Vec<String>> =
-        head.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
+    let head: Vec<_> =
+        fields(asset).into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
     let mut rows = vec![["held by", "amount", "output"].map(str::to_owned).to_vec()];
     rows.extend(asset["holders"].elements().iter().map(|held| {
         let output = format!("{}:{}", text(&held["transaction_id"]), held["output_index"]);
-        let owners = match &held["condition"]["details"] {
-            Json::Null => owners(&held["public_keys"]),
+        let owners = cells::escrow(held).unwrap_or_else(|| match &held["condition"]["details"] {
+            details if details["threshold"].is_null() => cells::keys(&held["public_keys"]),
             details => required_signers(details),
-        };
+        });
         vec![owners, cell(&held["amount"]), output]
     }));
-    format!("{}\n{}", table(&head), table(&rows))
+    let has_holders = kind(asset) == "asset" && rows.len() > 1;
+    let holders = if has_holders { format!("\n{}", table(&rows)) } else { String::new() };
+    [table(&head), holders, relations::described(asset)].concat()
+}
+
+fn kind(asset: &Json) -> &str {
+    asset["kind"].as_str().unwrap_or("asset")
+}
+
+fn fields(asset: &Json) -> Vec<(&str, String)> {
+    let (last, created) = (&asset["last_transaction"], &asset["created"]);
+    let mut head = vec![(kind(asset), text(&asset["id"]))];
+    head.extend(class(asset).map(|class| ("class", class)));
+    head.extend([
+        ("issued by", cells::keys(&asset["issuers"])),
+        ("data", asset["data"].to_string()),
+        ("metadata", cells::own_metadata(asset).to_string()),
+    ]);
+    head.extend(state(asset));
+    head.push((
+        "created",
+        format!("in block {} at {}", created["height"], cells::time(&created["time_ms"])),
+    ));
+    head.extend(asset["parents"].elements().iter().map(text).map(|parent| {
+        (
+            "made from",
+            format!(
+                "{parent}, retiring {} of it",
+                cell(&asset["parents_retired"][parent.as_str()])
+            ),
+        )
+    }));
+    head.extend(asset["files"].elements().iter().map(|file| ("file", cells::file(file))));
+    if last["id"] != asset["id"] {
+        let newest = format!("{} in block {}", text(&last["id"]), last["height"]);
+        head.extend([("newest", newest), ("its metadata", cells::own_metadata(last).to_string())]);
+    }
+    head
+}
+
+fn class(asset: &Json) -> Option<String> {
+    let class = &asset["class"];
+    let Some(name) = class["name"].as_str() else {
+        let warning = "none: anybody can create an asset with this data, so check who issued it";
+        return (kind(asset) == "asset").then(|| warning.to_owned());
+    };
+    Some(format!(
+        "{name}, version {}, declared by {}",
+        class["version"],
+        cells::keys(&class["declared_by"])
+    ))
+}
+
+/// The shares of an asset, or the subject of a statement and whether it holds. `holders` must be complete.
+fn state(asset: &Json) -> Vec<(&'static str, String)> {
+    let held = asset["holders"].elements().iter().map(amount).fold(0, u128::saturating_add);
+    let (first, about) = (amount(asset), &asset["about"]);
+    match kind(asset) {
+        "asset" if held == first => vec![("amount", first.to_string())],
+        "asset" if held == 0 => {
+            vec![("amount", format!("0: all is retired; {first} at its creation"))]
+        }
+        "asset" => vec![("amount", format!("{held} in circulation; {first} at its creation"))],
+        "statement" => {
+            let of_key = || format!("key {}", names::cell(&about["key"]));
+            let subject = about["asset"].as_str().map_or_else(of_key, |id| format!("asset {id}"));
+            let state = if held == 0 { "revoked" } else { "in force" };
+            vec![("about", subject), ("state", state.to_owned())]
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Joins public keys for a table cell.
@@ -129,7 +209,6 @@ pub(crate) fn owners(keys: &Json) -> String {
 
 #[cfg(test)]
 mod tests {
-    use cairn_client::PublicKey;
     use cairn_testing::stub::Stub;
 
     use super::*;
@@ -151,11 +230,38 @@ mod tests {
         }));
         let reported = described(&asset);
         let joint = format!("1 of 2: {y}, {z}  7       b:1");
-        for said in ["in block 3", "b in block 5", "{\"m\":2}", "W  ", &joint] {
+        for said in ["none: anybody", "in block 3", "b in block 5", "{\"m\":2}", "W  ", &joint] {
             assert!(reported.contains(said), "{said}: {reported}");
         }
         asset.set("last_transaction", json!({ "id": "a" }));
         assert!(!described(&asset).contains("newest"));
+    }
+
+    #[test]
+    fn the_table_says_who_declared_issued_and_attested() {
+        let asset = Json::from(json!({
+            "id": "a", "kind": "asset", "amount": "9", "issuers": ["MINE"],
+            "class": { "name": "stone", "version": 2, "declared_by": ["REGISTRY"] },
+            "parents": ["p"], "parents_retired": { "p": "3" },
+            "holders": [{ "amount": "4", "escrow": { "receiver": "R", "sender": "S", "until_ms": 0 } }],
+            "children": null, "children_complete": false,
+            "statements": [{ "id": "s", "issuers": ["LAB"], "revoked": { "time_ms": 1500 } }],
+            "statements_complete": false,
+        }));
+        let reported = described(&asset);
+        for said in [
+            "stone, version 2, declared by REGISTRY",
+            "MINE",
+            "4 in circulation; 9 at its creation",
+            "p, retiring 3 of it",
+            "in escrow for R until 1970-01-01T00:00:00Z, then S",
+            "children are not known",
+            "LAB",
+            "revoked 1970-01-01T00:00:01Z",
+            "there are more statements",
+        ] {
+            assert!(reported.contains(said), "{said}: {reported}");
+        }
     }
 
     #[test]
@@ -165,9 +271,19 @@ mod tests {
             (200, r#"{"as_of":7,"items":[],"next_cursor":"d"}"#),
             (200, r#"{"as_of":7,"items":[{"amount":"5"}],"next_cursor":null}"#),
         ];
-        for (shares, holders, requests) in [("4", Some(1), 1), ("9", Some(2), 3), ("10", None, 3)] {
+        let table = [
+            ("4", None, Some(1), 1),
+            ("9", None, Some(2), 3),
+            ("10", None, None, 3),
+            ("4", Some("energy"), Some(2), 3),
+            ("10", Some("energy"), Some(2), 3),
+        ];
+        for (shares, class, holders, requests) in table {
+            let (kind, class) = class.map(|name| ("asset", json!({ "name": name }))).unzip();
             let stub = Stub::start(pages.clone());
-            let asset = Json::from(json!({ "id": "a", "amount": shares, "as_of": 7 }));
+            let asset = Json::from(
+                json!({ "id": "a", "amount": shares, "as_of": 7, "kind": kind, "class": class }),
+            );
             let settings = Settings { urls: vec![stub.url.clone()], ca: None, api_key: None };
             let found =
                 unspent(&Client::with(settings).unwrap(), &asset).ok().map(|outputs| outputs.len());

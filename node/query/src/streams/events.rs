@@ -3,12 +3,12 @@
 //! The text of all events is one buffer in the form of Server-Sent Events. A reader gets slices of
 //! it; a WebSocket reader gets the JSON inside.
 
-use std::{fmt::Write as _, ops::Range, sync::OnceLock};
+use std::{collections::HashMap, fmt::Write as _, ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
 use cairn_api_types::{
-    BlockEvent, EventId, EventKind, ProgressEvent, Reason, TransactionEvent, TransactionStatus,
-    operation_named,
+    Action, AssetOrigin, BlockEvent, EventId, EventKind, EventTransaction, ProgressEvent, Reason,
+    TransactionEvent, TransactionStatus, operation_named,
 };
 use cairn_ledger::{
     block::Block,
@@ -18,6 +18,13 @@ use cairn_ledger::{
     transaction::Operation,
 };
 use serde::Serialize;
+use serde_json::value::RawValue;
+
+use super::filter::Details;
+use crate::{
+    Query, StoreError,
+    origin::{origin_of, terms_in},
+};
 
 /// The properties of a transaction that filters use.
 #[derive(Clone, Debug)]
@@ -28,20 +35,57 @@ pub(super) struct TransactionFields {
     pub(super) committed: bool,
     /// Public keys in inputs and outputs, each once.
     pub(super) owners: Vec<PublicKey>,
+    action: Option<Action>,
+    /// Only committed transactions have it, and only if it is needed.
+    pub(super) origin: Option<Box<AssetOrigin>>,
+}
+
+/// Reads the origins of the assets of a block, each once.
+struct Origins<'q> {
+    query: &'q Query,
+    known: HashMap<TransactionId, Option<AssetOrigin>>,
+}
+
+impl Origins<'_> {
+    fn of(&mut self, asset: TransactionId) -> Result<Option<AssetOrigin>, StoreError> {
+        if let Some(known) = self.known.get(&asset) {
+            return Ok(known.clone());
+        }
+        let origin = self.query.origin(&asset)?;
+        self.known.insert(asset, origin.clone());
+        Ok(origin)
+    }
 }
 
 impl TransactionFields {
     /// Reads the properties of a transaction as far as possible: a refused one may be malformed.
-    fn of(bytes: &[u8], committed: bool) -> Self {
+    fn of(
+        bytes: &[u8],
+        committed: bool,
+        origins: Option<&mut Origins<'_>>,
+    ) -> Result<Self, StoreError> {
         let read = json::parse(bytes, Strictness::Lenient).unwrap_or(Value::Null);
         let id = read.get("id").and_then(Value::as_str).and_then(|text| text.parse().ok());
         let operation = read.get("operation").and_then(Value::as_str).and_then(operation_named);
+        let terms = terms_in(read.get("metadata"));
         let asset = match read.get("asset").and_then(|asset| asset.get("id")) {
             Some(named) => named.as_str().and_then(|text| text.parse().ok()),
-            None => id,
+            None => terms.issue.or(id),
         };
-        Self { id, asset, operation, committed, owners: owners(&read) }
+        let mut origin = None;
+        if let (true, Some(origins), Some(asset)) = (committed, origins, asset) {
+            let earlier = if id == Some(asset) { None } else { origins.of(asset)? };
+            origin = Some(Box::new(origin_of(&read, &terms, earlier)));
+        }
+        let (owners, action) = (owners(&read), Action::of(&terms));
+        Ok(Self { id, asset, operation, committed, owners, action, origin })
     }
+}
+
+/// A transaction for the one `data` line of an event. In JSON a line break can only be white space.
+fn in_one_line(bytes: &[u8]) -> Option<EventTransaction> {
+    let text: &RawValue = serde_json::from_slice(bytes).ok()?;
+    RawValue::from_string(text.get().replace(['\n', '\r'], " ")).ok().map(EventTransaction)
 }
 
 fn owners(transaction: &Value<'_>) -> Vec<PublicKey> {
@@ -80,7 +124,8 @@ pub struct BlockEvents {
 
 impl BlockEvents {
     /// Converts a block.
-    pub(super) fn of(block: &Block) -> Self {
+    pub(super) fn of(block: &Block, details: Details, query: &Query) -> Result<Self, StoreError> {
+        let mut origins = details.asset.then(|| Origins { query, known: HashMap::new() });
         let header = &block.header;
         let mut text = String::new();
         let mut texts = Vec::with_capacity(block.body.len() + 1);
@@ -90,7 +135,7 @@ impl BlockEvents {
                 Outcome::Committed => (TransactionStatus::Committed, None),
                 Outcome::Refused(why) => (TransactionStatus::Refused, Some(Reason::of(why))),
             };
-            let read = TransactionFields::of(bytes, reason.is_none());
+            let read = TransactionFields::of(bytes, reason.is_none(), origins.as_mut())?;
             let id = EventId { height: header.height, index: Some(index) };
             let event = TransactionEvent {
                 event: EventKind::Transaction,
@@ -102,6 +147,10 @@ impl BlockEvents {
                 operation: read.operation.map(Into::into),
                 status,
                 reason,
+                time_ms: Some(header.time_ms),
+                action: read.action,
+                asset: read.origin.clone(),
+                transaction: details.transaction.then(|| in_one_line(bytes)).flatten(),
             };
             texts.push(write(&mut text, event.event, id, &event));
             fields.push(read);
@@ -118,7 +167,7 @@ impl BlockEvents {
         };
         texts.push(write(&mut text, event.event, id, &event));
         let frames = OnceLock::new();
-        Self { height: header.height, fields, text: text.into(), texts, frames }
+        Ok(Self { height: header.height, fields, text: text.into(), texts, frames })
     }
 
     /// The block's height.

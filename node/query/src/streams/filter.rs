@@ -23,6 +23,21 @@ pub struct Filter {
     pub operations: Vec<Operation>,
     /// Only transactions with one of these keys in inputs or outputs.
     pub owners: Vec<PublicKey>,
+    /// Only committed transactions of assets of these classes.
+    pub classes: Vec<String>,
+    /// Only committed transactions of assets that one of these keys has issued.
+    pub issuers: Vec<PublicKey>,
+    /// The optional fields that the reader has asked for.
+    pub details: Details,
+}
+
+/// The optional fields of a transaction's event.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Details {
+    /// The class and the issuers of its asset.
+    pub asset: bool,
+    /// The transaction itself.
+    pub transaction: bool,
 }
 
 impl Default for Filter {
@@ -34,6 +49,9 @@ impl Default for Filter {
             assets: Vec::new(),
             operations: Vec::new(),
             owners: Vec::new(),
+            classes: Vec::new(),
+            issuers: Vec::new(),
+            details: Details::default(),
         }
     }
 }
@@ -44,14 +62,24 @@ impl Filter {
         Self { blocks: false, ..Self::default() }
     }
 
+    /// The requested fields, and those that selecting needs.
+    pub(super) fn needed_details(&self) -> Details {
+        let asset = self.details.asset || !self.classes.is_empty() || !self.issuers.is_empty();
+        Details { asset, ..self.details }
+    }
+
     /// Whether a transaction is selected.
     pub(super) fn selects(&self, fields: &TransactionFields) -> bool {
-        let Self { transactions, blocks: _, refused, assets, operations, owners } = self;
+        let Self { transactions, refused, assets, operations, owners, classes, issuers, .. } = self;
+        let class = fields.origin.as_ref().and_then(|origin| origin.class.as_ref());
+        let mut signers = fields.origin.iter().flat_map(|origin| &origin.issuers);
         *transactions
             && (fields.committed || *refused)
             && (assets.is_empty() || fields.asset.is_some_and(|asset| assets.contains(&asset)))
             && (operations.is_empty()
                 || fields.operation.is_some_and(|operation| operations.contains(&operation)))
             && (owners.is_empty() || fields.owners.iter().any(|owner| owners.contains(owner)))
+            && (classes.is_empty() || class.is_some_and(|class| classes.contains(&class.name)))
+            && (issuers.is_empty() || signers.any(|key| issuers.contains(key)))
     }
 }

@@ -89,9 +89,9 @@ async fn a_stream_has_every_transaction_followed_by_its_block() {
     let block = chain.store.block(Height(2)).unwrap().unwrap();
     let expected = serde_json::json!([
         {"event": "transaction", "event_id": "1:0", "height": 1, "index": 0, "id": a.id,
-            "asset_id": a.id, "operation": "CREATE", "status": "committed"},
+            "asset_id": a.id, "operation": "CREATE", "status": "committed", "time_ms": 1000},
         {"event": "transaction", "event_id": "2:0", "height": 2, "index": 0, "id": moved.id,
-            "asset_id": a.id, "operation": "TRANSFER", "status": "committed"},
+            "asset_id": a.id, "operation": "TRANSFER", "status": "committed", "time_ms": 2000},
         {"event": "block", "event_id": "2", "height": 2, "id": block.header.id(),
             "time_ms": block.header.time_ms, "transactions": 3, "committed": 1},
     ]);
@@ -201,7 +201,7 @@ async fn portions_are_limited_and_consecutive() {
         portions += 1;
     }
     assert!(portions > 2, "{portions}");
-    let whole = chain.streams.events_at(Height(1)).await.unwrap();
+    let whole = chain.streams.events_at(Height(1), Details::default()).await.unwrap();
     let events = (0..400).map(|index| format!("1:{index}")).chain(["1".to_owned()]);
     let said = String::from_utf8(lines).unwrap();
     assert_eq!(said.matches("\n\n").count(), whole.count());
@@ -215,14 +215,16 @@ async fn portions_are_limited_and_consecutive() {
 async fn a_block_is_read_once_for_all_streams() {
     let chain = Chain::new();
     store_blocks(&chain);
-    let (one, two) =
-        tokio::join!(chain.streams.events_at(Height(2)), chain.streams.events_at(Height(2)));
+    let (one, two) = tokio::join!(
+        chain.streams.events_at(Height(2), Details::default()),
+        chain.streams.events_at(Height(2), Details::default())
+    );
     assert!(Arc::ptr_eq(&one.unwrap(), &two.unwrap()));
     for _ in 0..2 * BLOCKS_KEPT {
         chain.commit(&[]);
     }
     for height in 1..=2 * BLOCKS_KEPT as u64 {
-        chain.streams.events_at(Height(height)).await.unwrap();
+        chain.streams.events_at(Height(height), Details::default()).await.unwrap();
     }
     assert_eq!(chain.streams.recent.lock().len(), BLOCKS_KEPT);
 }
@@ -275,7 +277,7 @@ fn filters() -> impl Strategy<Value = Filter> {
     (flags, owners, operations).prop_map(|((transactions, blocks, refused), owners, operations)| {
         let operations =
             operations.into_iter().filter_map(cairn_api_types::operation_named).collect();
-        Filter { transactions, blocks, refused, owners, operations, assets: Vec::new() }
+        Filter { transactions, blocks, refused, owners, operations, ..Filter::default() }
     })
 }
 

@@ -6,6 +6,7 @@
 
 use std::{cmp::Ordering, ops::Bound};
 
+use cairn_api_types::AssetKind;
 use tantivy::{
     Searcher, Term,
     columnar::Cardinality,
@@ -15,9 +16,12 @@ use tantivy::{
 
 use super::{
     columns::Known,
-    schema::{Fact, Fields, equals_term, exists_term, odd_term, path_name},
+    schema::{Fact, Fields, equals_term, exists_term, label_term, odd_term, path_name},
 };
-use crate::filter::{Condition, Edge, Path, Scalar, Side, Test};
+use crate::{
+    Label,
+    filter::{Condition, Edge, Path, Scalar, Side, Test},
+};
 
 /// The parts of the index that are needed to translate a filter.
 pub(super) struct Lookup<'s> {
@@ -113,7 +117,30 @@ impl Lookup<'_> {
         Ok(Some(Within { column, bounds: (number(&bounds.0), number(&bounds.1)) }))
     }
 
-    fn query(&self, condition: &Condition, may: bool) -> tantivy::Result<Box<dyn Query>> {
+    /// The clauses for the documents with a label.
+    pub(super) fn labelled(&self, label: &Label) -> Clauses {
+        use AssetKind::{Asset, Class, Policy, PolicyVote, Statement};
+        let clause = |occur, label: &Label| label_term(label).map(|term| (occur, self.term(term)));
+        match label {
+            Label::Kind(Asset) => {
+                let others = [Statement, Class, PolicyVote, Policy].map(Label::Kind);
+                others.iter().filter_map(|other| clause(Occur::MustNot, other)).collect()
+            }
+            Label::Id(prefix) => {
+                let id =
+                    Bound::Included(Term::from_field_u64(self.fields.short_id, prefix.short()));
+                vec![(Occur::Must, Box::new(RangeQuery::new(id.clone(), id)))]
+            }
+            label => clause(Occur::Must, label).into_iter().collect(),
+        }
+    }
+
+    /// The documents that may match a condition, or those that certainly match.
+    pub(super) fn query(
+        &self,
+        condition: &Condition,
+        may: bool,
+    ) -> tantivy::Result<Box<dyn Query>> {
         match condition {
             Condition::Any(some) => {
                 let some = some.iter().map(|condition| self.query(condition, may));

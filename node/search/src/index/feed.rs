@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_api_types::AssetOrigin;
 use cairn_ledger::{
     block::{Block, Place},
     execution::Outcome,
@@ -111,6 +112,14 @@ impl FeedError {
     }
 }
 
+/// What the later transactions of an asset need of its CREATE.
+#[derive(Clone)]
+struct KeptAsset {
+    /// The data as JSON text.
+    data: Arc<[u8]>,
+    origin: AssetOrigin,
+}
+
 pub(super) struct Feed {
     state: Arc<IndexState>,
     store: Arc<dyn StoreReader>,
@@ -125,8 +134,8 @@ pub(super) struct Feed {
     useless: Option<String>,
     /// The errors that were logged since the last recovery. Each is logged once.
     logged: HashSet<String>,
-    /// Cache: the data of assets that were transferred recently, as JSON text.
-    assets: HashMap<TransactionId, Arc<[u8]>>,
+    /// Cache: the assets that were transferred recently.
+    assets: HashMap<TransactionId, KeptAsset>,
     /// The last block of the last commit; documents and bytes that were added since.
     committed: Height,
     documents: usize,
@@ -378,11 +387,12 @@ impl Feed {
             if *outcome != Outcome::Committed {
                 continue;
             }
-            let moved = if transaction.makes() { None } else { self.data_of(&transaction)? };
-            let moved = moved.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
-            let data = moved.as_ref().or(transaction.data());
+            let kept = if transaction.makes() { None } else { self.asset_of(&transaction)? };
+            let (data, origin) = kept.map(|kept| (kept.data, kept.origin)).unzip();
+            let data = data.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
+            let earlier = data.zip(origin);
             let (place, fields) = (Place { height, index }, &self.state.fields);
-            documents.push(fields.document(place, &transaction, data, &mut opened.columns));
+            documents.push(fields.document(place, &transaction, earlier, &mut opened.columns));
             self.bytes += bytes.len();
         }
         self.documents += documents.len();
@@ -392,22 +402,23 @@ impl Feed {
         Ok(documents)
     }
 
-    /// The data of the asset of a transfer. Only the data is cached, because the transaction that
-    /// created the asset may have hundreds of outputs.
-    fn data_of(&mut self, transfer: &Transaction<'_>) -> Result<Option<Arc<[u8]>>, StoreError> {
+    /// The asset of a transfer or a further issue. Its whole CREATE is not cached, because that may have
+    /// hundreds of outputs.
+    fn asset_of(&mut self, transfer: &Transaction<'_>) -> Result<Option<KeptAsset>, StoreError> {
         let Some(asset) = transfer.asset() else { return Ok(None) };
         if let Some(kept) = self.assets.get(&asset) {
-            return Ok(Some(Arc::clone(kept)));
+            return Ok(Some(kept.clone()));
         }
         let Some(Located::Committed(place)) = self.store.locate(&asset)? else { return Ok(None) };
         let Some(bytes) = self.store.transaction(place)? else { return Ok(None) };
-        let made = Transaction::read(&bytes);
-        let Some(data) = made.and_then(|made| made.data_text()) else { return Ok(None) };
+        let Some(made) = Transaction::read(&bytes) else { return Ok(None) };
+        let Some(data) = made.data_text() else { return Ok(None) };
         if self.assets.len() >= ASSETS_KEPT {
             self.assets.clear();
         }
-        self.assets.insert(asset, Arc::clone(&data));
-        Ok(Some(data))
+        let kept = KeptAsset { data, origin: made.origin(None) };
+        self.assets.insert(asset, kept.clone());
+        Ok(Some(kept))
     }
 
     /// Commits the added documents together with the checkpoint, and makes them searchable.

@@ -1,6 +1,10 @@
 //! Collects the first documents in an order, between a mark and a height.
 
-use std::{collections::BinaryHeap, fmt::Debug, ops::RangeBounds};
+use std::{
+    collections::BinaryHeap,
+    fmt::Debug,
+    ops::{RangeBounds, RangeInclusive},
+};
 
 use tantivy::{
     DocId, Score, SegmentOrdinal, SegmentReader,
@@ -26,8 +30,8 @@ pub(super) struct First {
     /// Skips documents before this one. The document itself is included, because it may have more
     /// rows.
     pub(super) from: Option<Position>,
-    /// Skips documents with later places.
-    pub(super) to: u64,
+    /// Skips documents at other places.
+    pub(super) places: RangeInclusive<u64>,
     pub(super) most: usize,
 }
 
@@ -48,8 +52,8 @@ pub(super) struct InSegment {
     /// The columns of the ranges. If a column is missing, no document matches.
     within: Vec<(Option<Column<f64>>, Bounds)>,
     places: Column<u64>,
-    /// Whether the segment has documents with later places than requested.
-    has_later: bool,
+    /// Whether the segment has documents at other places than requested.
+    has_others: bool,
     numbers: Option<Column<f64>>,
     texts: Option<StrColumn>,
     from: Option<Rank>,
@@ -152,7 +156,9 @@ impl Collector for First {
             from: self.rank_from(texts.as_ref())?,
             first: self.clone(),
             within: within.collect::<tantivy::Result<_>>()?,
-            has_later: places.max_value() > self.to,
+            has_others: ![places.min_value(), places.max_value()]
+                .iter()
+                .all(|it| self.places.contains(it)),
             places,
             numbers,
             texts,
@@ -210,7 +216,7 @@ impl InSegment {
         if let Some(texts) = &self.texts {
             read_column(texts.ords(), &block.documents, &mut block.ordinals);
         }
-        let needs_all = self.first.column.is_none() || self.has_later;
+        let needs_all = self.first.column.is_none() || self.has_others;
         if needs_all {
             read_column(&self.places, &block.documents, &mut block.places);
         }
@@ -225,7 +231,7 @@ impl InSegment {
             } else {
                 self.places.first(*document)
             };
-            let Some(place) = place.filter(|place| *place <= self.first.to) else { continue };
+            let Some(place) = place.filter(|it| self.first.places.contains(it)) else { continue };
             self.take(self.rank(number, ordinal, place));
         }
     }

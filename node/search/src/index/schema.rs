@@ -1,8 +1,9 @@
 //! The fields of the index. There is one document for each committed transaction.
 //!
 //! * `place`: its position in the chain.
-//! * `terms`: hashes of each path, and of each path with its value. A transfer also has the terms
-//!   of its asset, so that conditions on outputs need no join.
+//! * `short_id`: the first four bytes of its id. A column costs less to write than a unique term.
+//! * `terms`: hashes of its labels, of each path, and of each path with its value. A transfer also has
+//!   the terms of its asset, so that conditions on outputs need no join.
 //! * `columns`: numbers and strings at the paths that have a column, for ranges and sorting.
 //! * `asset_words`, `metadata_words`: the words for text search.
 //!
@@ -13,7 +14,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_ledger::{block::Place, ids::Height, json::Value, limits::BLOCK_TRANSACTIONS_MAX};
+use cairn_api_types::{AssetKind, AssetOrigin};
+use cairn_ledger::{
+    block::Place, ids::Height, json::Value, limits::BLOCK_TRANSACTIONS_MAX, terms::Subject,
+};
 use tantivy::{
     TantivyDocument,
     schema::{
@@ -24,9 +28,10 @@ use tantivy::{
 
 use super::columns::Columns;
 use crate::{
-    Collection,
+    Collection, Label,
     document::{Root, Transaction},
     filter::{self, Path, Scalar},
+    label::short_id,
     order::cut,
     text,
     words::{Language, is_run, pairs, words},
@@ -51,6 +56,7 @@ pub(super) type Fact = [u8; 8];
 pub(super) struct Fields {
     pub(super) schema: Schema,
     pub(super) place: Field,
+    pub(super) short_id: Field,
     pub(super) terms: Field,
     pub(super) columns: Field,
     pub(super) asset_words: Field,
@@ -70,6 +76,7 @@ impl Fields {
         let words = TextOptions::default().set_indexing_options(words);
         Self {
             place: schema.add_u64_field("place", FAST),
+            short_id: schema.add_u64_field("short_id", FAST),
             terms: schema.add_bytes_field("terms", BytesOptions::default().set_indexed()),
             columns: schema.add_json_field("columns", JsonObjectOptions::default().set_fast("raw")),
             asset_words: schema.add_text_field("asset_words", words.clone()),
@@ -85,20 +92,22 @@ impl Fields {
         }
     }
 
-    /// Creates the document of a transaction. `data` is its asset's data.
+    /// Creates the document of a transaction. `earlier` has the data and the origin of its asset, unless it
+    /// creates that.
     pub(super) fn document(
         &self,
         place: Place,
         transaction: &Transaction<'_>,
-        data: Option<&Value<'_>>,
+        earlier: Option<(Value<'_>, AssetOrigin)>,
         columns: &mut Columns,
     ) -> TantivyDocument {
         let mut document = TantivyDocument::default();
         document.add_u64(self.place, pack(place));
+        document.add_u64(self.short_id, transaction.id().map_or(0, short_id));
+        let (data, origin) = earlier.unzip();
+        let data = data.as_ref().or(transaction.data());
         let mut gathered = Gathered::default();
-        if transaction.makes() {
-            gathered.terms.insert(MAKES);
-        }
+        gathered.terms.extend(transaction.labels(origin).iter().filter_map(label_term));
         for (root, value) in [(Root::Asset, data), (Root::Metadata, transaction.metadata())] {
             if let Some(value) = value {
                 gathered.visit(value, root_name(root));
@@ -151,6 +160,24 @@ fn child_name(parent: &Name, key: &str) -> Name {
 /// The hash of a path.
 pub(super) fn path_name(path: &Path) -> Name {
     path.keys.iter().fold(root_name(path.root), |parent, key| child_name(&parent, key))
+}
+
+/// The term of documents with a label. Ids have a column, and the usual kind is the absence of the others.
+pub(super) fn label_term(label: &Label) -> Option<Fact> {
+    Some(match label {
+        Label::Kind(AssetKind::Asset) | Label::Id(_) => return None,
+        Label::Creation => MAKES,
+        Label::Kind(kind) => hash(b'K', &[kind.to_string().as_bytes()]),
+        Label::Class(name) => hash(b'C', &[name.as_bytes()]),
+        Label::Issuer(key) => hash(b'I', &[&key.0]),
+        Label::About(Subject::Asset(asset)) => hash(b'A', &[&asset.0]),
+        Label::About(Subject::Key(key)) => hash(b'H', &[&key.0]),
+        Label::Parent(asset) => hash(b'P', &[&asset.0]),
+        Label::File(sha256) => hash(b'F', &[&sha256.0]),
+        Label::Group(group) => hash(b'G', &[&group.0]),
+        Label::NewClass => hash(b'N', &[]),
+        Label::Vote(number) => hash(b'V', &[&number.to_be_bytes()]),
+    })
 }
 
 /// The term of documents that have a value at a path.

@@ -2,6 +2,7 @@
 //! lost, damaged, or belongs to another chain.
 
 mod figures;
+mod labels;
 
 use std::{collections::BTreeSet, fs, os::unix::fs::PermissionsExt, path::PathBuf, time::Duration};
 
@@ -187,18 +188,7 @@ fn pages(search: &Search, selection: &Selection) -> Vec<(Vec<crate::Row>, Option
 }
 
 fn everything() -> Selection {
-    Selection {
-        rows: Rows::Assets,
-        filter: None,
-        owner: None,
-        asset: None,
-        spent: None,
-        sort: SortBy::Chain,
-        descending: false,
-        after: None,
-        as_of: Height(u64::MAX),
-        most: 1000,
-    }
+    Selection { most: 1000, ..Selection::all(Rows::Assets, Height(u64::MAX)) }
 }
 
 fn scalar() -> impl Strategy<Value = String> {
@@ -369,6 +359,9 @@ proptest! {
         for asked in &asked {
             let selection = asked.selection(&ledger);
             prop_assert_eq!(pages(&search, &selection), pages(&naive, &selection), "{:?}", asked);
+            let heights = Height(asked.most as u64 - 1)..=Height(7);
+            let dated = Selection { rows: Rows::Transactions, heights, spent: None, ..selection };
+            prop_assert_eq!(search.count(&dated).unwrap(), naive.count(&dated).unwrap(), "{:?}", asked);
         }
         let id = ledger.assets.first().map(ToString::to_string);
         for words in words.iter().chain(&id) {

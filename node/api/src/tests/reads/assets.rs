@@ -17,6 +17,7 @@ async fn an_asset_has_its_data_and_holders() {
             json!({
                 "id": made.id, "data": {"note": "ten"}, "metadata": null, "issuers": [public(1)],
                 "amount": "10", "created": made_at(1, 0), "last_transaction": last,
+                "kind": "asset", "class": null, "parents": [], "files": [],
                 "holders": holders, "holders_complete": true, "as_of": as_of,
             })
         };
@@ -55,6 +56,7 @@ async fn provenance_is_every_transaction_in_order_and_paged() {
     let step = |of: &Signed, operation: &str, decided: Value, inputs: Value, outputs: Value| {
         let mut step = json!({
             "id": of.id, "operation": operation, "metadata": null, "inputs": inputs, "outputs": outputs,
+            "asset_id": made.id,
         });
         step.as_object_mut().unwrap().extend(decided.as_object().unwrap().clone());
         step
@@ -149,6 +151,7 @@ async fn assets_are_found_by_their_content() {
         json!({
             "id": of.id, "data": {"note": note}, "metadata": null, "issuers": [public(1)],
             "amount": amount, "created": created,
+            "kind": "asset", "class": null, "parents": [], "files": [],
         })
     };
     let ten = row(&story.made, "ten", "10", made_at(1, 0));

@@ -116,6 +116,11 @@ async fn invalid_values_are_reported_by_every_route() {
         ("explain",    &["yes"]),
         ("public_key", &["", "x", "O0Il", "%F0%9F%9A%B2"]),
         ("asset_id",   &["", "x", "zz"]),
+        ("id_prefix",  &["", "abcdef0", "abcdefgh"]),
+        ("issuer",     &["", "x"]),
+        ("about",      &["", "x"]),
+        ("kind",       &["", "other"]),
+        ("include",    &["", "all"]),
         ("wait",       &["", "never"]),
     ];
     let mut asked = BTreeSet::new();

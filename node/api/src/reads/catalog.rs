@@ -1,0 +1,74 @@
+//! Statements, classes and proposed policies for the rows of the search index, and the members of groups.
+
+use cairn_api_types::{Asset, AssetKind, Attestation, ClassVersion, PolicyVotes, Revocation};
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, TransactionId},
+    json::Strictness,
+    transaction::{self, Declaration},
+};
+use cairn_query::{Query, StoreError, unreadable};
+use cairn_search::{Label, Row, Rows, Selection};
+
+use super::{
+    assets::created_at,
+    stored::{StoredTransaction, decision_time},
+};
+
+/// Selects the statements with some labels, oldest first. A row is the output of a statement, so `spent`
+/// selects by revocation.
+pub fn statements(mut labels: Vec<Label>, as_of: Height) -> Selection {
+    labels.extend([Label::Kind(AssetKind::Statement), Label::Creation]);
+    Selection { labels, ..Selection::all(Rows::Outputs, as_of) }
+}
+
+/// The statement of a row of [`statements`].
+pub fn statement_at(query: &Query, row: &Row) -> Result<Attestation, StoreError> {
+    let (Asset { id, about, issuers, data, class, files, created, .. }, _) =
+        created_at(query, row.place, row.body.as_ref())?;
+    let about = about.ok_or_else(|| unreadable(row.place, "it is no statement"))?;
+    let revocation = |id: TransactionId| {
+        let place = query.committed_at(&id, query.height())?;
+        let place = place.ok_or_else(|| unreadable(row.place, "its revocation is missing"))?;
+        decision_time(query, place).map(|decided| Revocation { id, decided })
+    };
+    let revoked = row.spent_by.map(revocation).transpose()?;
+    Ok(Attestation { id, about, issuers, data, class, files, created, revoked })
+}
+
+/// The class of a row with [`Label::NewClass`], in the version that was current at `as_of`.
+pub fn class_at(query: &Query, row: &Row, as_of: Height) -> Result<ClassVersion, StoreError> {
+    let class = match declaration_at(query, row.place)? {
+        Some(Declaration::Class(class)) => query.class(&class.name, None, as_of)?,
+        Some(Declaration::PolicyVote(_) | Declaration::Policy(_)) | None => None,
+    };
+    class.ok_or_else(|| unreadable(row.place, "it declares no class"))
+}
+
+/// The votes for the policy of a row with [`Label::Vote`]. Of the rows of one policy, only that of the first
+/// member has them.
+pub fn proposal_at(
+    query: &Query,
+    row: &Row,
+    as_of: Height,
+) -> Result<Option<PolicyVotes>, StoreError> {
+    let Some(Declaration::PolicyVote(policy)) = declaration_at(query, row.place)? else {
+        return Err(unreadable(row.place, "it is no vote for a policy"));
+    };
+    let votes = query.policy_votes(&policy, as_of)?;
+    let first = votes.voters.iter().find_map(|voter| voter.vote);
+    Ok((first == Some(row.transaction)).then_some(votes))
+}
+
+/// The members of a committed transaction's group, which are adjacent in its block; without a group, itself.
+pub fn group_of(query: &Query, place: Place) -> Result<Vec<Place>, StoreError> {
+    let (stored, _) = StoredTransaction::at(query, place, None)?;
+    let (index, size) = stored.terms.group.map_or((0, 1), |group| (group.index, group.size));
+    let first = place.index.saturating_sub(index as u32);
+    Ok((first..).take(size).map(|index| Place { index, ..place }).collect())
+}
+
+fn declaration_at(query: &Query, place: Place) -> Result<Option<Declaration>, StoreError> {
+    let parsed = transaction::parse(query.body_of(place)?, Strictness::Lenient);
+    Ok(parsed.map_err(|refusal| unreadable(place, refusal))?.declaration().cloned())
+}

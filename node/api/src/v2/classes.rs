@@ -1,0 +1,181 @@
+//! Routes for classes and their unique values.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Request, State},
+    http::Uri,
+    response::Response,
+};
+use cairn_api_types::{ClassVersion, Page, Problem, UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues};
+use cairn_ledger::ids::Height;
+use cairn_query::{At, Query};
+use cairn_search::{Label, Row, Rows, Selection};
+
+use super::{
+    filters::{AsOf, Paging, class_name, unknown_class},
+    lists::{List, Shown, whole},
+    openapi::{CommonFailures, NotFound},
+    parameters::{QueryParameters, number},
+    receipts::is_json,
+    respond,
+};
+use crate::{
+    Api, ApiState, PathSegment, at,
+    error::ApiError,
+    reads::{assets::as_of, catalog::class_at},
+};
+
+/// Maximum size of a body with unique values.
+const VALUES_BYTES_MAX: usize = 1024 * 1024;
+
+/// List classes
+///
+/// The current version of each class, in the order in which the classes were first declared.
+#[utoipa::path(
+    get,
+    path = "/api/v2/classes",
+    operation_id = "list_classes",
+    tag = "classes",
+    params(Paging, AsOf),
+    responses((status = 200, description = "A page", body = Page<ClassVersion>), CommonFailures),
+)]
+pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
+    let all =
+        Selection { labels: vec![Label::NewClass], ..Selection::all(Rows::Assets, Height(0)) };
+    respond(List::new(all, &[]).page(&api, &uri, item).await)
+}
+
+fn item(query: &Query, row: &Row, as_of: Height) -> Shown<ClassVersion> {
+    let class = class_at(query, row, as_of)?;
+    let bytes = class.definition.get().len();
+    Ok(whole(class, bytes))
+}
+
+/// A class
+///
+/// A version of a class with its definition. The keys that it lists have not agreed to that: the `issuers` of
+/// `/api/v2/assets/{id}`, with the `id` of this response, are those who declared it.
+#[utoipa::path(
+    get,
+    path = "/api/v2/classes/{name}",
+    operation_id = "get_class",
+    tag = "classes",
+    params(
+        ("name" = String, Path, description = "The name of the class"),
+        ("version" = Option<u32>, Query, description = "The version; by default the current one"),
+        AsOf,
+    ),
+    responses((status = 200, description = "The class", body = ClassVersion), NotFound, CommonFailures),
+)]
+pub(super) async fn one(
+    State(api): ApiState,
+    PathSegment(name): PathSegment,
+    uri: Uri,
+) -> Response {
+    respond(version_of(&api, &name, &uri).await)
+}
+
+async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let parameters = QueryParameters::ask(api, uri, &["version", "as_of"]).await?;
+    let version = parameters.read("version", "a whole number", |it| number(it)?.try_into().ok())?;
+    let height = as_of(api, parameters.height("as_of")?).await?;
+    let class = read_class(api, name, version, height).await?;
+    Ok(at(height, Json(class.ok_or(ApiError::NotFound)?)))
+}
+
+async fn read_class(
+    api: &Arc<Api>,
+    name: &str,
+    version: Option<u32>,
+    height: Height,
+) -> Result<Option<ClassVersion>, ApiError> {
+    let Some(name) = class_name(name) else { return Ok(None) };
+    let read = move |query: &Query| Ok(At { height, found: query.class(&name, version, height)? });
+    Ok(api.read(read).await?.found)
+}
+
+/// The asset with a unique value
+///
+/// Values are compared as the rules do: without regard to the case of ASCII letters and to white space at
+/// the ends. `assets` has one element, which is null if no asset has the value.
+#[utoipa::path(
+    get,
+    path = "/api/v2/unique-values",
+    operation_id = "get_unique_value",
+    tag = "classes",
+    params(
+        ("class" = String, Query, description = "The name of the class"),
+        ("field" = String, Query, description = "One of its unique fields"),
+        ("value" = String, Query, description = "The value"),
+    ),
+    responses((status = 200, description = "The asset", body = UniqueAssets), CommonFailures),
+)]
+pub(super) async fn unique_value(State(api): ApiState, uri: Uri) -> Response {
+    respond(value_in_query(&api, &uri).await)
+}
+
+async fn value_in_query(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let parameters = QueryParameters::ask(api, uri, &["class", "field", "value"]).await?;
+    let [class, field, value] = ["class", "field", "value"].map(|name| {
+        let missing = || ApiError::Value { name, wanted: "must be given".to_owned() };
+        parameters.text(name).map(str::to_owned).ok_or_else(missing)
+    });
+    look_up(api, UniqueValues { class: class?, field: field?, values: vec![value?] }).await
+}
+
+/// The assets with many unique values
+///
+/// The same for up to 1,000 values, all at one height. It changes nothing, and needs the right to read.
+#[utoipa::path(
+    post,
+    path = "/api/v2/unique-values",
+    operation_id = "find_unique_values",
+    tag = "classes",
+    request_body = UniqueValues,
+    responses(
+        (status = 200, description = "The assets", body = UniqueAssets),
+        (status = 413, description = "The body is larger than 1 MiB (`BODY_TOO_LARGE`)", body = Problem, content_type = "application/problem+json"),
+        (status = 415, description = "The body is not `application/json` (`MEDIA_TYPE`)", body = Problem, content_type = "application/problem+json"),
+        CommonFailures
+    ),
+)]
+pub(super) async fn unique_values(State(api): ApiState, request: Request) -> Response {
+    respond(values_in_body(&api, request).await)
+}
+
+async fn values_in_body(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
+    QueryParameters::ask(api, request.uri(), &[]).await?;
+    if !is_json(request.headers()) {
+        return Err(ApiError::MediaTypeJson);
+    }
+    let body = api.body(request, VALUES_BYTES_MAX).await?;
+    let asked: UniqueValues = serde_json::from_slice(&body).map_err(|error| {
+        let why = error.to_string();
+        let wanted =
+            format!("must be an object with `class`, `field` and strings in `values`: {why:.200}");
+        ApiError::Value { name: "body", wanted }
+    })?;
+    if asked.values.len() > UNIQUE_VALUES_MAX {
+        let wanted = format!("must be at most {UNIQUE_VALUES_MAX}: send several requests");
+        return Err(ApiError::Value { name: "values", wanted });
+    }
+    look_up(api, asked).await
+}
+
+/// A wrong class or field is an error, so that it does not look like a value that is free.
+async fn look_up(api: &Arc<Api>, asked: UniqueValues) -> Result<Response, ApiError> {
+    let (UniqueValues { class, field, values }, height) = (asked, api.query.height());
+    let class =
+        read_class(api, &class, None, height).await?.ok_or_else(|| unknown_class(&class))?;
+    let unique = class.parse().map_err(|why| ApiError::Internal(why.to_string()))?.unique;
+    if !unique.contains(&field) {
+        let wanted = format!("must be a unique field of `{}`: [{}]", class.name, unique.join(", "));
+        return Err(ApiError::Value { name: "field", wanted });
+    }
+    let read = api.read(move |query| {
+        Ok(At { height, found: query.unique_assets(&class.name, &field, &values, height)? })
+    });
+    Ok(at(height, Json(UniqueAssets { assets: read.await?.found, as_of: height })))
+}

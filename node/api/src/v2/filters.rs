@@ -1,0 +1,266 @@
+//! The parameters that select the rows of a list. The structs describe them for the OpenAPI document.
+#![expect(dead_code, reason = "only the descriptions of the fields are used")]
+
+use cairn_api_types::{AssetKind, schema};
+use cairn_base::text::bare;
+use cairn_ledger::{
+    class::is_name,
+    ids::{Hash, Height},
+    terms::Subject,
+};
+use cairn_query::Query;
+use cairn_search::{Filter, FilterError, IdPrefix, Label, Path, Rows, Selection, SortBy};
+use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use utoipa::IntoParams;
+
+use super::parameters::{QueryParameters, number};
+use crate::error::ApiError;
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct AsOf {
+    /// The height of the response; by default the latest
+    as_of: Option<u64>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Paging {
+    /// `height` (default), or a path, for example `asset.price`; a leading `-` reverses the order
+    #[param(example = "-height")]
+    sort: Option<String>,
+    /// Maximum number of rows in a page; a page with large rows may have fewer
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u32>,
+    /// `next_cursor` of the previous page, with the same query
+    cursor: Option<schema::Cursor>,
+    /// Whether to report how the query was executed
+    explain: Option<bool>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ByContent {
+    /// A condition. Paths begin with `asset` or `metadata`; `= != < <= > >=`, `^=` for how a string begins,
+    /// `exists`; `and or not ( )`; JSON strings and numbers, true, false, null. Arrays are searched
+    #[param(max_length = 4096, example = "asset.kind = \"car\" and metadata.km < 1000")]
+    filter: Option<String>,
+    /// Only rows of assets of this class
+    class: Option<String>,
+    /// Only rows of assets whose CREATE this key has signed, and of further issues that it has signed
+    issuer: Option<schema::PublicKey>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ByKind {
+    /// Only rows of this kind. The default is `asset`, and `any` for transactions and with `asset_id`
+    #[param(pattern = "^(asset|statement|class|policy_vote|policy|any)$")]
+    kind: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ByTransaction {
+    /// Only rows of blocks from this time on: a day in UTC, a time of RFC 3339, or Unix milliseconds
+    since: Option<String>,
+    /// Only rows of blocks up to this time, or to the end of this day
+    until: Option<String>,
+    /// Only rows whose transaction attaches the file with this SHA-256
+    file: Option<schema::Hash>,
+    /// Only rows whose transaction is a member of the group with this hash
+    group: Option<schema::Hash>,
+    /// Only rows whose transaction creates an asset from this one
+    parent: Option<schema::Id>,
+    /// Only rows whose id begins with these digits
+    #[param(pattern = "^[0-9a-fA-F]{8,64}$")]
+    id_prefix: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ByOutput {
+    /// Only outputs with this key among their owners
+    public_key: Option<schema::PublicKey>,
+    /// Only outputs of this asset
+    asset_id: Option<schema::Id>,
+    /// Only spent outputs, or only unspent ones. A retired output is spent
+    spent: Option<bool>,
+    /// `asset` adds the kind, class and issuers of its asset to each output
+    #[param(pattern = "^asset$")]
+    include: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ByStatement {
+    /// Only statements about the asset with this id, or about this public key
+    about: Option<String>,
+    /// Only revoked statements, or only those in force
+    revoked: Option<bool>,
+}
+
+/// The names of the fields of each struct above.
+pub(super) const PAGING: &[&str] = &["sort", "limit", "cursor", "explain"];
+pub(super) const BY_CONTENT: &[&str] = &["filter", "class", "issuer"];
+pub(super) const BY_KIND: &[&str] = &["kind"];
+pub(super) const BY_TRANSACTION: &[&str] =
+    &["since", "until", "file", "group", "parent", "id_prefix"];
+pub(super) const BY_OUTPUT: &[&str] = &["public_key", "asset_id", "spent", "include"];
+pub(super) const BY_STATEMENT: &[&str] = &["about", "revoked"];
+
+/// What the parameter `class` must be.
+pub(super) const CLASS_NAME: &str = "the name of a class: letters, digits, `-` and `_`";
+
+/// What a parameter that [`period`] reads must be.
+pub(super) const TIME: &str = "a day such as 2026-12-31, a time such as 2026-12-31T18:00:00Z or \
+                    2026-12-31T18:00:00%2B01:00, or Unix milliseconds (13 digits)";
+
+/// A selection whose dates are not yet heights.
+pub(super) struct Criteria {
+    pub(super) selection: Selection,
+    since_ms: Option<u64>,
+    until_ms: Option<u64>,
+}
+
+impl Criteria {
+    /// Narrows all rows of a list by the parameters.
+    pub(super) fn of(parameters: &QueryParameters, all: Selection) -> Result<Self, ApiError> {
+        let filter = parameters.text("filter").map(Filter::parse).transpose();
+        let (sort, descending) = sort(parameters.text("sort").unwrap_or("height"))?;
+        let mut selection = Selection {
+            filter: filter.map_err(|FilterError { at, wanted }| ApiError::Filter { at, wanted })?,
+            owner: parameters.key("public_key")?,
+            asset: parameters.transaction("asset_id")?,
+            spent: parameters.boolean("spent")?.or(parameters.boolean("revoked")?),
+            sort,
+            descending,
+            most: parameters.limit()?,
+            ..all
+        };
+        let kind = kind(parameters, &selection)?;
+        selection.labels.extend(labels(parameters)?.chain(kind.map(Label::Kind)));
+        let (since_ms, until_ms) = dates(parameters)?;
+        Ok(Self { selection, since_ms, until_ms })
+    }
+
+    /// The selection at a height. A mistyped class is an error, so that it does not look like one without assets.
+    pub(super) fn at(self, query: &Query, as_of: Height) -> Result<Selection, ApiError> {
+        for label in &self.selection.labels {
+            if let Label::Class(name) = label
+                && query.class(name, None, query.height())?.is_none()
+            {
+                return Err(unknown_class(name));
+            }
+        }
+        let heights = query.heights_between(self.since_ms, self.until_ms, as_of)?;
+        Ok(Selection { heights, as_of, ..self.selection })
+    }
+}
+
+/// The first millisecond of `since`, and the last of `until`.
+pub(super) fn dates(parameters: &QueryParameters) -> Result<(Option<u64>, Option<u64>), ApiError> {
+    let since_ms = parameters.read("since", TIME, period)?.map(|(first, _)| first);
+    let until_ms = parameters.read("until", TIME, period)?.map(|(_, last)| last);
+    if since_ms.zip(until_ms).is_some_and(|(since, until)| since > until) {
+        let wanted = "must not be before `since`".to_owned();
+        return Err(ApiError::Value { name: "until", wanted });
+    }
+    Ok((since_ms, until_ms))
+}
+
+/// The name of a class, from any case.
+pub(super) fn class_name(text: &str) -> Option<String> {
+    Some(bare(text).to_ascii_lowercase()).filter(|name| is_name(name))
+}
+
+pub(super) fn unknown_class(name: &str) -> ApiError {
+    let wanted =
+        format!("this chain has no class `{name:.100}`; /api/v2/classes lists its classes");
+    ApiError::Value { name: "class", wanted }
+}
+
+/// A hash, from any case: some programs print capitals.
+pub(super) fn hash(text: &str) -> Option<Hash> {
+    bare(text).to_ascii_lowercase().parse().ok()
+}
+
+fn kind(parameters: &QueryParameters, of: &Selection) -> Result<Option<AssetKind>, ApiError> {
+    let kinds = [
+        ("asset", Some(AssetKind::Asset)),
+        ("statement", Some(AssetKind::Statement)),
+        ("class", Some(AssetKind::Class)),
+        ("policy_vote", Some(AssetKind::PolicyVote)),
+        ("policy", Some(AssetKind::Policy)),
+        ("any", None),
+    ];
+    // A list with labels of its own, such as that of statements, has chosen its kind.
+    let wants_shares = of.rows != Rows::Transactions && of.asset.is_none() && of.labels.is_empty();
+    Ok(parameters.word("kind", &kinds)?.unwrap_or(wants_shares.then_some(AssetKind::Asset)))
+}
+
+fn labels(parameters: &QueryParameters) -> Result<impl Iterator<Item = Label>, ApiError> {
+    const HASH: &str = "a hash (64 hexadecimal digits)";
+    let subject = |text: &str| {
+        let key = || bare(text).parse().ok().map(Subject::Key);
+        bare(text).parse().ok().map(Subject::Asset).or_else(key)
+    };
+    let labels = [
+        parameters.read("class", CLASS_NAME, class_name)?.map(Label::Class),
+        parameters.key("issuer")?.map(Label::Issuer),
+        parameters.read("about", "the id of an asset, or a public key", subject)?.map(Label::About),
+        parameters.transaction("parent")?.map(Label::Parent),
+        parameters.read("file", HASH, hash)?.map(Label::File),
+        parameters.read("group", HASH, hash)?.map(Label::Group),
+        parameters.read("id_prefix", "8 to 64 hexadecimal digits", IdPrefix::parse)?.map(Label::Id),
+    ];
+    Ok(labels.into_iter().flatten())
+}
+
+fn sort(text: &str) -> Result<(SortBy, bool), ApiError> {
+    let (text, descending) = text.strip_prefix('-').map_or((text, false), |path| (path, true));
+    if text == "height" {
+        return Ok((SortBy::Chain, descending));
+    }
+    let path = Path::parse(text).map_err(|FilterError { at, wanted }| {
+        let wanted =
+            format!("at character {}: {wanted}; or `height`", at + usize::from(descending));
+        ApiError::Value { name: "sort", wanted }
+    })?;
+    Ok((SortBy::Field(path), descending))
+}
+
+/// The first and the last millisecond of a day or a moment.
+pub(super) fn period(text: &str) -> Option<(u64, u64)> {
+    const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+    let ms = |time: Timestamp| u64::try_from(time.as_millisecond()).unwrap_or(0);
+    match (number(text), text.len()) {
+        // Other numbers are years, days without hyphens, seconds or microseconds.
+        (Some(moment), digits) => (13..=15).contains(&digits).then_some((moment, moment)),
+        (None, 10) => {
+            let day: Date = text.parse().ok()?;
+            let first = ms(TimeZone::UTC.to_timestamp(day.into()).unwrap_or(Timestamp::MAX));
+            Some((first, first + DAY_MS - 1))
+        }
+        (None, _) => text.parse().ok().map(ms).map(|moment| (moment, moment)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_times_with_one_meaning_are_read() {
+        let (day, noon) = (1_798_675_200_000, 1_798_718_400_000);
+        assert_eq!(period("2026-12-31"), Some((day, day + 86_399_999)));
+        for text in ["2026-12-31T12:00Z", "2026-12-31T13:00:00+01:00", "1798718400000"] {
+            assert_eq!(period(text), Some((noon, noon)), "{text}");
+        }
+        for text in
+            ["", "2026", "20261231", "1798718400", "2026-12-31T12:00", "31.12.2026", "2026-02-30"]
+        {
+            assert_eq!(period(text), None, "{text}");
+        }
+    }
+}

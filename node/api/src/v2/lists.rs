@@ -1,0 +1,185 @@
+//! Answers a request for a list of the search index: with a page, or with the number of its rows.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    Json,
+    http::{StatusCode, Uri},
+    response::Response,
+};
+use cairn_api_types::{Count, Explain, Page};
+use cairn_ledger::ids::Height;
+use cairn_query::{Query, StoreError};
+use cairn_search::{Explained, Mark, Row, SearchError, Selection};
+use serde::Serialize;
+
+use super::{
+    cursor::{Cursor, CursorScope},
+    filters::{Criteria, PAGING},
+    json,
+    parameters::{QueryParameters, searchable, stored},
+};
+use crate::{Api, at, error::ApiError, json_text, reads::PAGE_BYTES_MAX};
+
+/// The rows of a route.
+pub(super) struct List {
+    /// All rows; its height is replaced.
+    pub(super) all: Selection,
+    /// The parameters that narrow it.
+    pub(super) filters: &'static [&'static [&'static str]],
+    /// Narrows it by the state at its height.
+    pub(super) narrow: fn(&Query, &mut Selection) -> Result<(), StoreError>,
+}
+
+/// The size of an item: of its transaction, and of what the response has of it.
+pub(super) struct Size {
+    pub(super) read: usize,
+    pub(super) shown: usize,
+}
+
+/// The item of a row, unless the row is left out.
+pub(super) type Shown<T> = Result<(Option<T>, Size), StoreError>;
+
+/// Reads the item for a row of the index, as it was at a height.
+pub(super) type Show<T> = fn(&Query, &Row, Height) -> Shown<T>;
+
+/// An item that is the only one of its transaction.
+pub(super) fn whole<T>(item: T, bytes: usize) -> (Option<T>, Size) {
+    (Some(item), Size { read: bytes, shown: bytes })
+}
+
+impl List {
+    pub(super) fn new(all: Selection, filters: &'static [&'static [&'static str]]) -> Self {
+        Self { all, filters, narrow: |_, _| Ok(()) }
+    }
+
+    pub(super) async fn page<T: Serialize + 'static>(
+        self,
+        api: &Arc<Api>,
+        uri: &Uri,
+        show: Show<T>,
+    ) -> Result<Response, ApiError> {
+        let parameters = self.parameters(uri, PAGING)?;
+        let wanted = parameters.height("as_of")?;
+        let path = uri.path().trim_end_matches('/');
+        let scope = CursorScope::to(api.query.genesis().chain(), path, &parameters);
+        let cursor = Cursor::of(&parameters, &scope, wanted)?;
+        let explain = parameters.boolean("explain")?.unwrap_or(false);
+        let (as_of, after) = cursor.map(|it| (it.as_of, Mark(it.mark))).unzip();
+        let read = move |api: &Api, selection: Selection| {
+            PageReader { api, scope, explain, show }.page(Selection { after, ..selection })
+        };
+        let (as_of, text) = self.search(api, &parameters, as_of.or(wanted), read).await?;
+        Ok(at(as_of, json_text(StatusCode::OK, text)))
+    }
+
+    pub(super) async fn count(self, api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+        let parameters = self.parameters(uri, &[])?;
+        let read = |api: &Api, selection: Selection| Ok(api.search.count(&selection)?);
+        let (as_of, count) =
+            self.search(api, &parameters, parameters.height("as_of")?, read).await?;
+        Ok(at(as_of, Json(Count { count, as_of })))
+    }
+
+    /// The parameters of a request, which may have `others` beside the filters.
+    pub(super) fn parameters(
+        &self,
+        uri: &Uri,
+        others: &[&str],
+    ) -> Result<QueryParameters, ApiError> {
+        QueryParameters::of(uri, &[&self.filters.concat(), others, &["as_of"]].concat())
+    }
+
+    /// Waits for the height of the response, then calls `read` on a thread that may block.
+    async fn search<T: Send + 'static>(
+        self,
+        api: &Arc<Api>,
+        parameters: &QueryParameters,
+        as_of: Option<Height>,
+        read: impl FnOnce(&Api, Selection) -> Result<T, ApiError> + Send + 'static,
+    ) -> Result<(Height, T), ApiError> {
+        let criteria = Criteria::of(parameters, self.all)?;
+        let needs_index = criteria.selection.needs_index();
+        if let Some(least) = as_of.max(parameters.min_height()?) {
+            if needs_index { searchable(api, least).await? } else { stored(api, least).await? }
+        }
+        let as_of = match as_of {
+            Some(height) => height,
+            None if needs_index => newest(api).await?,
+            None => api.query.height(),
+        };
+        let (api, narrow) = (Arc::clone(api), self.narrow);
+        let found = tokio::task::spawn_blocking(move || {
+            let mut selection = criteria.at(&api.query, as_of)?;
+            narrow(&api.query, &mut selection)?;
+            read(&api, selection)
+        });
+        Ok((
+            as_of,
+            found.await.map_err(|_| ApiError::Internal("a search was given up".to_owned()))??,
+        ))
+    }
+}
+
+/// A query waits for the index only if it is at most this many blocks behind, and for at most this
+/// long.
+const CATCH_UP_BLOCKS_MAX: u64 = 64;
+const NEARLY: Duration = Duration::from_secs(2);
+
+/// The height for queries without `as_of`: the ledger's, so that clients find what they just
+/// committed, unless the index is far behind.
+pub async fn newest(api: &Arc<Api>) -> Result<Height, ApiError> {
+    let tip = api.query.height();
+    let is_near = |read: Height| tip.0.saturating_sub(read.0) <= CATCH_UP_BLOCKS_MAX;
+    if api.search.nearly().is_none_or(is_near) {
+        api.search.reaches(tip, NEARLY).await;
+    }
+    Ok(api.search.height()?)
+}
+
+impl From<SearchError> for ApiError {
+    fn from(error: SearchError) -> Self {
+        match error {
+            SearchError::Store(error) => error.into(),
+            SearchError::Mark => Self::Cursor,
+            SearchError::TooMuch(advice) => Self::TooMuch(advice),
+        }
+    }
+}
+
+/// Reads the items of a page.
+struct PageReader<'a, T> {
+    api: &'a Api,
+    scope: CursorScope,
+    explain: bool,
+    show: Show<T>,
+}
+
+impl<T: Serialize> PageReader<'_, T> {
+    fn page(&self, mut selection: Selection) -> Result<String, ApiError> {
+        let mut page = self.api.search.select(&selection)?.found;
+        let (mut items, mut bytes) = (Vec::with_capacity(page.rows.len()), 0);
+        let (mut last, mut rows) = (None, 0);
+        for row in &page.rows {
+            if bytes > PAGE_BYTES_MAX {
+                break;
+            }
+            let (item, size) = (self.show)(&self.api.query, row, selection.as_of)?;
+            // The outputs of one transaction are beside each other.
+            let is_known = last.replace(row.place) == Some(row.place);
+            bytes += if is_known { size.shown } else { size.read };
+            items.extend(item);
+            rows += 1;
+        }
+        if rows < page.rows.len() {
+            // The index must return the cursor for the shorter page.
+            selection.most = rows;
+            page = self.api.search.select(&selection)?.found;
+        }
+        let as_of = selection.as_of;
+        let next = page.next.map(|Mark(mark)| Cursor { as_of, mark }.text(&self.scope));
+        let Explained { index, steps, examined } = page.explained;
+        let explain = self.explain.then(|| Explain { index: index.to_owned(), steps, examined });
+        Ok(json(&Page { as_of, items, next_cursor: next, explain }))
+    }
+}

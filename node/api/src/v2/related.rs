@@ -1,0 +1,93 @@
+//! Routes that find committed transactions by their terms: by the hash of a body, and by a group.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::Uri, response::Response};
+use cairn_api_types::{Page, Report, Step, schema};
+use cairn_base::text::bare;
+use cairn_ledger::{ids::TransactionId, registry::body_key};
+use cairn_query::At;
+
+use super::{
+    filters,
+    openapi::{CommonFailures, NotFound},
+    parameters::QueryParameters,
+    respond,
+};
+use crate::{
+    Api, ApiState, PathSegment, at,
+    error::ApiError,
+    reads::{assets::transaction_at, catalog::group_of},
+};
+
+/// The transaction of a body
+///
+/// The body of a transaction with a deadline, or of a CREATE with terms, is committed at most once, under
+/// any id. After a 404, a transaction with the body may still be pending.
+#[utoipa::path(
+    get,
+    path = "/api/v2/bodies/{hash}",
+    operation_id = "get_body",
+    tag = "transactions",
+    params(("hash" = schema::Hash, Path, description = "The SHA3-256 of the canonical transaction with id and fulfillments null")),
+    responses((status = 200, description = "The id and the block", body = Report), NotFound, CommonFailures),
+)]
+pub(super) async fn body(
+    State(api): ApiState,
+    PathSegment(hash): PathSegment,
+    uri: Uri,
+) -> Response {
+    respond(with_body(&api, &hash, &uri).await)
+}
+
+async fn with_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, ApiError> {
+    QueryParameters::ask(api, uri, &[]).await?;
+    let (key, height) =
+        (body_key(filters::hash(hash).ok_or(ApiError::NotFound)?), api.query.height());
+    let read = api.read(move |query| {
+        let Some(id) = query.entry(key, height)? else { return Ok(At { height, found: None }) };
+        let place = query.committed_at(&id, height)?;
+        Ok(At { height, found: place.map(|place| Report::committed(id, place, height)) })
+    });
+    Ok(match read.await?.found {
+        Some(report) => at(height, Json(report)),
+        // A later height in the header would claim the absence from blocks that were not read.
+        None => at(height, ApiError::NotFound.v2()),
+    })
+}
+
+/// A transaction's group
+///
+/// All members of the group of a committed transaction, in their order and in one page. A transaction
+/// without a group is the only row.
+#[utoipa::path(
+    get,
+    path = "/api/v2/transactions/{id}/group",
+    operation_id = "get_group",
+    tag = "transactions",
+    params(("id" = schema::Id, Path, description = "The id of any member")),
+    responses((status = 200, description = "The members", body = Page<Step>), NotFound, CommonFailures),
+)]
+pub(super) async fn group(
+    State(api): ApiState,
+    PathSegment(id): PathSegment,
+    uri: Uri,
+) -> Response {
+    respond(members(&api, &id, &uri).await)
+}
+
+async fn members(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+    QueryParameters::ask(api, uri, &[]).await?;
+    let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    let height = api.query.height();
+    let read = api.read(move |query| {
+        let Some(place) = query.committed_at(&id, height)? else {
+            return Ok(At { height, found: None });
+        };
+        let step = |place| transaction_at(query, place, height).map(Step::from);
+        let steps: Result<Vec<_>, _> = group_of(query, place)?.into_iter().map(step).collect();
+        Ok(At { height, found: Some(steps?) })
+    });
+    let items = read.await?.found.ok_or(ApiError::NotFound)?;
+    Ok(at(height, Json(Page { as_of: height, items, next_cursor: None, explain: None })))
+}

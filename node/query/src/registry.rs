@@ -1,0 +1,119 @@
+//! Reads of the registry. They need the state alone, so a validator that has just joined answers them.
+
+use cairn_api_types::{ClassVersion, PolicyInForce, PolicyVoter, PolicyVotes};
+use cairn_ledger::{
+    class::unique_form,
+    ids::{Height, OutputReference, TransactionId},
+    json::Value,
+    policy::Policy,
+    quorum::least_quorum,
+    registry::{Kind, Registry, class_key, policy_key, unique_key, vote_key},
+    rules::View,
+};
+
+use crate::{At, Query, StoreError, as_of::last_where};
+
+impl Query {
+    /// The transaction that had taken a key of the registry at `as_of`.
+    pub fn entry(
+        &self,
+        key: OutputReference,
+        as_of: Height,
+    ) -> Result<Option<TransactionId>, StoreError> {
+        Ok(self.spenders(vec![key], as_of)?.pop().flatten())
+    }
+
+    /// A version of a class; by default the one that was current at `as_of`.
+    pub fn class(
+        &self,
+        name: &str,
+        version: Option<u32>,
+        as_of: Height,
+    ) -> Result<Option<ClassVersion>, StoreError> {
+        let newest = self.in_registry(|registry, view| registry.version(view, name))?;
+        let declared = |version| self.entry(class_key(name, version), as_of);
+        let current_version =
+            last_where(newest.into(), |it| Ok(declared(it as u32)?.is_some()))? as u32;
+        let version = version.unwrap_or(current_version);
+        let Some(id) = declared(version)? else { return Ok(None) };
+        let text =
+            self.in_registry(|registry, view| registry.text(view, class_key(name, version)))?;
+        let definition = serde_json::from_slice(&text.unwrap_or_default()).map_err(|error| {
+            let what = format!("version {version} of the class {name}: {error}");
+            StoreError::Corrupt { path: "the registry".to_owned(), at: 0, what }
+        })?;
+        Ok(Some(ClassVersion {
+            name: name.to_owned(),
+            version,
+            current_version,
+            id,
+            definition,
+            as_of,
+        }))
+    }
+
+    /// Whether the version of an asset's class lets issuers add shares.
+    pub fn is_reissuable(&self, asset: TransactionId) -> Result<bool, StoreError> {
+        self.in_registry(|registry, view| matches!(registry.kind(view, asset), Kind::OfClass(class) if class.reissuable))
+    }
+
+    /// The asset that had each value in a unique field at `as_of`.
+    pub fn unique_assets(
+        &self,
+        class: &str,
+        field: &str,
+        values: &[String],
+        as_of: Height,
+    ) -> Result<Vec<Option<TransactionId>>, StoreError> {
+        // No asset has a blank value.
+        let form = |value: &str| unique_form(&Value::String(value.into())).unwrap_or_default();
+        self.spenders(values.iter().map(|it| unique_key(class, field, &form(it))).collect(), as_of)
+    }
+
+    /// The policy in force.
+    pub fn policy(&self) -> Result<PolicyInForce, StoreError> {
+        let At { height, found: (id, policy) } = self.at(|| {
+            self.in_registry(|registry, view| {
+                let policy = Policy::clone(&registry.policy(view));
+                (registry.get(view, policy_key(policy.number)), policy)
+            })
+        })?;
+        Ok(PolicyInForce { policy: policy.into(), id, as_of: height })
+    }
+
+    /// The number of the policy on which members could vote after `as_of`.
+    pub fn next_policy_number(&self, as_of: Height) -> Result<u32, StoreError> {
+        let is_declared = |number| Ok(self.entry(policy_key(number as u32), as_of)?.is_some());
+        Ok(last_where(self.policy()?.policy.number.into(), is_declared)? as u32 + 1)
+    }
+
+    /// The votes for a policy of those who were members after `as_of`.
+    pub fn policy_votes(&self, policy: &Policy, as_of: Height) -> Result<PolicyVotes, StoreError> {
+        let (text, members) = (policy.to_json(), self.validators_at(as_of.next()));
+        let keys = members.validators().iter().map(|it| vote_key(&text, &it.member_key));
+        let votes = members.validators().iter().zip(self.spenders(keys.collect(), as_of)?);
+        let voters: Vec<_> = votes
+            .map(|(it, vote)| PolicyVoter {
+                name: it.name.clone(),
+                member_key: it.member_key,
+                power: it.power,
+                vote,
+            })
+            .collect();
+        Ok(PolicyVotes {
+            policy: policy.clone().into(),
+            power: voters.iter().filter(|it| it.vote.is_some()).map(|it| it.power).sum(),
+            voters,
+            needed_power: least_quorum(members.total_power()),
+            total_power: members.total_power(),
+            as_of,
+        })
+    }
+
+    fn in_registry<T>(
+        &self,
+        read: impl FnOnce(&mut Registry<'_>, &View) -> T,
+    ) -> Result<T, StoreError> {
+        Registry::with(|reads| self.store.view(reads), |registry| read(registry, &View::default()))
+    }
+}

@@ -1,0 +1,62 @@
+//! Labels, dates and counts on a ledger with every kind of term.
+
+use cairn_api_types::AssetKind;
+use cairn_ledger::terms::Subject;
+use cairn_store::testing::TermsScenario;
+
+use super::*;
+use crate::IdPrefix;
+
+#[test]
+fn labels_and_heights_select_and_count_as_a_scan_does() {
+    let federation = Federation::newest(1);
+    let scenario = TermsScenario::new(federation.genesis.chain(), vec![federation.member(0)]);
+    let store = Arc::new(MemoryStore::new(&federation.genesis));
+    let (ledger, scratch) = (Ledger { federation, store, ..Ledger::new() }, Scratch::new());
+    let steps: Vec<_> = scenario.setup().into_iter().chain(scenario.continuation()).collect();
+    for step in &steps {
+        let block: Vec<_> = step.iter().map(|(signed, _)| Arc::clone(&signed.bytes)).collect();
+        ledger.federation.commit(&*ledger.store, &block);
+    }
+    let (search, naive) = (ledger.search(&scratch), Search::over(ledger.store.clone()));
+    wait(&search, ledger.tip());
+    let (rough, polished) = (steps[1][0].0.id, steps[8][1].0.id);
+    let prefix =
+        |rest| Label::Id(IdPrefix::parse(&format!("{:.8}{rest}", rough.to_string())).unwrap());
+    // Each label with the number of its assets and of its transactions.
+    let table = [
+        (Label::Kind(AssetKind::Asset), 5, 13),
+        (Label::Kind(AssetKind::Statement), 2, 3),
+        (Label::Class("energy".to_owned()), 1, 7),
+        (Label::Issuer(key(902).public()), 2, 3),
+        (Label::Issuer(scenario.seller.public()), 0, 0),
+        (Label::About(Subject::Asset(polished)), 2, 2),
+        (Label::Parent(rough), 1, 1),
+        (Label::NewClass, 2, 2),
+        (Label::Vote(1), 1, 1),
+        (prefix(""), 1, 1),
+        (prefix("00000000"), 0, 0),
+    ];
+    let by_serial = SortBy::Field(Path::parse("asset.serial").unwrap());
+    for (label, assets, transactions) in table {
+        let of = |rows| Selection { rows, labels: vec![label.clone()], most: 2, ..everything() };
+        let counts = [Rows::Assets, Rows::Transactions].map(|it| search.count(&of(it)).unwrap());
+        assert_eq!(counts, [assets, transactions], "{label:?}");
+        for selection in [
+            of(Rows::Assets),
+            of(Rows::Outputs),
+            Selection {
+                heights: Height(3)..=Height(16),
+                sort: by_serial.clone(),
+                ..of(Rows::Transactions)
+            },
+            Selection {
+                owner: Some(scenario.seller.public()),
+                spent: Some(false),
+                ..of(Rows::Outputs)
+            },
+        ] {
+            assert_eq!(pages(&search, &selection), pages(&naive, &selection), "{selection:?}");
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Labels: what the ledger knows of a transaction, unlike the fields that its signer is free to choose.
+
+use cairn_api_types::{AssetKind, AssetOrigin};
+use cairn_base::text::bare;
+use cairn_ledger::{
+    ids::{Hash, PublicKey, TransactionId},
+    json::Value,
+    terms::{Declares, Subject},
+};
+
+use crate::document::Transaction;
+
+/// A property of the transaction of a row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Label {
+    /// Its asset is of this kind.
+    Kind(AssetKind),
+    /// Its asset is of this class.
+    Class(String),
+    /// The key has signed the CREATE of its asset, or it is a further issue that the key has signed.
+    Issuer(PublicKey),
+    /// It creates its asset.
+    Creation,
+    /// It is a statement about this subject.
+    About(Subject),
+    /// It creates an asset from this one.
+    Parent(TransactionId),
+    /// It attaches the file with this SHA-256.
+    File(Hash),
+    /// It is a member of the group with this hash.
+    Group(Hash),
+    /// It declares the first version of a class.
+    NewClass,
+    /// It is a vote for a policy with this number.
+    Vote(u32),
+    /// Its id begins so.
+    Id(IdPrefix),
+}
+
+/// The first 8 to 64 digits of an id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IdPrefix(String);
+
+impl IdPrefix {
+    /// The number of digits that the index has of each id.
+    const INDEXED: usize = 8;
+
+    /// Reads digits in any case, with or without an ellipsis behind them.
+    pub fn parse(text: &str) -> Option<Self> {
+        let digits = bare(text).trim_end_matches(['…', '.']);
+        let is_valid = (Self::INDEXED..=64).contains(&digits.len())
+            && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+        is_valid.then(|| Self(digits.to_ascii_lowercase()))
+    }
+
+    /// The [`short_id`] of all ids that begin so.
+    pub(super) fn short(&self) -> u64 {
+        u64::from_str_radix(&self.0[..Self::INDEXED], 16).expect("the digits are hexadecimal")
+    }
+}
+
+/// The part of an id that the index has.
+pub(super) fn short_id(TransactionId([a, b, c, d, ..]): TransactionId) -> u64 {
+    u32::from_be_bytes([a, b, c, d]).into()
+}
+
+impl Transaction<'_> {
+    /// Its labels, except those of its id. `earlier` is the origin of its asset, unless it creates that.
+    pub(super) fn labels(&self, earlier: Option<AssetOrigin>) -> Vec<Label> {
+        let (AssetOrigin { kind, class, issuers }, terms) = (self.origin(earlier), self.terms());
+        let mut labels = vec![Label::Kind(kind)];
+        labels.extend(self.makes().then_some(Label::Creation));
+        labels.extend(class.map(|class| Label::Class(class.name)));
+        labels.extend(issuers.into_iter().map(Label::Issuer));
+        labels.extend(terms.about.map(Label::About));
+        labels.extend(terms.parents.iter().copied().map(Label::Parent));
+        labels.extend(terms.files.iter().map(|file| Label::File(file.sha256)));
+        labels.extend(terms.group.map(|group| Label::Group(group.hash)));
+        labels.extend(match terms.declares {
+            Some(Declares::Class) if self.number("version") == Some(1) => Some(Label::NewClass),
+            Some(Declares::PolicyVote) => self.number("number").map(Label::Vote),
+            Some(Declares::Class | Declares::Policy) | None => None,
+        });
+        labels
+    }
+
+    /// Whether it has all these labels. `made` has created its asset; see [`Self::needs_origin`].
+    pub(super) fn has_labels(&self, wanted: &[Label], made: Option<&Transaction<'_>>) -> bool {
+        if wanted.is_empty() {
+            return true;
+        }
+        let earlier = || made.map(|made| made.origin(None)).unwrap_or_default();
+        let labels = self.labels((!self.makes()).then(earlier));
+        wanted.iter().all(|label| match label {
+            Label::Id(prefix) => self.id().is_some_and(|id| id.to_string().starts_with(&prefix.0)),
+            label => labels.contains(label),
+        })
+    }
+
+    /// Whether these labels depend on the CREATE of its asset.
+    pub(super) fn needs_origin(&self, wanted: &[Label]) -> bool {
+        wanted.iter().any(|label| match label {
+            // Only an asset with shares can be transferred without retiring.
+            Label::Kind(_) => self.terms().retire.is_some(),
+            label => matches!(label, Label::Class(_) | Label::Issuer(_)),
+        })
+    }
+
+    fn number(&self, field: &str) -> Option<u32> {
+        let Value::Number(digits) = self.data()?.get(field)? else { return None };
+        digits.parse().ok()
+    }
+}
