@@ -56,9 +56,6 @@ impl Client {
                 Err(error) => error,
             };
             // A pending rival says nothing about an earlier attempt.
-            if error.code() == Some(&ErrorCode::InputPending) && errors.is_empty() {
-                return Err(ending(error, is_lost));
-            }
             let is_refusal = answer.is_success()
                 && matches!(error, Error::Rejected(_))
                 && error.code() != Some(&ErrorCode::InputPending);
@@ -156,6 +153,7 @@ mod tests {
         let table = [
             ([refused, committed], "committed"),
             ([unknown, committed], "committed"),
+            ([["INPUT_PENDING"; 2], committed], "committed"),
             ([refused, refused], "DOUBLE_SPEND"),
             ([refused, unknown], "unknown"),
             ([half, refused], "unknown"),
