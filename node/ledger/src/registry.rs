@@ -259,6 +259,12 @@ impl Registry<'_> {
         Rc::clone(self.policy.insert(Rc::new(policy)))
     }
 
+    /// Forgets what it has read from a view whose entries were only assumed.
+    pub fn forget(&mut self, view: &View) {
+        self.classes.retain(|key, _| !view.outputs.contains_key(key));
+        self.forget_policy();
+    }
+
     /// Reads the policy anew when it is needed next, because the view has a later one.
     pub(crate) fn forget_policy(&mut self) {
         self.policy = None;

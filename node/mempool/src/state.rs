@@ -84,6 +84,10 @@ struct Pending {
     group: Option<Group>,
     waiters: Waiters,
     certifiers: Waiters,
+    /// False if it is here only to be certified. No rule has checked it then, so nothing may build on it.
+    is_checked: bool,
+    /// What it takes of the limit on bytes.
+    bytes: usize,
     fingerprint: u64,
     /// Distinguishes entries with the same id.
     serial: u64,
@@ -211,7 +215,7 @@ impl MempoolState {
 
     pub(super) fn prerequisite(&self, wanted: Prerequisite) -> Option<TransactionId> {
         match wanted {
-            Prerequisite::Transaction(id) => self.is_pending(&id).then_some(id),
+            Prerequisite::Transaction(id) => self.pending.get(&id)?.is_checked.then_some(id),
             Prerequisite::Class(_) => self.declaring.get(&wanted).copied(),
         }
     }
@@ -255,20 +259,27 @@ impl MempoolState {
             }
             return Ok(());
         }
-        let all = entries.iter().map(|entry| &entry.transaction);
-        let new = all.filter(|transaction| !self.is_pending(&transaction.id()));
-        let (count, bytes) = new.fold((0, 0), |(count, bytes), transaction| {
-            (count + 1, bytes + transaction.bytes().len())
-        });
+        let sizes: Vec<_> = entries.iter().map(|entry| self.bytes_of(entry)).collect();
+        let (count, bytes) =
+            (sizes.iter().flatten().count(), sizes.iter().flatten().sum::<usize>());
         if self.pending.len() + count > self.limits.transactions
             || self.bytes + bytes > self.limits.bytes
         {
             return Err(Busy { waiting: self.pending.len(), retry_after_s: 1 });
         }
-        for (entry, fingerprint) in entries.into_iter().zip(fingerprints) {
-            self.enter_one(entry, fingerprint, now);
+        for ((entry, fingerprint), size) in entries.into_iter().zip(fingerprints).zip(sizes) {
+            self.enter_one(entry, fingerprint, size.unwrap_or(0), now);
         }
         Ok(())
+    }
+
+    /// What an entry takes of the limit on bytes; `None` if it is pending already. It keeps its own copy of the
+    /// pending members of its group.
+    fn bytes_of(&self, Insertion { transaction, group, .. }: &Insertion) -> Option<usize> {
+        let members = group.as_deref().unwrap_or_default().iter();
+        let copies = members.filter(|it| self.is_pending(&it.id()));
+        let is_new = !self.is_pending(&transaction.id());
+        is_new.then(|| copies.chain([transaction]).map(|it| it.bytes().len()).sum())
     }
 
     /// Holds a member of a group, and returns the claimants of that group. There are none if the member is
@@ -287,13 +298,14 @@ impl MempoolState {
         Ok(Claimants::new())
     }
 
-    fn enter_one(&mut self, entry: Insertion, fingerprint: u64, now: Instant) {
+    fn enter_one(&mut self, entry: Insertion, fingerprint: u64, bytes: usize, now: Instant) {
         let Insertion { transaction, group, waiter, certifier, trace } = entry;
         if let Some(trace) = &trace {
             trace.reach(TraceStage::Admitted);
         }
-        let id = transaction.id();
+        let (id, is_checked) = (transaction.id(), certifier.is_none());
         if let Some(pending) = self.pending.get_mut(&id) {
+            pending.is_checked |= is_checked;
             add_waiters(&mut pending.waiters, waiter);
             add_waiters(&mut pending.certifiers, certifier);
             pending.group = pending.group.take().or(group);
@@ -304,9 +316,9 @@ impl MempoolState {
         }
         self.serial += 1;
         let entry_id = (id, self.serial);
-        self.bytes += transaction.bytes().len();
+        self.bytes += bytes;
         self.by_fingerprint.insert(fingerprint, id);
-        if certifier.is_none() {
+        if is_checked {
             for output in transaction.inputs().iter().filter_map(|input| input.spends) {
                 self.spending.entry(output).or_insert(id);
             }
@@ -326,6 +338,8 @@ impl MempoolState {
             group,
             waiters,
             certifiers,
+            is_checked,
+            bytes,
             fingerprint,
             serial,
             appends,
@@ -532,7 +546,7 @@ impl MempoolState {
     /// Sends the outcome to all receivers of a transaction and removes it.
     pub(super) fn resolve(&mut self, id: &TransactionId, outcome: &SubmitOutcome) {
         let Some(pending) = self.pending.remove(id) else { return };
-        self.bytes -= pending.transaction.bytes().len();
+        self.bytes -= pending.bytes;
         if self.by_fingerprint.get(&pending.fingerprint) == Some(id) {
             self.by_fingerprint.remove(&pending.fingerprint);
         }

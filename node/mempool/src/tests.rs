@@ -530,3 +530,31 @@ async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
     );
     assert!(mempool.admitted(transaction.bytes()).is_none(), "what left is not kept");
 }
+
+#[tokio::test]
+async fn nothing_builds_on_a_transaction_that_is_only_certified() {
+    let (mempool, transaction) = (open(&Log::closed()), one("expired"));
+    let wanted = Prerequisite::Transaction(transaction.id());
+    let _outcome = mempool.certify(Arc::clone(&transaction), None).unwrap();
+    assert!(mempool.prerequisite(wanted).is_none());
+    mempool.submit_all(vec![transaction], None).unwrap();
+    assert!(mempool.prerequisite(wanted).is_some());
+}
+
+#[tokio::test]
+async fn a_group_with_one_member_signed_anew_counts_with_all_its_bytes() {
+    use transaction::build::{Share, prepare_create};
+    let (mempool, own) = (open(&Log::closed()), key(1).public());
+    let terms = format!(r#"{{"$cairn":{{"chain":"{}","until":9}}}}"#, Hash::default());
+    let member = prepare_create("null", &terms, &[Share::to(own, 1)], &[own]).unwrap();
+    let members = transaction::group::bind(&[member.clone(), member]);
+    let signed = |index: usize, entropy| {
+        let mut member = members[index].clone();
+        member.sign(&[&key(1).with_entropy([entropy; 32])]);
+        admitted_bytes(&member.signed().unwrap())
+    };
+    mempool.submit_all(vec![signed(0, 0), signed(1, 0)], None).unwrap();
+    let once = mempool.waiting_bytes();
+    mempool.submit_all(vec![signed(0, 0), signed(1, 1)], None).unwrap();
+    assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (3, 2 * once));
+}

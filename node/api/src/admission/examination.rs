@@ -127,6 +127,7 @@ impl Examination<'_, '_, '_> {
         {
             let view = self.undecided.view_for(members, self.view, self.checks.rules.electorate);
             checked = self.check(&view, members, may_hold);
+            self.checks.rules.registry.forget(&view);
         }
         for ((result, item), member) in checked.iter_mut().zip(unit).zip(members) {
             if result.is_ok() {
