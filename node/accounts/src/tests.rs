@@ -165,8 +165,6 @@ async fn movements_name_their_kind_and_counterparties_and_change_is_none() {
 async fn a_key_that_has_not_signed_is_not_named_as_a_payer() {
     let (chain, forger) = (Chain::new(), Arc::new(key(1)));
     let issue = |output| Draft { outputs: vec![output], ..Draft::create(&forger, Value::Null) };
-    let escrow = Escrow { output: 0, receiver: public(3), until: 99_000 };
-    chain.commit(issue(share(&[2, 3], 1)).with(|it| it.escrow = vec![escrow]).sign());
     let mut either = share(&[1, 2], 1);
     let Condition::Threshold { threshold, .. } = &mut either.condition else { unreachable!() };
     *threshold = 1;
@@ -181,7 +179,7 @@ async fn a_key_that_has_not_signed_is_not_named_as_a_payer() {
     chain.federation.commit(&*chain.store, &[paid.signed().unwrap().into()]);
     let movements = chain.now(&chain.open()).await.movements(&all_of(public(3))).unwrap().items;
     let payers: Vec<_> = movements.into_iter().map(|it| it.counterparties).collect();
-    assert_eq!(payers, [[public(1)]; 2]);
+    assert_eq!(payers, [[public(1)]]);
 }
 
 #[tokio::test]

@@ -101,7 +101,11 @@ impl Model {
             let mut owners = vec![first, (first + 1 + self.below(3) as u32) % KEYS];
             match self.below(10) {
                 0 if !inputs.is_empty() => terms.retire = Some(output),
-                1..=3 => terms.escrow.push(Escrow { output, receiver: public(first), until: 9 }),
+                1..=3 => {
+                    let sender = inputs.first().map_or(0, |it| it.owners[0]);
+                    owners = vec![owners[usize::from(first == sender)], sender];
+                    terms.escrow.push(Escrow { output, receiver: public(owners[0]), until: 9 });
+                }
                 4 | 5 => {}
                 _ => owners.truncate(1),
             }

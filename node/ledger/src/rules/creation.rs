@@ -74,8 +74,9 @@ impl Checker<'_, '_> {
     fn needs_no_class(&self, transaction: &Parsed) -> bool {
         let is_governance =
             || transaction.registration().is_some() || Upgrade::of(transaction).is_some();
+        let keeps_one = |member| matches!(transaction.outputs(), [only] if only.amount == 1 && only.public_keys == [member]);
         !transaction.terms().is_none_or(Terms::has_shares)
-            || self.signing_member(transaction).is_some() && is_governance()
+            || self.signing_member(transaction).is_some_and(keeps_one) && is_governance()
     }
 
     /// The member key that alone has signed a CREATE.

@@ -264,7 +264,7 @@ impl Trader<'_> {
         }
         match self.random.below(3) {
             0 => draft.terms.retire = Some(0),
-            1 => {
+            1 if draft.keys().contains(&signer.public()) => {
                 let (receiver, until) = (receiver.public(), self.deadline());
                 let mut parties = [signer.public(), receiver];
                 parties.sort_unstable();

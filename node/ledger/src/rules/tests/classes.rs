@@ -109,6 +109,8 @@ fn a_policy_needs_a_quorum_and_leaves_governance_possible() {
     let plain = |number| create(&[2], json!({"number": number}), json!(null));
     let registration =
         |signer| build::registration("a", &public(7), Height(1), &key(signer)).unwrap();
+    let disguised =
+        build::create(r#"{"protocol":0,"consents":[]}"#, "null", &[to(129, 500)], &key(129));
     let again = json!({"chain": chain(), "declares": "policy_vote", "until": 99});
     expect_story(&[
         (&vote(&closed, 0), "ok"),
@@ -124,6 +126,7 @@ fn a_policy_needs_a_quorum_and_leaves_governance_possible() {
         (&plain(2), "CLASS_REQUIRED"),
         (&registration(2), "CLASS_REQUIRED"),
         (&registration(129), "ok"),
+        (&disguised.unwrap(), "CLASS_REQUIRED"),
         (&give(2, &plain(1), "null"), "ok"),
         (&declare(&[2], stone_class(1, json!({}))), "CLASS_MAKER"),
         (&declare(&[1], stone_class(1, json!({}))), "ok"),

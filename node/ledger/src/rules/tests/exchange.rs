@@ -108,7 +108,9 @@ fn the_receiver_spends_an_escrow_before_its_deadline_and_the_sender_afterwards()
         let joint = Share { amount: 1, condition: Condition::all_of(&owners) };
         let terms = json!({"escrow": [{"output": 1, "receiver": public(receiver), "until": 100}]});
         let outputs = [joint.clone(), joint.clone()];
-        let locked = build::create("null", &metadata(terms), &outputs, &key(sender)).unwrap();
+        let [locked, by_receiver, by_stranger] = [sender, receiver, 3]
+            .map(|it| build::create("null", &metadata(terms.clone()), &outputs, &key(it)).unwrap());
+        expect(&mut ledger(3), &[(&by_receiver, "FIELD_VALUE"), (&by_stranger, "FIELD_VALUE")]);
         let both = Spend { condition: joint.condition, owners, ..spend(1, &locked, 1) };
         for (time_ms, input, code) in [
             (99, spend(receiver, &locked, 1), "ok"),

@@ -32,7 +32,7 @@ pub(super) fn terms(reserved: Field<'_>, transaction: &Parsed) -> Result<Terms, 
     let parents =
         reserved.optional("parents", |it| it.list(GROUP_MEMBERS_MAX - 1, |it| it.hash()))?;
     let escrow =
-        reserved.optional("escrow", |it| it.list(OUTPUTS_MAX, |it| escrow(it, outputs)))?;
+        reserved.optional("escrow", |it| it.list(OUTPUTS_MAX, |it| escrow(it, transaction)))?;
     Ok(Terms {
         chain: reserved.optional("chain", |it| it.hash())?,
         until: reserved.optional("until", time)?,
@@ -90,7 +90,8 @@ fn class(field: Field<'_>) -> Result<ClassReference, Refusal> {
     })
 }
 
-fn escrow(field: Field<'_>, outputs: &[Output]) -> Result<Escrow, Refusal> {
+fn escrow(field: Field<'_>, transaction: &Parsed) -> Result<Escrow, Refusal> {
+    let outputs = transaction.outputs();
     field.only(&["output", "receiver", "until"])?;
     let output = output_index(field.required("output")?, outputs)?;
     let Output { condition, public_keys, .. } = &outputs[output as usize];
@@ -103,6 +104,10 @@ fn escrow(field: Field<'_>, outputs: &[Output]) -> Result<Escrow, Refusal> {
     let receiver = field.required("receiver")?.key()?;
     if !public_keys.contains(&receiver) {
         return Err(field.required("receiver")?.must_be("one of the two keys of the output"));
+    }
+    // Otherwise anybody could make a payment look as if it came from another key.
+    if !transaction.claims.iter().any(|it| it.key != receiver && public_keys.contains(&it.key)) {
+        return Err(field.fault(SchemaFault::Value, "needs a signature by the sender's key"));
     }
     Ok(Escrow { output, receiver, until: time(field.required("until")?)? })
 }
