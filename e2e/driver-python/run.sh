@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the official Python driver from PyPI into a cache folder (once), starts a federation of four and runs
-# flows.py and terms.py against it. Exits with 75 if the driver cannot be installed on this machine.
+# flows.py and test_terms.py against it. Exits with 75 if the driver cannot be installed on this machine.
 # Usage: run.sh PATH/TO/cairn
 set -euo pipefail
 cairn=$(realpath "$1")
@@ -28,4 +28,4 @@ port=${BASE_PORT:-26984}
 start_federation "$port"
 CAIRN_URLS=$(federation_urls "$port")
 export CAIRN_URLS
-"$venv/bin/python" -B -m unittest --verbose flows terms
+"$venv/bin/python" -B -m unittest --verbose flows test_terms

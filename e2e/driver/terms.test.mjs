@@ -140,7 +140,7 @@ test('the command and the page say who gave what to whom', withCommand, async ()
     const said = cairn('verify receipt - --trust trust.json', await receipt)
     assert.match(said, new RegExp(expected))
     const rows = summary(await receipt).map(([name, text]) => `${name.padEnd(13)}${text}\n`)
-    assert.equal(said.match(/^outcome.*\n(?:reason.*\n)?([^]*?)^(?:data|block) /m)[1], rows.join(''))
+    assert.equal(said.match(/^outcome.*\n(?:reason.*\n)?([\s\S]*?)^(?:data|block) /m)[1], rows.join(''))
   }
 })
 

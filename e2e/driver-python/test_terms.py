@@ -24,47 +24,82 @@ def metadata(terms: dict[str, object]) -> dict[str, object]:
     return {"$cairn": {"chain": CHAIN, **terms}}
 
 
-def create(key: str, data: object, terms: dict[str, object], amount: int = 1) -> Transaction:
+def create(
+    key: str, data: object, terms: dict[str, object], amount: int = 1
+) -> Transaction:
     return HERE.transactions.prepare(
-        signers=key, recipients=[([key], amount)], asset={"data": data}, metadata=metadata(terms)
+        signers=key,
+        recipients=[([key], amount)],
+        asset={"data": data},
+        metadata=metadata(terms),
     )
 
 
 def commit(transaction: Transaction, signer: CryptoKeypair) -> Transaction:
-    return HERE.transactions.send_commit(HERE.transactions.fulfill(transaction, signer.private_key))
+    return HERE.transactions.send_commit(
+        HERE.transactions.fulfill(transaction, signer.private_key)
+    )
 
 
 def bind(members: list[Transaction]) -> None:
     """Makes a group of prepared transactions."""
     bodies = ""
     for index, member in enumerate(members):
-        member["metadata"]["$cairn"]["group"] = {"hash": None, "index": index, "size": len(members)}
-        body = {**member, "inputs": [{**spent, "fulfillment": None} for spent in member["inputs"]]}
+        member["metadata"]["$cairn"]["group"] = {
+            "hash": None,
+            "index": index,
+            "size": len(members),
+        }
+        body = {
+            **member,
+            "inputs": [{**spent, "fulfillment": None} for spent in member["inputs"]],
+        }
         bodies += sha3_256(serialize(body).encode()).hexdigest()
     for member in members:
-        member["metadata"]["$cairn"]["group"]["hash"] = sha3_256(bodies.encode()).hexdigest()
+        member["metadata"]["$cairn"]["group"]["hash"] = sha3_256(
+            bodies.encode()
+        ).hexdigest()
 
 
 class Terms(unittest.TestCase):
     def setUp(self) -> None:
         self.named = {"name": word("kwh-"), "version": 1}
-        definition = {**self.named, "administrators": [A], "issuers": [A], "reissuable": True}
+        definition = {
+            **self.named,
+            "administrators": [A],
+            "issuers": [A],
+            "reissuable": True,
+        }
         commit(create(A, definition, {"declares": "class"}), ALICE)
-        self.asset = commit(create(A, {"source": "wind"}, {"class": self.named}, 100), ALICE)
+        self.asset = commit(
+            create(A, {"source": "wind"}, {"class": self.named}, 100), ALICE
+        )
 
-    def assert_refused(self, transaction: Transaction, signer: CryptoKeypair, reason: str) -> None:
+    def assert_refused(
+        self, transaction: Transaction, signer: CryptoKeypair, reason: str
+    ) -> None:
         with self.assertRaises(BadRequest) as refusal:
             commit(transaction, signer)
         self.assertIn(reason, refusal.exception.info["message"])
 
     def test_only_an_issuer_creates_an_asset_of_a_class(self) -> None:
-        self.assert_refused(create(B, {"source": "wind"}, {"class": self.named}), BOB, "has no issuer")
+        self.assert_refused(
+            create(B, {"source": "wind"}, {"class": self.named}), BOB, "has no issuer"
+        )
 
     def test_more_is_issued_and_retired_shares_cannot_be_spent(self) -> None:
-        issue = commit(create(A, None, {"class": self.named, "issue": self.asset["id"]}, 50), ALICE)
-        retire = prepared_transfer(issue, 0, [([A], 20), ([A], 30)], metadata({"retire": 0}))
+        issue = commit(
+            create(A, None, {"class": self.named, "issue": self.asset["id"]}, 50), ALICE
+        )
+        retire = prepared_transfer(
+            issue, 0, [([A], 20), ([A], 30)], metadata({"retire": 0})
+        )
         retire["asset"]["id"] = self.asset["id"]
-        self.assert_refused(prepared_transfer(commit(retire, ALICE), 0, [([B], 20)]), ALICE, "is retired")
+        self.assert_refused(
+            prepared_transfer(commit(retire, ALICE), 0, [([B], 20)]),
+            ALICE,
+            "is retired",
+        )
 
     def test_only_its_receiver_spends_an_escrow_before_the_deadline(self) -> None:
         terms = metadata({"escrow": [{"output": 0, "receiver": B, "until": UNTIL}]})
@@ -79,17 +114,29 @@ class Terms(unittest.TestCase):
         self.assert_refused(taken(A), ALICE, "only its receiver")
         commit(taken(B), BOB)
 
-    def test_a_statement_is_committed_before_its_deadline_and_not_after_it(self) -> None:
+    def test_a_statement_is_committed_before_its_deadline_and_not_after_it(
+        self,
+    ) -> None:
         about = {"asset": self.asset["id"]}
         commit(create(B, {"audited": True}, {"about": about, "until": UNTIL}), BOB)
-        self.assert_refused(create(B, {"audited": True}, {"about": about, "until": 1000}), BOB, "never will be")
+        self.assert_refused(
+            create(B, {"audited": True}, {"about": about, "until": 1000}),
+            BOB,
+            "never will be",
+        )
 
-    def test_the_members_of_a_group_are_posted_one_by_one_and_committed_in_one_block(self) -> None:
+    def test_the_members_of_a_group_are_posted_one_by_one_and_committed_in_one_block(
+        self,
+    ) -> None:
         coin = commit(create(B, {"currency": word("EUR")}, {}, 9), BOB)
-        delivery = prepared_transfer(self.asset, 0, [([B], 100)], metadata({"until": UNTIL}))
+        delivery = prepared_transfer(
+            self.asset, 0, [([B], 100)], metadata({"until": UNTIL})
+        )
         payment = prepared_transfer(coin, 0, [([A], 9)], metadata({"until": UNTIL}))
         bind([delivery, payment])
-        held = HERE.transactions.send_sync(HERE.transactions.fulfill(payment, BOB.private_key))
+        held = HERE.transactions.send_sync(
+            HERE.transactions.fulfill(payment, BOB.private_key)
+        )
         self.assertIsNone(HERE.blocks.get(txid=held["id"]))
         height = HERE.blocks.get(txid=commit(delivery, ALICE)["id"])
         self.assertIn(held, HERE.blocks.retrieve(str(height))["transactions"])
