@@ -157,7 +157,7 @@ pub(super) fn when_indexed<T>(
 
 impl AssetArguments {
     fn supply(&self, context: &Context) -> Result<(Client, SupplyAt), Failure> {
-        let client = Client::new(&self.connection, context)?;
+        let client = Client::reading(&self.connection, context)?;
         let (asset, query) = (self.asset.resolve(&client)?, self.when.select(Query::new(), "--at"));
         let supply = when_indexed(|| client.library().supply(&asset, query.clone()))?;
         explain(supply.cutoff, self.when.last_ms());
@@ -182,7 +182,7 @@ impl Account {
                 }
             },
         };
-        let client = Client::new(&self.connection, context)?;
+        let client = Client::reading(&self.connection, context)?;
         let mut query = Query::new().page_size(PAGE_ROWS);
         if let Some(asset) = &self.asset {
             query = query.asset(&asset.resolve(&client)?);

@@ -132,7 +132,7 @@ fn list(
     List { asset, about_key, issuer, connection }: &List,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = Client::new(connection, context)?;
+    let client = Client::reading(connection, context)?;
     let asset = asset.as_ref().map(|name| name.resolve(&client)).transpose()?;
     asset.iter().try_for_each(|id| client.check_asset(id))?;
     let subject = asset.map(Subject::Asset).or(about_key.map(Subject::Key));

@@ -117,9 +117,9 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Create(arguments) => create(arguments, context),
         Command::Update(arguments) => update(arguments, context),
         Command::Show { name, at_version, connection } => {
-            show(&Client::new(connection, context)?, name, *at_version)
+            show(&Client::reading(connection, context)?, name, *at_version)
         }
-        Command::List { connection } => list(&Client::new(connection, context)?, context),
+        Command::List { connection } => list(&Client::reading(connection, context)?, context),
     }
 }
 

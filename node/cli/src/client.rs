@@ -3,25 +3,28 @@
 
 mod messages;
 
-use std::{ops::Deref, path::Path};
+use std::{ops::Deref, path::Path, time::Duration};
 
 use cairn_base::exit::Failure;
 pub(super) use cairn_client::http::query;
 use cairn_client::{
-    Parsed, TransactionId, Wait,
+    Builder, Error, Parsed, TransactionId, Transient, Wait,
     http::{Response, tls},
 };
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use ureq::tls::TlsConfig;
 
-pub(super) use self::messages::failure;
+pub(super) use self::messages::{failure, repeatable_failure};
 use super::{
     Context,
     json::Json,
     print::clip,
     profile::{Connection, Settings},
 };
+
+/// How long a read waits for a validator to confirm that it has every decided block.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Sends requests to one of several validators. The command prints answers as they are, so it reads
 /// them as [`Json`].
@@ -35,15 +38,43 @@ impl Client {
         Self::with(context.profile.settings(connection)?)
     }
 
-    pub(super) fn with(Settings { urls, ca, api_key }: Settings) -> Result<Self, Failure> {
+    /// A client for a command that shows the present state. Reads go on without a quorum, so it only
+    /// warns if the validator may lack blocks.
+    pub(super) fn reading(connection: &Connection, context: &Context) -> Result<Self, Failure> {
+        let settings = context.profile.settings(connection)?;
+        let client = Self(Self::builder(&settings.urls, &settings).build().map_err(failure)?);
+        // This also passes over the validators that do not answer.
+        let height = match client.0.status() {
+            Ok(status) => status.height,
+            Err(error @ Error::Transient(Transient::NoAnswer(_))) => return Err(failure(error)),
+            // The read itself reports why it is not served.
+            Err(_) => return Ok(client),
+        };
+        let url = client.url();
+        let probe =
+            Self::builder(&[url], &settings).retries(0).request_timeout(CONFIRMATION_TIMEOUT);
+        if probe.build().map_err(failure)?.current_height().is_err() {
+            note!(
+                "warning: this answer may be out of date: {url} is at block {height}, and did not \
+                 confirm that this is the latest. Ask another validator with --url"
+            );
+        }
+        Ok(client)
+    }
+
+    pub(super) fn with(settings: Settings) -> Result<Self, Failure> {
+        Self::builder(&settings.urls, &settings).build().map(Self).map_err(failure)
+    }
+
+    fn builder(urls: &[impl AsRef<str>], Settings { ca, api_key, .. }: &Settings) -> Builder {
         let mut builder = cairn_client::Client::builder(urls).on_notice(messages::notice);
         if let Some(path) = ca {
             builder = builder.ca_file(path);
         }
         if let Some(key) = api_key {
-            builder = builder.api_key(key.0);
+            builder = builder.api_key(&key.0);
         }
-        builder.build().map(Self).map_err(failure)
+        builder
     }
 
     /// The typed calls. [`failure`] describes their errors.

@@ -158,7 +158,7 @@ fn list(
     List { owner, asset, signer, connection }: &List,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = Client::new(connection, context)?;
+    let client = Client::reading(connection, context)?;
     let owner = owner.map_or_else(|| only_signer(signer, context).map(|key| key.public()), Ok)?;
     let asset = asset.as_ref().map(|name| name.resolve(&client)).transpose()?;
     asset.iter().try_for_each(|id| client.check_asset(id))?;

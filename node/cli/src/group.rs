@@ -125,7 +125,7 @@ pub(super) fn failed(error: Error, remedy: &str) -> Failure {
         _ if matches!(error, Error::OutcomeUnknown { .. }) => again,
         (_, Some(ErrorCode::InputPending)) => again,
         (Some(TermsError::DeadlinePassed(_)), _) => &format!(
-            "{remedy}. If all have signed this one, wait for a block after its deadline: only that makes the expiry final"
+            "that is by the clock of this machine. If anybody has signed it, first prove the expiry with cairn tx certify; then {remedy}"
         ),
         (Some(TermsError::Stale(_)), _)
         | (_, Some(ErrorCode::Expired | ErrorCode::DoubleSpend | ErrorCode::ClassVersion)) => {

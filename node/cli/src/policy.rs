@@ -15,7 +15,7 @@ use serde_json::json;
 
 use crate::{
     Context,
-    client::{Client, failure},
+    client::{Client, failure, repeatable_failure},
     names,
     print::Printed,
     profile::{Connection, Signer},
@@ -93,7 +93,7 @@ impl Vote {
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
-        Command::Show { connection } => show(&Client::new(connection, context)?),
+        Command::Show { connection } => show(&Client::reading(connection, context)?),
         Command::Vote(arguments) => vote(arguments, context),
     }
 }
@@ -121,6 +121,8 @@ fn vote(arguments: &Vote, context: &Context) -> Result<Printed, Failure> {
     let client = client.library();
     let chain = client.chain_for_terms().map_err(failure)?;
     let current = || client.policy().map(|it| Policy::from(it.policy)).map_err(failure);
+    // The vote builds on the policy in force, which a validator that is behind does not know.
+    client.current_height().map_err(|error| failure(error).advise("no vote was sent"))?;
     let before = current()?;
     let policy = arguments.applied_to(&before);
     if policy == before {
@@ -160,7 +162,7 @@ impl Ballot<'_> {
         if has_voted {
             note!("this member has voted for this policy already");
         } else {
-            self.client.send(&self.signed()?, Wait::Committed).map_err(failure)?;
+            self.client.send(&self.signed()?, Wait::Committed).map_err(repeatable_failure)?;
         }
         self.conclude().map_err(|failure| {
             failure.advise("the vote is committed, and the same command finishes the rest")
@@ -175,7 +177,7 @@ impl Ballot<'_> {
         let declaration = self.key.sign_with(|key| self.policy.declaration(self.chain, key))?;
         self.client
             .send(&declaration.map_err(Failure::general)?, Wait::Committed)
-            .map_err(failure)?;
+            .map_err(repeatable_failure)?;
         Ok(in_force(self.policy))
     }
 

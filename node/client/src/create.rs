@@ -102,6 +102,11 @@ impl Create {
         Self { idempotency_key: Some(text.into()), ..self }
     }
 
+    /// Whether it has an idempotency key.
+    pub fn has_idempotency_key(&self) -> bool {
+        self.idempotency_key.is_some()
+    }
+
     /// Makes the same asset from the same fields each time. Otherwise each call makes a new one.
     pub fn deterministic(self) -> Self {
         Self { is_deterministic: true, ..self }

@@ -115,6 +115,11 @@ impl Transfer {
         Self { idempotency_key: Some(text.into()), ..self }
     }
 
+    /// Whether it has an idempotency key.
+    pub fn has_idempotency_key(&self) -> bool {
+        self.idempotency_key.is_some()
+    }
+
     /// The state that the call waits for. The default is [`Wait::Committed`].
     pub fn wait(self, wait: Wait) -> Self {
         Self { wait, ..self }

@@ -6,7 +6,7 @@ use super::class_imports::{started, words};
 
 #[test]
 fn the_last_vote_puts_a_policy_in_force_and_a_repeated_one_finishes_it() {
-    let (federation, shell) = started("policy", 2);
+    let (mut federation, shell) = started("policy", 2);
     let (maker, _) = (shell.key("maker.key"), shell.key("other.key"));
     let vote = |at: usize, flags: &str| {
         let key = federation.nodes[at].directory.join("member.key");
@@ -37,5 +37,37 @@ fn the_last_vote_puts_a_policy_in_force_and_a_repeated_one_finishes_it() {
     assert_eq!(shell.value(&words("policy show"))["policy"]["number"], 1);
     let elected = json!({"number": 2, "classes_only": false, "class_makers": [maker]});
     assert_eq!(vote(0, "--assets any"), json!({"in_force": true, "policy": elected}));
-    shell.says(&create);
+    let made = shell.value(&create);
+    shell.says(&words("class create a --key maker.key"));
+
+    // A validator that is cut off still serves reads, but cannot say which policy is in force.
+    let warns = |line: &str| {
+        let line = line.replace("ASSET", made["asset_id"].as_str().unwrap()).replace("KEY", &maker);
+        let done = shell.run(&words(&line));
+        let said = String::from_utf8(done.stderr).unwrap();
+        assert!(done.status.success(), "{line}: {said}");
+        said.matches("may be out of date").count()
+    };
+    let reads = [
+        "policy show",
+        "class show a",
+        "asset show ASSET",
+        "asset supply ASSET",
+        "asset holders ASSET",
+        "attest list --asset ASSET",
+        "escrow list --owner KEY",
+        "balance --owner KEY",
+        "statement --owner KEY",
+    ];
+    assert_eq!(warns(reads[0]), 0);
+    federation.nodes[1].kill();
+    std::thread::scope(|scope| {
+        for line in reads {
+            scope.spawn(move || assert_eq!(warns(line), 1, "{line}"));
+        }
+        let key = federation.nodes[0].directory.join("member.key");
+        let said =
+            shell.fails(1, &["policy", "vote", "--assets", "any", "--key", key.to_str().unwrap()]);
+        assert!(said.contains("NOT_CURRENT"), "{said}");
+    });
 }

@@ -33,7 +33,7 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = Client::new(&arguments.connection, context)?;
+    let client = Client::reading(&arguments.connection, context)?;
     let id = arguments.asset.resolve(&client)?;
     client.check_asset(&id)?;
     arguments.since.inspect(|time| time.note_zone("--since"));

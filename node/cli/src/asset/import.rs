@@ -228,7 +228,7 @@ fn send(
     let (mut bulk, interrupt) = (Bulk::new(client, None)?, Interrupt::listen_while_sending()?);
     let progress = Progress::items("importing", surveyed.len() as u64);
     let mut rows = Rows::new(context.output, &HEAD);
-    let (mut sent, mut has_reader) = (0, true);
+    let (mut sent, mut has_reader, mut needs_class) = (0, true, false);
     for window in surveyed.chunks(WINDOW) {
         let stopped = |failure: Failure| Failure {
             message: format!("{failure}; the same command continues"),
@@ -248,17 +248,26 @@ fn send(
                 None => items.push(Item { from, line: issuer.sign(draft, terms)? }),
             }
         }
-        bulk.send(&items, |item, report| printed.push((item.from, line(item.from, report))))?;
+        bulk.send(&items, |item, report| {
+            needs_class |= report["reason"]["code"] == "CLASS_REQUIRED";
+            printed.push((item.from, line(item.from, report)));
+        })?;
         printed.sort_by_key(|(row, _)| *row);
         sent += window.len() as u64;
         progress.at(sent);
         has_reader = rows.print(printed.into_iter().map(|(_, line)| line).collect())?;
     }
     progress.done();
+    let advice = match needs_class {
+        true => {
+            ": this chain allows only assets of a class; add --class with one of cairn class list"
+        }
+        false => "",
+    };
     match bulk.counts.refused() {
         0 => Ok(Printed::nothing()),
-        1 => Err(Failure::general("one row was refused")),
-        refused => Err(Failure::general(format!("{refused} rows were refused"))),
+        1 => Err(Failure::general(format!("one row was refused{advice}"))),
+        refused => Err(Failure::general(format!("{refused} rows were refused{advice}"))),
     }
 }
 

@@ -58,7 +58,7 @@ struct Holding {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = Client::new(&arguments.connection, context)?;
+    let client = Client::reading(&arguments.connection, context)?;
     let owners = match arguments.owner {
         Some(owner) => vec![owner],
         None => signers(&arguments.signer, context)?.iter().map(|key| key.public()).collect(),

@@ -28,7 +28,7 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = &Client::new(&arguments.connection, context)?;
+    let client = &Client::reading(&arguments.connection, context)?;
     let id = &arguments.asset.resolve(client)?;
     let path = format!("/api/v2/assets/{id}");
     let answer = match client.find(&path)? {

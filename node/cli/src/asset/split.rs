@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{Annotations, Idempotency, Quantity, json_text, recipient::Recipient, signers};
 use crate::{
     Context,
-    client::{Client, failure},
+    client::{Client, failure, repeatable_failure},
     group, names, number,
     print::Printed,
     profile::{Connection, Signer},
@@ -70,7 +70,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         let part = annotations.on_create(Create::new(json_text("--part", data)?).share(share))?;
         split = split.part(class.iter().fold(part, Create::class));
     }
-    let members = client.library().split(&split, owner, issuer).map_err(failure)?;
+    let failed = if idempotency.idempotency_key.is_some() { repeatable_failure } else { failure };
+    let members = client.library().split(&split, owner, issuer).map_err(failed)?;
     let assets: Vec<_> = members[1..].iter().map(|member| member.asset).collect();
     Ok(group::committed(&members, json!({ "parent": parent, "assets": assets })))
 }

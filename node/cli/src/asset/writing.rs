@@ -14,7 +14,7 @@ use super::{
     sending::{sent, signed, unchanged},
 };
 use crate::{
-    client::{Client, failure},
+    client::{Client, failure, repeatable_failure},
     deadline,
     print::Printed,
 };
@@ -106,7 +106,7 @@ impl Delivery {
         } else {
             client.create(&create, issuer).map(|it| sent(&it))
         };
-        printed.map_err(failure)
+        printed.map_err(if create.has_idempotency_key() { repeatable_failure } else { failure })
     }
 
     pub(crate) fn transfer(
@@ -124,6 +124,6 @@ impl Delivery {
         } else {
             client.transfer(&transfer, &Vec::from_iter(keys)).map(|it| sent(&it))
         };
-        printed.map_err(failure)
+        printed.map_err(if transfer.has_idempotency_key() { repeatable_failure } else { failure })
     }
 }

@@ -22,6 +22,17 @@ pub(crate) fn failure(error: Error) -> Failure {
     Failure::new(code, sentence(&error))
 }
 
+/// The same as [`failure`], for a command that writes nothing twice when it is repeated.
+pub(crate) fn repeatable_failure(error: Error) -> Failure {
+    match &error {
+        Error::OutcomeUnknown { id, cause } if cause.is_transient() => Failure::general(format!(
+            "{}; run the same command again: it does not write transaction {id} twice",
+            sentence(cause)
+        )),
+        _ => failure(error),
+    }
+}
+
 fn sentence(error: &Error) -> String {
     match error {
         Error::Rejected(answer) | Error::Transient(Transient::Unavailable(answer)) => {
@@ -74,6 +85,9 @@ fn payment(error: &PaymentError) -> String {
             format!("nothing was paid, because a merge failed: {}", sentence(cause))
         }
         PaymentError::HeightUnknown(cause) => format!("{}; nothing was paid", sentence(cause)),
+        PaymentError::NothingHeld { asset, .. } => format!(
+            "{error}; cairn asset history {asset} shows whether it was transferred, split or retired"
+        ),
         PaymentError::NamedTwice(_) => "--spend names one output twice".to_owned(),
         PaymentError::NamedInsufficient { held, amount } => {
             format!("the outputs of --spend have {held}; {amount} were asked for")

@@ -67,7 +67,11 @@ fn printed(review: &Review, mut fields: Fields) -> Printed {
             "committed",
             format!(", says one validator: cairn tx receipt {} fetches the proof", members[0].id),
         ),
-        GroupState::Expired => ("expired", ", by the clock of this machine".to_owned()),
+        GroupState::Expired => (
+            "expired",
+            ", by the clock of this machine: prove it with cairn tx certify before you replace it"
+                .to_owned(),
+        ),
         GroupState::Stale(it) => {
             ("stale", format!(": output {}:{} is spent", it.transaction, it.index))
         }

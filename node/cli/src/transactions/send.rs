@@ -50,7 +50,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let mut items = Items::new(reader);
     let progress = Progress::bytes("sending", size);
     let mut rows = Rows::new(context.output, &["transaction", "status", "block", "reason"]);
-    let (mut sent, mut bad, mut unknown, mut unsigned) = (0, 0, 0, 0);
+    let (mut sent, mut bad, mut unknown, mut advice) = (0, 0, 0, "");
     loop {
         let (batch, end) = gather(&mut items, arguments.batch);
         if !batch.is_empty() {
@@ -69,8 +69,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             sent += reports.len();
             bad += reports.iter().filter(|report| !is_taken(report)).count();
             unknown += reports.iter().filter(|report| report["status"] == "unknown").count();
-            let refused = lines(&batch).zip(&reports).filter(|(_, report)| !is_taken(report));
-            unsigned += refused.filter(|(line, _)| lacks_signatures(line)).count();
+            let mut refused = lines(&batch).zip(&reports).filter(|(_, report)| !is_taken(report));
+            advice = refused.find_map(|(line, _)| signing_advice(line)).unwrap_or(advice);
             progress.at(items.bytes);
             if !rows.print(reports.iter().map(row).collect())? {
                 break;
@@ -92,10 +92,6 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     if unknown == bad {
         return Err(Failure::general(format!("{bad} of {sent} transactions are not decided yet")));
     }
-    let advice = match unsigned {
-        0 => "",
-        _ => ": one without an id lacks signatures, which cairn tx sign and cairn tx combine add",
-    };
     Err(Failure::general(format!("{bad} of {sent} transactions were not accepted{advice}")))
 }
 
@@ -124,9 +120,15 @@ fn lines(batch: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
     batch.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
 }
 
-/// Whether it is a prepared transaction, which gets its id with the last signature.
-fn lacks_signatures(transaction: &[u8]) -> bool {
-    Json::parse(transaction).is_ok_and(|it| it["id"].is_null() && !it["inputs"].is_null())
+/// The remedy if it is a prepared transaction, which gets its id with the last signature.
+fn signing_advice(transaction: &[u8]) -> Option<&'static str> {
+    let json = Json::parse(transaction).ok()?;
+    let advice = if json["metadata"]["$cairn"]["group"].is_null() {
+        ": one without an id lacks signatures, which cairn tx sign and cairn tx combine add"
+    } else {
+        ": an offer needs cairn swap accept, and another group cairn group sign and cairn group send"
+    };
+    (json["id"].is_null() && !json["inputs"].is_null()).then_some(advice)
 }
 
 fn open(file: &Path) -> io::Result<(Box<dyn BufRead>, Option<u64>)> {

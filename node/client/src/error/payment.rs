@@ -212,7 +212,7 @@ pub enum Difference {
     #[error("other metadata, or another way to name its amount")]
     Metadata,
     /// It does not create this asset.
-    #[error("other data, metadata or owners")]
+    #[error("other data, metadata, owners or amounts")]
     Creation,
     /// It does not split the asset into these parts.
     #[error("other parts")]
