@@ -259,7 +259,7 @@ impl MempoolState {
             }
             return Ok(());
         }
-        let sizes: Vec<_> = entries.iter().map(|entry| self.bytes_of(entry)).collect();
+        let sizes = self.sizes_of(&entries);
         let (count, bytes) =
             (sizes.iter().flatten().count(), sizes.iter().flatten().sum::<usize>());
         if self.pending.len() + count > self.limits.transactions
@@ -273,13 +273,20 @@ impl MempoolState {
         Ok(())
     }
 
-    /// What an entry takes of the limit on bytes; `None` if it is pending already. It keeps its own copy of the
-    /// pending members of its group.
-    fn bytes_of(&self, Insertion { transaction, group, .. }: &Insertion) -> Option<usize> {
-        let members = group.as_deref().unwrap_or_default().iter();
-        let copies = members.filter(|it| self.is_pending(&it.id()));
-        let is_new = !self.is_pending(&transaction.id());
-        is_new.then(|| copies.chain([transaction]).map(|it| it.bytes().len()).sum())
+    /// What each entry takes of the limit on bytes; `None` if it is pending already. A group has its own copy
+    /// of every member, so its first new member counts for all.
+    fn sizes_of(&self, entries: &[Insertion]) -> Vec<Option<usize>> {
+        let (mut members, mut counted) = (HashSet::new(), None);
+        let sizes = entries.iter().map(|Insertion { transaction, group, .. }| match group {
+            _ if self.is_pending(&transaction.id()) => None,
+            None => Some(transaction.bytes().len()),
+            Some(_) if !members.insert(transaction.id()) => None,
+            Some(group) if counted.replace(group).is_some_and(|it| Arc::ptr_eq(it, group)) => {
+                Some(0)
+            }
+            Some(group) => Some(group.iter().map(|it| it.bytes().len()).sum()),
+        });
+        sizes.collect()
     }
 
     /// Holds a member of a group, and returns the claimants of that group. There are none if the member is

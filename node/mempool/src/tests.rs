@@ -557,4 +557,6 @@ async fn a_group_with_one_member_signed_anew_counts_with_all_its_bytes() {
     let once = mempool.waiting_bytes();
     mempool.submit_all(vec![signed(0, 0), signed(1, 1)], None).unwrap();
     assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (3, 2 * once));
+    mempool.submit_all(vec![signed(0, 2), signed(1, 2), signed(0, 2), signed(1, 3)], None).unwrap();
+    assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (6, 4 * once));
 }
