@@ -35,6 +35,9 @@ fn an_asset_is_read_with_its_data_unchanged() {
     );
     let asset: AssetNow = serde_json::from_str(&text).unwrap();
     assert_eq!(asset.last_transaction.operation, Operation::Create.into());
+    // The text is the answer of an earlier validator, which lacks these fields.
+    let added = r#""kind":"asset","class":null,"parents":[],"files":[],"last_transaction""#;
+    let text = text.replace(r#""last_transaction""#, added);
     assert_eq!(serde_json::to_string(&asset).unwrap(), text);
 }
 

@@ -3,7 +3,7 @@
 use super::{Case, check, plan};
 
 pub(super) const SCHEMA: &str = r#"{"properties": {
-    "serial": {"type": "string"}, "found": {"type": "string", "title": "Day"}, "grade": {"enum": ["1", "2"]},
+    "serial": {"type": "string"}, "found": {"type": "string", "title": "Date"}, "grade": {"enum": ["1", "2"]},
     "code": {"type": ["number", "null"]}, "isCut": {"type": "boolean"}, "tags": {"type": "array"},
     "either": {"type": ["string", "number"]}, "size": {"additionalProperties": {"type": "string"}}
 }}"#;
