@@ -36,6 +36,10 @@ for number in 1 2 3; do
 done
 "$cairn" asset transfer --url "$url" --key "$data/alice.key" --asset "$asset" --to "$bob" \
   --output json | ids >>"$data/transactions"
+"$cairn" class create car --unique number --url "$url" --key "$data/alice.key" >/dev/null
+"$cairn" asset create --class car --data '{"number": 4}' --url "$url" --key "$data/alice.key" \
+  --output json | ids >>"$data/transactions"
+"$cairn" attest key "$bob" --name dealer --url "$url" --key "$data/alice.key" >/dev/null
 
 sed -i 's/.*/"&"/' "$data/transactions" "$data/keys"
 cp schemathesis.toml "$data"

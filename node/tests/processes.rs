@@ -79,10 +79,10 @@ mod orders;
 mod partial_copies;
 #[path = "processes/payments.rs"]
 mod payments;
-#[path = "sim/random.rs"]
-mod random;
 #[path = "processes/policies.rs"]
 mod policies;
+#[path = "sim/random.rs"]
+mod random;
 #[path = "processes/receipts.rs"]
 mod receipts;
 #[path = "processes/recovery.rs"]

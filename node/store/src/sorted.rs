@@ -23,10 +23,7 @@ pub fn open(path: &Path, cache_bytes: u64) -> Result<Database, fjall::Error> {
 
 /// Writes all rows or none. They are durable when this returns. Of several rows with the same key,
 /// one is kept.
-pub fn ingest(
-    tree: &Keyspace,
-    mut rows: Vec<(UserKey, UserValue)>,
-) -> Result<(), fjall::Error> {
+pub fn ingest(tree: &Keyspace, mut rows: Vec<(UserKey, UserValue)>) -> Result<(), fjall::Error> {
     rows.sort_unstable();
     rows.dedup_by(|later, kept| later.0 == kept.0);
     let mut ingestion = tree.start_ingestion()?;

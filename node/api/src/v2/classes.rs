@@ -64,7 +64,7 @@ fn item(query: &Query, row: &Row, as_of: Height) -> Shown<ClassVersion> {
     tag = "classes",
     params(
         ("name" = String, Path, description = "The name of the class"),
-        ("version" = Option<u32>, Query, description = "The version; by default the current one"),
+        ("version" = Option<u64>, Query, description = "The version; by default the current one"),
         AsOf,
     ),
     responses((status = 200, description = "The class", body = ClassVersion), NotFound, CommonFailures),

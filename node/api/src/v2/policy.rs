@@ -53,7 +53,7 @@ async fn read_policy(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     operation_id = "get_policy_votes",
     tag = "classes",
     params(
-        ("number" = Option<u32>, Query, description = "Its number; by default the next one"),
+        ("number" = Option<u64>, Query, description = "Its number; by default the next one"),
         ("classes_only" = Option<bool>, Query, description = "Whether every new asset needs a class; by default false"),
         ("class_makers" = Option<String>, Query, description = "The keys that may declare classes, with commas between them; empty for nobody; by default anybody"),
     ),
