@@ -1,0 +1,82 @@
+"""The JSON text from which ids and signatures are computed."""
+
+import json
+import math
+import re
+from collections.abc import Mapping
+from hashlib import sha3_256
+from typing import Any
+
+Json = dict[str, Any]
+
+_ESCAPES = {code: f"\\u{code:04X}" for code in range(32)} | {
+    ord(letter): json.dumps(letter)[1:-1] for letter in '"\\\b\f\n\r\t'
+}
+
+
+class WrittenFloat(float):
+    """A fraction that keeps its spelling, which an id may cover."""
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+
+
+class _NegativeZero(int):
+    text = "-0"
+
+
+def parse(text: str | bytes) -> Any:
+    """Read JSON. A repeated member is a `ValueError`."""
+    try:
+        return json.loads(
+            text,
+            parse_float=WrittenFloat,
+            parse_int=lambda it: _NegativeZero() if it == "-0" else int(it),
+            object_pairs_hook=_members,
+        )
+    except RecursionError:
+        raise ValueError("the JSON is nested too deeply") from None
+
+
+def canonical(value: object, *, as_written: bool = False) -> bytes:
+    """Write sorted JSON without white space; `as_written` keeps parsed numbers."""
+    return _write(value, as_written).encode()
+
+
+def digest(value: object, *, as_written: bool = False) -> str:
+    """The SHA3-256 of the canonical text."""
+    return sha3_256(canonical(value, as_written=as_written)).hexdigest()
+
+
+def checked_id(text: str) -> str:
+    """The text, if it has the form of an id."""
+    if not re.fullmatch("[0-9a-f]{64}", text):
+        raise ValueError(f"{text!r} is no id: 64 hexadecimal digits in lower case")
+    return text
+
+
+def _write(value: object, as_written: bool) -> str:
+    match value:
+        case str():
+            return f'"{value.translate(_ESCAPES)}"'
+        case WrittenFloat() | _NegativeZero() if as_written:
+            return value.text
+        case float() if not math.isfinite(value):
+            raise ValueError(f"JSON has no {value}")
+        case None | int() | float():
+            return json.dumps(value)
+        case list() | tuple():
+            return "[" + ",".join(_write(it, as_written) for it in value) + "]"
+        case Mapping():
+            if not all(isinstance(name, str) for name in value):
+                raise TypeError("the keys of a JSON object must be strings")
+            members = (f"{_write(name, False)}:{_write(value[name], as_written)}" for name in sorted(value))
+            return "{" + ",".join(members) + "}"
+    raise TypeError(f"JSON has no {type(value).__name__}: write it as a string")
+
+
+def _members(pairs: list[tuple[str, Any]]) -> Json:
+    members = dict(pairs)
+    if len(members) != len(pairs):
+        raise ValueError("a JSON object has a member twice")
+    return members

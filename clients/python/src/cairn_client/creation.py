@@ -1,0 +1,98 @@
+"""Creates assets, further shares, statements and classes."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from typing import Any
+
+from . import reads
+from .canonical import Json, canonical
+from .conditions import all_of
+from .effects import Flow, call
+from .errors import PaymentError
+from .idempotency import Once, with_key
+from .keys import Signer
+from .sending import Sent, send
+from .session import Session
+from .terms import Draft, metadata_of, recipients
+from .transaction import TERMS, Parsed, Prepared, Share
+
+
+@dataclass(frozen=True)
+class Create(Draft):
+    """A new asset. Without `to` it has one share, which the issuer owns.
+
+    With `issue` it is more of that asset; with `about`, a statement about that asset or key.
+    """
+
+    data: Mapping[str, Any] | None = None
+    _: KW_ONLY
+    class_: str | None = None
+    issue: str | None = None
+    about: str | None = None
+    parents: Sequence[str] = ()
+
+
+def create(session: Session, asset: Create, issuer: Signer) -> Flow[Sent]:
+    """Sign and send. Two equal calls make two assets, unless they have an idempotency key."""
+    prepared, once = yield from _prepare(session, with_key(asset), issuer.public)
+    return (yield from once.run(sign_and_send(session, prepared, [issuer])))
+
+
+def prepare_create(session: Session, asset: Create, issuer: str) -> Flow[Prepared]:
+    """A creation without its signature, for `bind` or `Prepared.sign`."""
+    prepared, once = yield from _prepare(session, with_key(asset), issuer)
+    yield from once.check_unused()
+    return prepared
+
+
+def declare_class(session: Session, definition: Json, key: Signer, *more: Signer) -> Flow[Sent]:
+    """Sign and send a version of a class. Repeating the call adds nothing."""
+    keys = [key, *more]
+    prepared = yield from prepare_class(session, definition, *(it.public for it in keys))
+    return (yield from sign_and_send(session, prepared, keys))
+
+
+def prepare_class(session: Session, definition: Json, signer: str, *more: str) -> Flow[Prepared]:
+    """A declaration. In version 1 the signers are the default administrators and issuers."""
+    signers = sorted({signer, *more})
+    data: Json = {"version": 1, "reissuable": False} | definition
+    if data["version"] == 1:
+        data = {"administrators": signers, "issuers": signers} | data
+    terms = {"chain": (yield from session.chain_for_terms()), "declares": "class"}
+    return Prepared.create(data, {TERMS: terms}, [Share(all_of(signers), 1)], signers)
+
+
+def sign_and_send(session: Session, prepared: Prepared, keys: Sequence[Signer]) -> Flow[Sent]:
+    yield from call(prepared.sign, *keys)
+    return (yield from send(session, prepared.signed()))
+
+
+def _prepare(session: Session, asset: Create, issuer: str) -> Flow[tuple[Prepared, Once]]:
+    shares = recipients(asset) or [Share(issuer, 1)]
+    terms: Json = {"issue": asset.issue, "parents": list(asset.parents)}
+    terms["class"] = yield from _class_of(session, asset)
+    if asset.about is not None:
+        terms["about"] = {"asset" if len(asset.about) == 64 else "key": asset.about}
+    metadata = yield from metadata_of(session, asset, issuer, terms)
+
+    def is_same(it: Parsed) -> bool:
+        return (it.operation, canonical(it.data), it.outputs) == ("CREATE", canonical(asset.data), shares)
+
+    prepared = Prepared.create(asset.data, metadata, shares, [issuer])
+    return prepared, Once(session, asset.idempotency_key, metadata, is_same)
+
+
+def _class_of(session: Session, asset: Create) -> Flow[Json | None]:
+    name = asset.class_
+    if asset.issue is not None:
+        origin = yield from reads.transaction(session, asset.issue)
+        if "class" not in origin.terms:
+            raise PaymentError(f"{asset.issue} has no class, so its supply is fixed", "SUPPLY_FIXED")
+        name = origin.terms["class"]["name"]
+    if name is None:
+        return None
+    current = yield from reads.current_class(session, name)
+    reference = {"name": name, "version": current["version"]}
+    if current.get("unique") and asset.issue is None:
+        reference["unique"] = sorted(current["unique"])
+    return reference

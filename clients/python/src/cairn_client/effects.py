@@ -1,0 +1,51 @@
+"""The logic is generators that yield these effects. Each client performs them in its way."""
+
+from collections.abc import Callable, Generator
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+T = TypeVar("T")
+
+
+@dataclass
+class Request:
+    """A GET, or with a body a POST. Gives a `Response`; a stream stays open for `Receive`."""
+
+    url: str
+    path: str
+    timeout: float
+    body: bytes | None = None
+    is_stream: bool = False
+
+
+class Receive:
+    """Gives the next bytes of the open stream, and none at its end."""
+
+
+@dataclass
+class Sleep:
+    seconds: float
+
+
+@dataclass
+class Call:
+    """Gives the result of a function that may block."""
+
+    function: Callable[[], object]
+
+
+@dataclass
+class Emit(Generic[T]):
+    """Passes an item to the caller of an iterator."""
+
+    item: T
+
+
+Effect = Request | Receive | Sleep | Call
+Flow = Generator[Effect, Any, T]
+Items = Generator[Effect | Emit[T], Any, None]
+
+
+def call(function: Callable[..., T], *arguments: object) -> Flow[T]:
+    result: T = yield Call(lambda: function(*arguments))
+    return result

@@ -1,0 +1,48 @@
+"""Errors. An invalid argument is a `ValueError` or a `TypeError` instead."""
+
+
+class CairnError(Exception):
+    """`code` is a stable code of the API, and `field` the path of the invalid field."""
+
+    def __init__(self, message: str, code: str | None = None, field: str | None = None) -> None:
+        super().__init__(message)
+        self.code, self.field = code, field
+
+
+class Rejected(CairnError):
+    """A validator has rejected the request, or the ledger has refused the transaction."""
+
+
+class NotFound(Rejected):
+    """The ledger has no such object."""
+
+
+class Transient(CairnError):
+    """No validator could serve the request. It can be repeated."""
+
+
+class InvalidAnswer(CairnError):
+    """An answer is malformed, or contradicts a hash or a signature."""
+
+
+class PaymentError(CairnError):
+    """The payment or swap cannot be made as it was asked for."""
+
+
+class Insufficient(PaymentError):
+    """The keys can spend less than the amount."""
+
+
+class VerifyError(CairnError):
+    """A receipt or a trust file is invalid."""
+
+
+class OutcomeUnknown(CairnError):
+    """The transaction `id` may be committed, now or later.
+
+    Send `transactions` again, or repeat the call with `idempotency_key`.
+    """
+
+    id: str
+    transactions: list[bytes]
+    idempotency_key: str | None = None

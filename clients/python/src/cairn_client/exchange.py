@@ -1,0 +1,97 @@
+"""Groups and swaps. An offer has no summary, which could lie: `review` derives its effects."""
+
+import time
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from .canonical import Json
+from .conditions import Condition
+from .effects import Flow, call
+from .errors import PaymentError
+from .group import Group
+from .keys import Signer
+from .payments import Transfer, prepare_transfer
+from .sending import Sent, send_group
+from .session import Session
+from .terms import Deadline, unix_ms
+from .transaction import Prepared, checked_amount
+from .wallet import Wallet
+
+
+@dataclass(frozen=True, kw_only=True)
+class Swap:
+    """The own side of an exchange: amounts, and the metadata of an offer, by asset."""
+
+    give: Mapping[str, int]
+    get: Mapping[str, int]
+    metadata: Mapping[str, Json] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        if not (self.give and self.get) or self.give.keys() & self.get.keys():
+            raise ValueError("a swap gives some assets and gets others")
+        for amount in (*self.give.values(), *self.get.values()):
+            checked_amount(amount)
+
+
+def bind(session: Session, members: Sequence[Prepared], until: Deadline) -> Flow[Group]:
+    """Make a group of unsigned transactions."""
+    group = Group.bind(members, (yield from session.chain_for_terms()), unix_ms(until))
+    if group.until <= time.time() * 1000:
+        raise PaymentError("the deadline of the group has passed")
+    return group
+
+
+def offer(session: Session, swap: Swap, key: Signer, *, to: str, until: Deadline) -> Flow[Group]:
+    """Choose outputs of both parties, and sign the own side. It reserves nothing."""
+    yield from session.current_height()
+    members = []
+    for amounts, sender, receiver in ((swap.give, key.public, to), (swap.get, to, key.public)):
+        for asset, amount in amounts.items():
+            transfer = Transfer(asset, to={receiver: amount}, metadata=swap.metadata.get(asset))
+            members.append((yield from prepare_transfer(session, transfer, sender)))
+    group = yield from bind(session, members, until)
+    return (yield from _sign_swap(session, group, swap, key))
+
+
+def accept(session: Session, offer: Group, swap: Swap, key: Signer) -> Flow[list[Sent]]:
+    """Sign and send an offer, if it is exactly this swap. Repeating the call adds nothing."""
+    group = yield from _sign_swap(session, Group.read(offer.to_json()), swap, key)
+    return (yield from send_group(session, group.signed()))
+
+
+def review(session: Session, group: Group) -> Flow[dict[Condition, dict[str, int]]]:
+    """The gain or loss of each owner by asset, without the assets that the group creates."""
+    if group.chain != (yield from session.chain_for_terms()):
+        raise PaymentError(f"the group is for the chain {group.chain}", "CHAIN_MISMATCH")
+    spends = [output for it in group.members for output in it.spends]
+    if len(set(spends)) != len(spends):
+        raise PaymentError("the group spends an output twice", "GROUP_CONFLICT")
+    parties: dict[Condition, Counter[str]] = defaultdict(Counter)
+    for member in group.members:
+        asset = (member.body["asset"] or {}).get("id")
+        if (member.operation, bool(asset), bool(member.spends)) not in (
+            ("CREATE", False, False),
+            ("TRANSFER", True, True),
+        ):
+            raise PaymentError("a member is no well-formed CREATE or TRANSFER")
+        if asset := asset or member.terms.get("issue"):
+            for spent in (yield from Wallet(session, asset).named(member.spends)):
+                parties[spent.condition][asset] -= spent.amount
+            for at, (owners, amount) in enumerate(member.outputs):
+                if at != member.terms.get("retire"):
+                    parties[owners][asset] += checked_amount(amount)
+    return {owners: {asset: net for asset, net in it.items() if net} for owners, it in parties.items()}
+
+
+def _sign_swap(session: Session, group: Group, swap: Swap, key: Signer) -> Flow[Group]:
+    # An idempotency key would be used up in the name of the party that accepts.
+    if not all(it.spends and it.terms.keys() == {"chain", "until", "group"} for it in group.members):
+        raise PaymentError("no swap: a member creates an asset, or has further terms")
+    parties = yield from review(session, group)
+    if len(parties) != 2 or not all(isinstance(it, str) for it in parties):
+        raise PaymentError("no swap: it is not between two keys")
+    found = parties.get(key.public, {})
+    if found != {**swap.get, **{asset: -it for asset, it in swap.give.items()}}:
+        raise PaymentError(f"another swap: it changes the balances of {key.public} by {found}")
+    return (yield from call(group.sign, key))

@@ -1,0 +1,135 @@
+"""The rows that reads return, with the fields of the OpenAPI document. Amounts are `int`."""
+
+from typing import NotRequired, TypedDict
+
+from .canonical import Json
+
+_Classified = TypedDict("_Classified", {"class": Json | None})
+
+
+class Moment(TypedDict):
+    height: int
+    index: int
+    time_ms: int
+
+
+class Holder(TypedDict):
+    transaction_id: str
+    output_index: int
+    amount: int
+    public_keys: list[str]
+    escrow: NotRequired[Json | None]
+
+
+class Asset(_Classified):
+    id: str
+    kind: str
+    amount: int
+    data: Json | None
+    metadata: Json | None
+    issuers: list[str]
+    created: Moment
+    parents: NotRequired[list[str]]
+    files: NotRequired[list[Json]]
+
+
+class AssetNow(Asset):
+    as_of: int
+    holders: list[Holder]
+    holders_complete: bool
+    last_transaction: Json
+
+
+class Output(Holder):
+    asset_id: str
+    condition: Json
+    created: Moment
+    metadata: Json | None
+    spent_by: str | None
+    retired: NotRequired[bool]
+
+
+class Step(Moment):
+    id: str
+    operation: str
+    metadata: Json | None
+    inputs: list[Json]
+    outputs: list[Json]
+    action: NotRequired[str]
+    asset_id: NotRequired[str]
+    files: NotRequired[list[Json]]
+
+
+class Attestation(_Classified):
+    id: str
+    about: Json
+    data: Json | None
+    issuers: list[str]
+    files: list[Json]
+    created: Moment
+    revoked: Json | None
+
+
+class ClassVersion(TypedDict):
+    id: str
+    name: str
+    version: int
+    current_version: int
+    definition: Json
+
+
+class Amounts(TypedDict):
+    own: int
+    joint: int
+    escrow_in: int
+    escrow_out: int
+
+
+class Balance(Amounts):
+    asset_id: str
+
+
+class Movement(TypedDict):
+    transaction_id: str
+    asset_id: str
+    kind: str
+    net: Amounts
+    balance: Amounts
+    retired: int
+    counterparties: list[str]
+    counterparties_complete: bool
+    decided: Moment
+    group: NotRequired[str | None]
+
+
+class AccountStatement(TypedDict):
+    as_of: int
+    final: bool
+    opening: NotRequired[Amounts | None]
+    closing: NotRequired[Amounts | None]
+    items: list[Movement]
+    next_cursor: str | None
+
+
+class Holding(TypedDict):
+    amount: int
+    public_keys: list[str]
+    signatures: int
+    escrow_receiver: NotRequired[str | None]
+
+
+class OpenEscrow(TypedDict):
+    output: Json
+    asset_id: str
+    amount: int
+    sender: str
+    receiver: str
+    until_ms: int
+
+
+class Supply(TypedDict):
+    as_of: int
+    issued: int
+    retired: int
+    circulating: int
+    holders: int

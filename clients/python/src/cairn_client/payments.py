@@ -1,0 +1,189 @@
+"""Each call pays once. It chooses outputs again if another payment has spent them first."""
+
+import random
+import time
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import KW_ONLY, dataclass
+
+from . import reads
+from .canonical import Json, canonical, checked_id
+from .conditions import all_of, can_spend, keys_of
+from .creation import sign_and_send
+from .effects import Flow, Sleep
+from .errors import OutcomeUnknown, PaymentError, Rejected, Transient
+from .idempotency import Once, with_key
+from .keys import Signer
+from .sending import Sent
+from .session import Session
+from .terms import Deadline, Draft, metadata_of, recipients, unix_ms
+from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent, checked_amount
+from .wallet import OWNER_BYTES, ROOM_BYTES, Wallet, change, total
+
+# Each further choice follows another committed payment of the same owner.
+_CHOICES_MAX = 1000
+
+
+@dataclass(frozen=True)
+class Escrow:
+    """The receiver can claim the amount before `until`, and the payer from then on."""
+
+    receiver: str
+    amount: int
+    until: Deadline
+
+
+@dataclass(frozen=True)
+class Transfer(Draft):
+    """A payment. `retire` is an amount that leaves circulation; `spend` names the inputs."""
+
+    asset: str
+    _: KW_ONLY
+    retire: int = 0
+    escrow: Escrow | None = None
+    spend: Sequence[OutputReference] = ()
+
+
+def transfer(session: Session, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[Sent]:
+    """Pay once, also while other threads or programs pay with the same keys."""
+    keys = [payer, *more]
+    payment = yield from _payment(session, transfer, [it.public for it in keys])
+    return (yield from payment.once().run(payment.pay(keys)))
+
+
+def prepare_transfer(session: Session, transfer: Transfer, owner: str, *more: str) -> Flow[Prepared]:
+    """Choose outputs for owners who sign apart. It reserves nothing."""
+    payment = yield from _payment(session, transfer, [owner, *more], is_keyed=transfer.until is not None)
+    yield from payment.once().check_unused()
+    spent = yield from payment.choose()
+    if not transfer.spend:
+        if payment.wallet.fitting(spent) != spent:
+            raise PaymentError(f"{len(spent)} outputs are too many: first transfer the amount to its owners")
+        if more and any(can_spend(it.condition, [key]) for it in spent for key in (owner, *more)):
+            raise PaymentError("an owner also holds shares alone: name the outputs in `spend`")
+    return payment.paid_by(spent)
+
+
+def claim(session: Session, escrow: str, receiver: Signer, metadata: Json | None = None) -> Flow[Sent]:
+    """Take the shares that a transaction has put in escrow for this key."""
+    maker = yield from reads.transaction(session, escrow)
+    return (
+        yield from sign_and_send(session, _release(maker, receiver.public, "receiver", metadata), [receiver])
+    )
+
+
+def refund(session: Session, escrow: str, sender: Signer, metadata: Json | None = None) -> Flow[Sent]:
+    """Take the shares of an escrow back, from its deadline on."""
+    maker = yield from reads.transaction(session, escrow)
+    return (yield from sign_and_send(session, _release(maker, sender.public, "sender", metadata), [sender]))
+
+
+def revoke(session: Session, statement: str, issuer: Signer, *more: Signer) -> Flow[Sent]:
+    """Revoke a statement. Repeating the call adds nothing."""
+    if "about" not in (yield from reads.transaction(session, statement)).terms:
+        raise PaymentError(f"{statement} is no statement")
+    retirement = Transfer(statement, retire=1, spend=[OutputReference(statement, 0)])
+    return (yield from transfer(session, retirement, issuer, *more))
+
+
+@dataclass
+class _Payment:
+    transfer: Transfer
+    wallet: Wallet
+    shares: list[Share]
+    metadata: Json
+
+    def once(self) -> Once:
+        return Once(self.wallet.session, self.transfer.idempotency_key, self.metadata, self._is_same)
+
+    def pay(self, keys: Sequence[Signer]) -> Flow[Sent]:
+        conflicts = 0
+        for _ in range(_CHOICES_MAX):
+            spent = yield from self.choose(shuffle=conflicts > 0)
+            try:
+                if self.transfer.spend or self.wallet.fitting(spent) == spent:
+                    return (yield from sign_and_send(self.wallet.session, self.paid_by(spent), keys))
+                yield from self._merge(spent, keys)
+            except Rejected as error:
+                if error.code != "DOUBLE_SPEND" or self.transfer.spend:
+                    raise
+                conflicts += 1
+                yield Sleep(random.uniform(0, min(0.05 * 2**conflicts, 1)))
+        raise Transient(f"other payments have spent the chosen outputs {conflicts} times")
+
+    def choose(self, shuffle: bool = False) -> Flow[list[Unspent]]:
+        if self.transfer.spend:
+            return self.wallet.named(self.transfer.spend)
+        return self.wallet.choose(total(self.shares), shuffle=shuffle)
+
+    def paid_by(self, spent: list[Unspent]) -> Prepared:
+        escrow, payer = self.transfer.escrow, self.wallet.keys[0]
+        if escrow and unix_ms(escrow.until) <= time.time() * 1000:
+            raise PaymentError("the deadline of the escrow has passed")
+        if self.transfer.idempotency_key and not any(payer in keys_of(it.condition) for it in spent):
+            raise PaymentError(f"the payer {payer}, which is the first key, owns none of the inputs")
+        return Prepared.transfer(
+            self.wallet.asset, self.metadata, spent, self.shares + change(spent, total(self.shares))
+        )
+
+    def _merge(self, outputs: list[Unspent], keys: Sequence[Signer]) -> Flow[None]:
+        """Turn many outputs into one of the same owners, so that the payment is one transaction."""
+        [(owners, _)] = Counter(it.condition for it in outputs).most_common(1)
+        spent = self.wallet.fitting([it for it in outputs if it.condition == owners])
+        if len(spent) < 2:
+            raise PaymentError(f"{len(outputs)} outputs do not fit into one transaction: pay in parts")
+        # The class of the asset may ask for metadata in every transaction.
+        for metadata in (None, {name: it for name, it in self.metadata.items() if name != TERMS}):
+            merge = Prepared.transfer(self.wallet.asset, metadata, spent, change(spent, 0))
+            try:
+                yield from sign_and_send(self.wallet.session, merge, keys)
+                return
+            except OutcomeUnknown as error:
+                raise Transient(f"a merge of outputs before the payment failed: {error}") from error
+            except Rejected as error:
+                if error.code != "CLASS_SCHEMA" or metadata is not None:
+                    raise
+
+    def _is_same(self, earlier: Parsed) -> bool:
+        made, wanted = Counter(earlier.outputs), Counter(self.shares)
+        owners = [set(it["owners_before"]) for it in earlier.body["inputs"]]
+        return (
+            (earlier.operation, earlier.asset) == ("TRANSFER", self.wallet.asset)
+            and wanted <= made
+            and all(set(keys_of(it.condition)) in owners for it in made - wanted)
+        )
+
+
+def _payment(session: Session, transfer: Transfer, keys: list[str], is_keyed: bool = True) -> Flow[_Payment]:
+    # Named outputs identify a payment by themselves.
+    if is_keyed and not transfer.spend:
+        transfer = with_key(transfer)
+    shares = recipients(transfer)
+    terms: Json = {}
+    if transfer.retire:
+        terms["retire"] = len(shares)
+        shares.append(Share(keys[0], checked_amount(transfer.retire)))
+    if escrow := transfer.escrow:
+        terms["escrow"] = [
+            {"output": len(shares), "receiver": escrow.receiver, "until": unix_ms(escrow.until)}
+        ]
+        shares.append(Share(all_of([escrow.receiver, keys[0]]), checked_amount(escrow.amount)))
+    if not shares:
+        raise ValueError("a transfer needs `to`, `retire` or `escrow`")
+    checked_amount(total(shares))
+    metadata = yield from metadata_of(session, transfer, keys[0], terms)
+    taken = len(canonical(metadata)) + OWNER_BYTES * sum(len(keys_of(it.condition)) for it in shares)
+    return _Payment(
+        transfer, Wallet(session, checked_id(transfer.asset), keys, ROOM_BYTES - taken), shares, metadata
+    )
+
+
+def _release(maker: Parsed, key: str, role: str, metadata: Json | None) -> Prepared:
+    spent = []
+    for escrow in maker.terms.get("escrow", []):
+        owners, amount = maker.outputs[escrow["output"]]
+        if key in keys_of(owners) and (key == escrow["receiver"]) == (role == "receiver"):
+            spent.append(Unspent(OutputReference(maker.id, escrow["output"]), key, amount))
+    if not spent:
+        raise PaymentError(f"{key} is not the {role} of an escrow of {maker.id}")
+    return Prepared.transfer(maker.asset, metadata, spent, change(spent, 0))

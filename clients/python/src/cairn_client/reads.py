@@ -1,0 +1,157 @@
+"""Reads. Each is the word of one validator; `query` has the parameters of its route."""
+
+from typing import Any, cast
+from urllib.parse import quote
+
+from . import models
+from .canonical import Json, checked_id
+from .effects import Emit, Flow, Items
+from .errors import NotFound
+from .response import answer_of
+from .session import Session
+from .transaction import Parsed
+
+_AMOUNTS = {"amount", "issued", "retired", "circulating", *models.Amounts.__annotations__}
+_FREE_FORM = {"data", "metadata", "definition", "transaction"}
+
+
+def get(session: Session, /, path: str, **query: object) -> Flow[Json]:
+    """Any route below /api/v2, such as `status`."""
+    answer = yield from session.read(path, **query)
+    with answer_of(session.url):
+        return dict(_exact(answer))
+
+
+def items(session: Session, /, path: str, **query: object) -> Items[Any]:
+    """The rows of all pages of any list. They are true at one height."""
+    while True:
+        page = yield from get(session, path, **query)
+        with answer_of(session.url):
+            rows = list(page["items"])
+        for row in rows:
+            yield Emit(row)
+        if not page.get("next_cursor"):
+            return
+        query["cursor"] = page["next_cursor"]
+
+
+def transaction(session: Session, id: str) -> Flow[Parsed]:
+    """A committed transaction, which is checked against its id."""
+    path = f"transactions/{checked_id(id)}"
+    report = yield from _current_if_absent(session, path)
+    if report.get("status") != "committed":
+        yield from session.current_height()
+        report = yield from session.read(path)
+    with answer_of(session.url):
+        if report["status"] != "committed":
+            raise NotFound(f"transaction {id} is {report['status']}", "NOT_FOUND")
+        found = Parsed(report["transaction"])
+        if found.id != id:
+            raise ValueError(f"this is not transaction {id}")
+    return found
+
+
+def current_class(session: Session, name: str) -> Flow[Json]:
+    """The definition of a class, from its latest declaration."""
+    listed = yield from _current_if_absent(session, f"classes/{quote(name, '')}")
+    with answer_of(session.url):
+        found = yield from transaction(session, listed["id"])
+        if found.terms.get("declares") != "class" or not found.data or found.data["name"] != name:
+            raise ValueError(f"{found.id} does not declare the class {name}")
+    return found.data
+
+
+def balance(session: Session, owner: str, asset: str) -> Flow[int]:
+    """The amount of an asset that a key owns alone."""
+    page = yield from get(session, _account(owner, "balances"), asset_id=asset)
+    with answer_of(session.url):
+        return int(page["items"][0]["own"])
+
+
+def asset(session: Session, /, asset: str, **query: object) -> Flow[models.AssetNow]:
+    """An asset with its current owners."""
+    answer = yield from get(session, f"assets/{checked_id(asset)}", **query)
+    return cast(models.AssetNow, answer)
+
+
+def supply(session: Session, /, asset: str, **query: object) -> Flow[models.Supply]:
+    """The issued, retired and circulating shares."""
+    answer = yield from get(session, f"assets/{checked_id(asset)}/supply", **query)
+    return cast(models.Supply, answer)
+
+
+def account_statement(session: Session, /, owner: str, **query: object) -> Flow[models.AccountStatement]:
+    """One page of movements; with `asset_id` also the opening and closing balance."""
+    answer = yield from get(session, _account(owner, "statement"), **query)
+    return cast(models.AccountStatement, answer)
+
+
+def assets(session: Session, /, **query: object) -> Items[models.Asset]:
+    """Assets, by `filter`, `class_` or `issuer`."""
+    return items(session, "assets", **query)
+
+
+def outputs(session: Session, /, **query: object) -> Items[models.Output]:
+    """Outputs, by `public_key`, `asset_id` or `spent`."""
+    return items(session, "outputs", **query)
+
+
+def transactions(session: Session, /, **query: object) -> Items[models.Step]:
+    """Committed transactions."""
+    return items(session, "transactions", **query)
+
+
+def statements(session: Session, /, **query: object) -> Items[models.Attestation]:
+    """Statements `about` an asset or a key."""
+    return items(session, "statements", **query)
+
+
+def classes(session: Session, /, **query: object) -> Items[models.ClassVersion]:
+    """The current version of each class."""
+    return items(session, "classes", **query)
+
+
+def history(session: Session, /, asset: str, **query: object) -> Items[models.Step]:
+    """The transactions of an asset, oldest first."""
+    return items(session, f"assets/{checked_id(asset)}/history", **query)
+
+
+def holders(session: Session, /, asset: str, **query: object) -> Items[models.Holding]:
+    """The holders of an asset. Joint owners have one row."""
+    return items(session, f"assets/{checked_id(asset)}/holders", **query)
+
+
+def balances(session: Session, /, owner: str, **query: object) -> Items[models.Balance]:
+    """The balances of a key that are not zero."""
+    return items(session, _account(owner, "balances"), **query)
+
+
+def movements(session: Session, /, owner: str, **query: object) -> Items[models.Movement]:
+    """All pages of an account statement."""
+    return items(session, _account(owner, "statement"), **query)
+
+
+def escrows(session: Session, /, owner: str, **query: object) -> Items[models.OpenEscrow]:
+    """The unspent escrows from and for a key."""
+    return items(session, _account(owner, "escrows"), **query)
+
+
+def _account(owner: str, route: str) -> str:
+    return f"accounts/{quote(owner, '')}/{route}"
+
+
+def _current_if_absent(session: Session, path: str) -> Flow[Json]:
+    try:
+        return (yield from session.read(path))
+    except NotFound:
+        yield from session.current_height()
+    return (yield from session.read(path))
+
+
+def _exact(value: Any, name: str = "") -> Any:
+    """The API writes amounts as strings."""
+    if isinstance(value, dict) and name not in _FREE_FORM:
+        return {name: _exact(it, name) for name, it in value.items()}
+    if isinstance(value, list):
+        return [_exact(it) for it in value]
+    return int(value) if isinstance(value, str) and name in _AMOUNTS else value

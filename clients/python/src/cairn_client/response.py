@@ -1,0 +1,61 @@
+"""The answer of one validator, and its meaning."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from .canonical import Json, parse
+from .errors import CairnError, InvalidAnswer, NotFound, Rejected, Transient
+from .transaction import reading
+
+# In place of a status: the request was not sent, or it may have arrived.
+UNREACHABLE, LOST = -1, 0
+
+
+@dataclass
+class Response:
+    url: str
+    status: int
+    body: bytes
+    height: int = 0
+    retry_after: int | None = None
+
+    @property
+    def is_success(self) -> bool:
+        return 200 <= self.status < 300
+
+    @property
+    def is_unavailable(self) -> bool:
+        return self.status in (UNREACHABLE, LOST, 408, 429) or self.status >= 500
+
+    @property
+    def hides_outcome(self) -> bool:
+        """Whether a write may have an effect in spite of this error."""
+        return self.status == LOST or (self.status >= 500 and self.error().code != "NOT_A_VALIDATOR")
+
+    def json(self) -> Json:
+        if not self.is_success:
+            raise self.error()
+        with answer_of(self.url):
+            return {**parse(self.body)}
+
+    def error(self) -> CairnError:
+        try:
+            problem = {**parse(self.body)}
+        except (ValueError, TypeError):
+            problem = {}
+        code = problem.get("code")
+        label = code or (self.status if self.status > 0 else "no answer")
+        detail = problem.get("detail") or self.body[:200].decode(errors="replace")
+        kind = Transient if self.is_unavailable else NotFound if self.status == 404 else Rejected
+        return kind(f"{self.url}: {label}: {detail}", code, problem.get("field"))
+
+
+@contextmanager
+def answer_of(url: str) -> Iterator[None]:
+    """Report malformed data as the fault of this validator."""
+    try:
+        with reading("an answer of API v2"):
+            yield
+    except ValueError as error:
+        raise InvalidAnswer(f"{url}: {error}") from error

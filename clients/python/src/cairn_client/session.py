@@ -1,0 +1,114 @@
+"""The state of a client: the current validator, and the highest block that it has seen."""
+
+import re
+from collections.abc import Mapping, Sequence
+from threading import Lock
+from urllib.parse import urlencode
+
+from .canonical import Json
+from .effects import Flow, Request, Sleep
+from .errors import PaymentError
+from .response import Response, answer_of
+
+RETRY_AFTER_MAX_S = 10
+
+
+class Session:
+    def __init__(
+        self, urls: str | Sequence[str], retries: int, request_timeout: float, decision_timeout: float
+    ) -> None:
+        listed = urls.split(",") if isinstance(urls, str) else urls
+        roots = [it.strip().rstrip("/") for it in listed if it.strip()]
+        if not roots or not all(re.fullmatch(r"https?://[^?#@\s]+", it) for it in roots):
+            raise ValueError("a validator's URL has the form https://HOST:PORT")
+        # A validator that is listed twice would confirm its own word.
+        self.urls = list({it.lower(): it for it in roots}.values())
+        self.url = self.urls[0]
+        self.retries = retries
+        self.request_timeout, self.decision_timeout = request_timeout, decision_timeout
+        self.height = 0
+        self._chain: str | None = None
+        self._lock = Lock()
+
+    def advance_to(self, height: int) -> None:
+        with self._lock:
+            self.height = max(self.height, height)
+
+    def others(self, url: str) -> list[str]:
+        at = self.urls.index(url)
+        return self.urls[at + 1 :] + self.urls[:at]
+
+    def fail_over(self, failed: str) -> str:
+        """The next URL. Many threads that see the same failure advance by one."""
+        following = [*self.others(failed), failed][0]
+        with self._lock:
+            if self.url == failed:
+                self.url = following
+        return following
+
+    def request(self, path: str, body: bytes | None = None) -> Flow[list[Response]]:
+        """Try each validator, and obey `Retry-After`. Gives the answers to all attempts."""
+        timeout = self.request_timeout if body is None else self.decision_timeout
+        url, retries, failures = self.url, 0, 0
+        answers: list[Response] = []
+        while failures < len(self.urls):
+            answer: Response = yield Request(url, path, timeout, body)
+            answers.append(answer)
+            if not answer.is_unavailable:
+                break
+            url, failures = self.fail_over(url), failures + 1
+            if answer.retry_after is not None and retries < self.retries:
+                retries, failures = retries + 1, 0
+                yield Sleep(min(answer.retry_after, RETRY_AFTER_MAX_S))
+        return answers
+
+    def read(self, path: str, /, **query: object) -> Flow[Json]:
+        """GET a route at the highest block seen, or later."""
+        seen = self.height
+        # A cursor has the height of its first page.
+        if seen and not query.get("cursor"):
+            query.setdefault("min_height", seen)
+        answers = yield from self.request(with_query(path, query))
+        answer = last_answer(answers)
+        if answer.is_success or answer.status == 404:
+            self.advance_to(answer.height)
+        elif answer.error().code == "HEIGHT_NOT_REACHED":
+            # Otherwise one false height, or a recovery, would fail every later read.
+            current = yield from self.current_height()
+            with self._lock:
+                if self.height == seen:
+                    self.height = current
+        return answer.json()
+
+    def current_height(self) -> Flow[int]:
+        """The height of a quorum. Later reads see all that was committed before."""
+        answer = last_answer((yield from self.request("status?current=true")))
+        if not answer.is_success:
+            raise answer.error()
+        self.advance_to(answer.height)
+        return answer.height
+
+    def chain_for_terms(self) -> Flow[str]:
+        """The id of the chain. Fails before protocol 3."""
+        if self._chain is None:
+            status = yield from self.read("status")
+            with answer_of(self.url):
+                if status.get("protocol", 1) < 3:
+                    raise PaymentError("terms and idempotency keys need protocol 3: upgrade the chain")
+                self._chain = str(status["chain_id"])
+        return self._chain
+
+
+def last_answer(answers: list[Response]) -> Response:
+    """An error of a validator says more than a failed connection."""
+    return next((it for it in reversed(answers) if it.status > 0), answers[-1])
+
+
+def with_query(path: str, query: Mapping[str, object]) -> str:
+    """`class_` stands for `class`, and a list repeats its parameter."""
+    pairs = {
+        name.rstrip("_"): str(value).lower() if isinstance(value, bool) else value
+        for name, value in query.items()
+        if value is not None
+    }
+    return f"{path}?{urlencode(pairs, doseq=True)}" if pairs else path

@@ -1,0 +1,76 @@
+"""The terms that creations and transfers have in common."""
+
+import hashlib
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, TypedDict
+
+from .canonical import Json
+from .conditions import Condition
+from .effects import Flow
+from .session import Session
+from .transaction import TERMS, Share, checked_amount
+
+# An `int` is in milliseconds since 1970.
+Deadline = datetime | int
+
+
+class File(TypedDict):
+    name: str
+    size: int
+    sha256: str
+
+
+def attachment(path: str | os.PathLike[str]) -> File:
+    """The name, size and hash of a file, for `files`."""
+    with open(path, "rb") as file:
+        digest = hashlib.file_digest(file, "sha256").hexdigest()
+        return File(name=os.path.basename(path), size=file.tell(), sha256=digest)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Draft:
+    """The common fields of `Create` and `Transfer`."""
+
+    to: Mapping[str, int] | Sequence[tuple[Condition, int]] = ()
+    metadata: Mapping[str, Any] | None = None
+    idempotency_key: str | None = None
+    until: Deadline | None = None
+    files: Sequence[File] = ()
+
+
+def recipients(draft: Draft) -> list[Share]:
+    pairs = draft.to.items() if isinstance(draft.to, Mapping) else draft.to
+    return [Share(owners, checked_amount(amount)) for owners, amount in pairs]
+
+
+def metadata_of(session: Session, draft: Draft, payer: str, terms: Json) -> Flow[Json]:
+    """The metadata as the command writes it. Empty terms are left out."""
+    metadata = {**(draft.metadata or {})}
+    if TERMS in metadata:
+        raise ValueError(f"{TERMS} in the metadata is reserved for the terms")
+    until = None if draft.until is None else unix_ms(draft.until)
+    terms = terms | {"until": until, "files": list(draft.files)}
+    terms = {name: it for name, it in terms.items() if it not in (None, [])}
+    chain = yield from session.chain_for_terms()
+    if terms:
+        terms["chain"] = chain
+    if draft.idempotency_key is not None:
+        terms["idempotency"] = {"key": key_of(draft.idempotency_key), "payer": payer}
+    return metadata | {TERMS: terms} if terms else metadata
+
+
+def key_of(text: str) -> str:
+    if not text.strip():
+        raise ValueError("the idempotency key is blank")
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+def unix_ms(deadline: Deadline) -> int:
+    if type(deadline) is int:
+        return deadline
+    if not isinstance(deadline, datetime) or deadline.utcoffset() is None:
+        raise ValueError("a deadline is a datetime with a time zone, or an int of milliseconds")
+    return int(deadline.timestamp() * 1000)

@@ -1,0 +1,206 @@
+"""Performs effects, with and without asyncio. No other module uses httpx."""
+
+import asyncio
+import os
+import ssl
+import time
+from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Sequence
+from contextlib import AsyncExitStack, ExitStack
+from functools import wraps
+from typing import Any, Concatenate, ParamSpec, Self
+
+import httpx
+
+from .effects import Call, Emit, Flow, Items, Receive, Request, Sleep, T
+from .response import LOST, UNREACHABLE, Response
+from .session import Session
+
+P = ParamSpec("P")
+_CONNECT_TIMEOUT_S = 5
+
+
+class _Settings:
+    def __init__(
+        self,
+        urls: str | Sequence[str],
+        *,
+        api_key: str | Callable[[], str] | None = None,
+        ca_file: str | os.PathLike[str] | None = None,
+        retries: int = 5,
+        request_timeout: float = 30,
+        decision_timeout: float = 150,
+    ) -> None:
+        """`urls` is a list, or separated by commas. Timeouts are in seconds."""
+        self._session = Session(urls, retries, request_timeout, decision_timeout)
+        self._api_key = api_key
+        self._open(True if ca_file is None else ssl.create_default_context(cafile=ca_file))
+
+    def _open(self, verify: ssl.SSLContext | bool) -> None:
+        raise NotImplementedError
+
+    def _arguments(self, request: Request) -> dict[str, Any]:
+        headers = {"Content-Type": "application/json"} if request.body else {}
+        if self._api_key is not None:
+            token = (self._api_key() if callable(self._api_key) else self._api_key).strip()
+            if not (token and token.isascii() and token.isprintable()):
+                raise ValueError("an API key is printable ASCII")
+            headers["Authorization"] = f"Bearer {token}"
+        return {
+            "method": "POST" if request.body else "GET",
+            "url": f"{request.url}/api/v2/{request.path}",
+            "content": request.body,
+            "headers": headers,
+            "timeout": httpx.Timeout(request.timeout, connect=_CONNECT_TIMEOUT_S),
+        }
+
+
+class Transport(_Settings):
+    def close(self) -> None:
+        self._http.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _open(self, verify: ssl.SSLContext | bool) -> None:
+        self._http = httpx.Client(verify=verify)
+
+    def _run(self, flow: Items[T]) -> Generator[T, None, None]:
+        result: object = None
+        with ExitStack() as opened:
+            while effect := _resume(flow, result):
+                match effect:
+                    case Request():
+                        opened.close()
+                        stream = self._http.stream(**self._arguments(effect))
+                        try:
+                            answer = opened.enter_context(stream)
+                            if effect.is_stream and answer.is_success:
+                                chunks, body = answer.iter_bytes(), b""
+                            else:
+                                body = answer.read()
+                            result = _response(effect, answer, body)
+                        except (httpx.RequestError, OSError) as error:
+                            result = _failure(effect, error)
+                    case Receive():
+                        try:
+                            result = next(chunks, b"")
+                        except (httpx.RequestError, OSError):
+                            result = b""
+                    case Sleep(seconds):
+                        time.sleep(seconds)
+                    case Call(function):
+                        result = function()
+                    case Emit(item):
+                        yield item
+
+
+class AsyncTransport(_Settings):
+    async def aclose(self) -> None:
+        await self._http.aclose()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    def _open(self, verify: ssl.SSLContext | bool) -> None:
+        self._http = httpx.AsyncClient(verify=verify)
+
+    async def _run(self, flow: Items[T]) -> AsyncGenerator[T, None]:
+        result: object = None
+        async with AsyncExitStack() as opened:
+            while effect := _resume(flow, result):
+                match effect:
+                    case Request():
+                        await opened.aclose()
+                        request = self._http.build_request(**self._arguments(effect))
+                        try:
+                            answer = await self._http.send(request, stream=True)
+                            opened.push_async_callback(answer.aclose)
+                            if effect.is_stream and answer.is_success:
+                                chunks, body = answer.aiter_bytes(), b""
+                            else:
+                                body = await answer.aread()
+                            result = _response(effect, answer, body)
+                        except (httpx.RequestError, OSError) as error:
+                            result = _failure(effect, error)
+                    case Receive():
+                        try:
+                            result = await anext(chunks, b"")
+                        except (httpx.RequestError, OSError):
+                            result = b""
+                    case Sleep(seconds):
+                        await asyncio.sleep(seconds)
+                    case Call(function):
+                        result = await asyncio.to_thread(function)
+                    case Emit(item):
+                        yield item
+
+
+def blocking(logic: Callable[Concatenate[Session, P], Flow[T]]) -> Callable[Concatenate[Transport, P], T]:
+    @wraps(logic)
+    def method(self: Transport, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        [result] = self._run(_once(logic(self._session, *args, **kwargs)))
+        return result
+
+    return method
+
+
+def awaitable(
+    logic: Callable[Concatenate[Session, P], Flow[T]],
+) -> Callable[Concatenate[AsyncTransport, P], Coroutine[Any, Any, T]]:
+    @wraps(logic)
+    async def method(self: AsyncTransport, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        flow = _once(logic(self._session, *args, **kwargs))
+        [result] = [it async for it in self._run(flow)]
+        return result
+
+    return method
+
+
+def blocking_items(
+    logic: Callable[Concatenate[Session, P], Items[T]],
+) -> Callable[Concatenate[Transport, P], Generator[T, None, None]]:
+    @wraps(logic)
+    def method(self: Transport, /, *args: P.args, **kwargs: P.kwargs) -> Generator[T, None, None]:
+        return self._run(logic(self._session, *args, **kwargs))
+
+    return method
+
+
+def async_items(
+    logic: Callable[Concatenate[Session, P], Items[T]],
+) -> Callable[Concatenate[AsyncTransport, P], AsyncGenerator[T, None]]:
+    @wraps(logic)
+    def method(self: AsyncTransport, /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[T, None]:
+        return self._run(logic(self._session, *args, **kwargs))
+
+    return method
+
+
+def _once(flow: Flow[T]) -> Items[T]:
+    yield Emit((yield from flow))
+
+
+def _resume(flow: Generator[T, Any, None], result: object) -> T | None:
+    try:
+        return flow.send(result)
+    except StopIteration:
+        return None
+
+
+def _response(request: Request, answer: httpx.Response, body: bytes) -> Response:
+    def number(name: str) -> int | None:
+        text = answer.headers.get(name, "")
+        return int(text) if text.isdecimal() and len(text) < 20 else None
+
+    return Response(request.url, answer.status_code, body, number("Cairn-Height") or 0, number("Retry-After"))
+
+
+def _failure(request: Request, error: Exception) -> Response:
+    unsent = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
+    return Response(request.url, UNREACHABLE if isinstance(error, unsent) else LOST, repr(error).encode())

@@ -1,0 +1,129 @@
+"""Chooses the outputs that a payment spends, and computes its change."""
+
+import random
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from itertools import accumulate
+
+from . import reads
+from .canonical import Json
+from .conditions import Condition, can_spend, condition_of, keys_of
+from .effects import Flow
+from .errors import Insufficient, InvalidAnswer, PaymentError
+from .response import answer_of
+from .session import Session
+from .transaction import AMOUNT_MAX, TERMS, OutputReference, Parsed, Share, Unspent
+
+# The approximate size of an input or output for each of its owners.
+OWNER_BYTES = 340
+# The size of a transaction, less a reserve for the change and the fixed fields.
+ROOM_BYTES = 56 * 1024
+
+
+@dataclass
+class Wallet:
+    """The outputs of an asset that some keys can spend. `room` is the bytes for inputs."""
+
+    session: Session
+    asset: str
+    keys: Sequence[str] = ()
+    room: int = ROOM_BYTES
+    _makers: dict[str, Parsed] = field(default_factory=dict)
+
+    def choose(self, amount: int, *, shuffle: bool = False) -> Flow[list[Unspent]]:
+        """The oldest outputs for an amount, or else the largest, which may not fit either."""
+        held = yield from self._holdings(amount)
+        if total(held) < amount:
+            # A validator that lags could show too little.
+            yield from self.session.current_height()
+            held = yield from self._holdings(amount)
+        if total(held) < amount:
+            yield from reads.transaction(self.session, self.asset)
+            raise Insufficient(
+                f"{'+'.join(self.keys)} has only {total(held)} of {self.asset}, and {amount} are needed"
+            )
+        if shuffle and len(self.keys) == 1:
+            random.shuffle(held)
+        own = [it for it in held if self._is_own(it)]
+        held = own if total(own) >= amount else own + [it for it in held if not self._is_own(it)]
+        chosen = _covering(held, amount)
+        if self.fitting(chosen) != chosen:
+            chosen = _covering(sorted(held, key=lambda it: -it.amount), amount)
+        # The change goes to the listed condition, which no signature covers.
+        for it in chosen:
+            [made] = yield from self.named([it.output])
+            if made != it or not _is_free(self._makers[it.output.transaction_id].terms, it):
+                raise InvalidAnswer(f"{self.session.url}: {it.output} differs from its transaction")
+        return chosen
+
+    def named(self, outputs: Sequence[OutputReference]) -> Flow[list[Unspent]]:
+        """Outputs as their transactions have them. They may be spent."""
+        found = []
+        for id, index in outputs:
+            if id not in self._makers:
+                self._makers[id] = yield from reads.transaction(self.session, id)
+            maker = self._makers[id]
+            if maker.asset != self.asset or index not in range(len(maker.outputs)):
+                raise PaymentError(f"{id}:{index} is no output of {self.asset}")
+            found.append(Unspent(OutputReference(id, index), *maker.outputs[index]))
+        return found
+
+    def fitting(self, outputs: list[Unspent]) -> list[Unspent]:
+        """The first outputs that fit into a transaction by size and sum; at least one."""
+        size = amount = 0
+        for at, it in enumerate(outputs):
+            size += OWNER_BYTES * len(keys_of(it.condition))
+            amount += it.amount
+            if at and (size > self.room or amount > AMOUNT_MAX):
+                return outputs[:at]
+        return outputs
+
+    def _is_own(self, output: Unspent) -> bool:
+        return all(key in self.keys for key in keys_of(output.condition))
+
+    def _holdings(self, amount: int) -> Flow[list[Unspent]]:
+        held: dict[OutputReference, Unspent] = {}
+        for key in self.keys:
+            query = {"public_key": key, "asset_id": self.asset, "spent": False}
+            while True:
+                page = yield from self.session.read("outputs", limit=1000, **query)
+                with answer_of(self.session.url):
+                    for row in page["items"]:
+                        output = OutputReference(row["transaction_id"], row["output_index"])
+                        it = Unspent(output, condition_of(row["condition"]["details"]), int(row["amount"]))
+                        terms = (row["metadata"] or {}).get(TERMS, {})
+                        if can_spend(it.condition, self.keys) and _is_free(terms, it):
+                            held[output] = it
+                oldest = self.fitting(list(filter(self._is_own, held.values())))
+                if total(oldest) >= amount or not page.get("next_cursor"):
+                    break
+                query["cursor"] = page["next_cursor"]
+        return list(held.values())
+
+
+def total(outputs: Sequence[Unspent | Share]) -> int:
+    return sum(it.amount for it in outputs)
+
+
+def change(spent: Sequence[Unspent], amount: int) -> list[Share]:
+    """The rest after the amount is taken from the outputs in order. It keeps its owners."""
+    rests: Counter[Condition] = Counter()
+    for it in spent:
+        taken = min(it.amount, amount)
+        rests[it.condition] += it.amount - taken
+        amount -= taken
+    if amount:
+        raise Insufficient(f"the named outputs have only {total(spent)}")
+    return [Share(*it) for it in (+rests).items()]
+
+
+def _covering(outputs: list[Unspent], amount: int) -> list[Unspent]:
+    before = accumulate((it.amount for it in outputs), initial=0)
+    return [it for it, held in zip(outputs, before) if held < amount]
+
+
+def _is_free(terms: Json, unspent: Unspent) -> bool:
+    """Whether an output has shares outside an escrow."""
+    escrowed = [it["output"] for it in terms.get("escrow", [])]
+    return not ("about" in terms or "declares" in terms or unspent.output.output_index in escrowed)

@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# Builds the wheel, installs it into an empty project, checks its types, and tests it against a federation of four.
+# Exits with 75 if the packages that it needs cannot be installed.
+# Usage: test.sh PATH/TO/cairn [ARGUMENTS OF PYTEST]
+set -euo pipefail
+cairn=$(realpath "$1")
+shift
+cd "$(dirname "$0")"
+package=$PWD
+
+pinned=$(sha256sum tests/requirements.txt | cut -c1-16)
+venv=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools/python-client-$pinned
+pip() { "$venv/bin/pip" --quiet --disable-pip-version-check "$@"; }
+if [ ! -e "$venv/installed" ]; then
+  rm -rf "$venv"
+  { python3 -m venv "$venv" && pip install -r tests/requirements.txt; } ||
+    { echo "the packages of the Python client cannot be installed" >&2; exit 75; }
+  touch "$venv/installed"
+fi
+
+# shellcheck disable=SC1091
+source ../../e2e/federation.sh
+data= # set by start_federation
+export BASE_PORT=${BASE_PORT:-5200}
+start_federation "$BASE_PORT"
+CAIRN_URL=$(federation_urls "$BASE_PORT")
+export CAIRN_URL CAIRN=$cairn FEDERATION=$data/federation PYTHONDONTWRITEBYTECODE=1 no_proxy=127.0.0.1
+
+mkdir "$data/project"
+cd "$data/project"
+pip install --no-index --no-build-isolation --no-deps --target packages "$package"
+[ -e packages/cairn_client/py.typed ]
+awk '/^```/ { is_code = /python/; next } is_code' "$package/README.md" >readme.py
+"$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$package/src" readme.py
+export PYTHONPATH=$PWD/packages
+"$venv/bin/pytest" --quiet -p no:cacheprovider --basetemp "$data/tests" "$package/tests" "$@"
