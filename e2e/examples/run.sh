@@ -28,7 +28,7 @@ export CAIRN_KEY="$data/alice.key"
 cairn key new --out "$data/alice.key" >"$data/keys"
 cairn key new --out "$data/bob.key" >"$data/keys"
 bob=$(awk '/public key/ {print $3}' "$data/keys")
-python() { "$venv/bin/python" "$@"; }
+python() { PYTHONPATH=../../clients/python/src "$venv/bin/python" "$@"; }
 expect() { # expect TEXT COMMAND...
   local text=$1 said
   shift

@@ -1,17 +1,17 @@
 """A notary for files: it proves that a file existed at a time, and shows nothing of it.
 
 python notary.py stamp contract.pdf                            writes contract.pdf.receipt.json
-python notary.py check contract.pdf --genesis genesis.json     needs no ledger, only `cairn`
+python notary.py check contract.pdf --genesis genesis.json     needs no ledger
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
-import subprocess
 from pathlib import Path
 
-from ledger import Key, Ledger, Refused, command_line
+from cairn_client import CairnError, Client, Create, Parsed, SigningKey, Trust
+from flags import command_line
 
 
 def digest(path: Path) -> str:
@@ -22,28 +22,13 @@ def digest(path: Path) -> str:
 
 def check(path: Path, genesis: str) -> None:
     """Verify the receipt, and that it is about this file."""
-    receipt = f"{path}.receipt.json"
-    command = [
-        "cairn",
-        "--output",
-        "json",
-        "verify",
-        "receipt",
-        receipt,
-        "--genesis",
-        genesis,
-    ]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    if done.returncode:
-        raise Refused(done.stderr.strip())
-    # The receipt is valid, so this is the transaction that the federation decided.
-    transaction = json.loads(
-        json.loads(Path(receipt).read_text(encoding="utf-8"))["transaction"]
-    )
-    stamped = transaction["asset"]["data"]["sha256"]
+    proven = Trust.read(genesis).verify(Path(f"{path}.receipt.json").read_bytes())
+    if proven.refusal:
+        raise ValueError(f"the stamp was refused: {proven.refusal.text}")
+    stamped = (Parsed.read(proven.transaction).data or {}).get("sha256")
     if stamped != digest(path):
-        raise Refused(f"{path} has changed: {stamped} was stamped")
-    print(f"{path} existed when block {json.loads(done.stdout)['height']} was decided")
+        raise ValueError(f"{path} has changed: {stamped} was stamped")
+    print(f"{path} existed when block {proven.height} was decided")
 
 
 def main() -> None:
@@ -61,9 +46,11 @@ def main() -> None:
     if chosen.command == "check":
         check(chosen.file, chosen.genesis)
         return
-    ledger = Ledger(chosen.url, Key.read(chosen.key))
-    stamp = ledger.create({"sha256": digest(chosen.file)})
-    receipt = json.dumps(ledger.request(f"transactions/{stamp}/receipt"), indent=2)
+    client, key = Client(chosen.url), SigningKey.read(chosen.key)
+    sha256 = digest(chosen.file)
+    # A second stamp of the same file finds the first one, with its earlier time.
+    stamp = client.create(Create({"sha256": sha256}, idempotency_key=sha256), key).id
+    receipt = json.dumps(client.get(f"transactions/{stamp}/receipt"), indent=2)
     Path(f"{chosen.file}.receipt.json").write_text(receipt, encoding="utf-8")
     print(f"{chosen.file}.receipt.json proves it")
 
@@ -71,5 +58,5 @@ def main() -> None:
 if __name__ == "__main__":
     try:
         main()
-    except (Refused, OSError, ValueError) as error:
+    except (CairnError, OSError, ValueError) as error:
         raise SystemExit(f"notary: {error}") from error

@@ -7,9 +7,8 @@ python points.py balance                      what you have
 
 from __future__ import annotations
 
-from collections import Counter
-
-from ledger import Key, Ledger, Refused, command_line, unique
+from cairn_client import CairnError, Client, Create, SigningKey, Transfer
+from flags import command_line
 
 
 def main() -> None:
@@ -25,27 +24,24 @@ def main() -> None:
     pay.add_argument("amount", type=int)
     commands.add_parser("balance")
     chosen = parser.parse_args()
-    ledger = Ledger(chosen.url, Key.read(chosen.key))
+    client, key = Client(chosen.url), SigningKey.read(chosen.key)
 
     if chosen.command == "issue":
-        print(ledger.create({"name": chosen.name}, chosen.amount, unique()))
+        points = Create({"name": chosen.name}, to={key.public: chosen.amount})
+        print(client.create(points, key).asset)
     elif chosen.command == "pay":
-        print(ledger.transfer(chosen.id, chosen.to, chosen.amount))
+        payment = Transfer(chosen.id, to={chosen.to: chosen.amount})
+        print(client.transfer(payment, key).id)
     else:
-        own: Counter[str] = Counter()
-        joint: Counter[str] = Counter()
-        for one in ledger.unspent():
-            held = own if ledger.is_own(one) else joint
-            held[one["asset_id"]] += int(one["amount"])
-        for asset, _ in (own + joint).most_common():
-            created = ledger.request(f"transactions/{asset}")["transaction"]
-            data = (created["asset"] or {}).get("data") or {}
-            more = f" (and {joint[asset]} jointly with others)" if joint[asset] else ""
-            print(own[asset], data.get("name", asset), f"{asset}{more}")
+        for held in client.balances(key.public):
+            asset, joint = held["asset_id"], held["joint"]
+            data = client.asset(asset)["data"] or {}
+            more = f" (and {joint} jointly with others)" if joint else ""
+            print(held["own"], data.get("name", asset), f"{asset}{more}")
 
 
 if __name__ == "__main__":
     try:
         main()
-    except (Refused, OSError, ValueError) as error:
+    except (CairnError, OSError, ValueError) as error:
         raise SystemExit(f"points: {error}") from error

@@ -15,7 +15,8 @@ import html
 from pathlib import Path
 
 import segno
-from ledger import Json, Key, Ledger, Refused, command_line
+from cairn_client import CairnError, Client, Create, SigningKey, Transfer
+from flags import command_line
 
 KIND = "register"
 
@@ -35,9 +36,10 @@ def rows(path: Path) -> list[dict[str, str]]:
     ]
 
 
-def things(ledger: Ledger) -> list[Json]:
-    """Find all things of the register, the oldest first."""
-    return ledger.items("assets", filter=f'asset.kind = "{KIND}"')
+def things(client: Client) -> dict[str, dict[str, str]]:
+    """Find all things of the register by their ids, the oldest first."""
+    assets = client.assets(filter=f'asset.kind = "{KIND}"')
+    return {asset["id"]: (asset["data"] or {})["thing"] for asset in assets}
 
 
 def main() -> None:
@@ -52,23 +54,22 @@ def main() -> None:
         if more:
             command.add_argument(more)
     chosen = parser.parse_args()
-    ledger = Ledger(chosen.url, Key.read(chosen.key))
+    client, key = Client(chosen.url), SigningKey.read(chosen.key)
 
     if chosen.command == "import":
         # A row that is there already is not added again, so the command can be repeated.
-        known = [thing["data"]["thing"] for thing in things(ledger)]
+        known = list(things(client).values())
         for row in rows(chosen.table):
             if row not in known:
-                print(ledger.create({"kind": KIND, "thing": row}), *row.values())
+                made = client.create(Create({"kind": KIND, "thing": row}), key)
+                known.append(row)
+                print(made.asset, *row.values())
     elif chosen.command == "labels":
         labels = []
-        for thing in things(ledger):
-            code = segno.make(f"{ledger.url}/explorer/assets/{thing['id']}").svg_inline(
-                scale=4
-            )
-            text = "<br>".join(
-                html.escape(value) for value in thing["data"]["thing"].values()
-            )
+        for asset, thing in things(client).items():
+            link = f"{chosen.url.rstrip('/')}/explorer/assets/{asset}"
+            code = segno.make(link).svg_inline(scale=4)
+            text = "<br>".join(html.escape(value) for value in thing.values())
             labels.append(f"<figure>{code}<figcaption>{text}</figcaption></figure>")
         style = "<style>figure{display:inline-block;margin:1em;text-align:center;font-family:sans-serif}</style>"
         chosen.page.write_text(
@@ -77,19 +78,20 @@ def main() -> None:
         )
     elif chosen.command == "service":
         record = {"work": chosen.work, "date": datetime.date.today().isoformat()}
-        print(ledger.transfer(chosen.id, ledger.key.public, metadata=record))
+        service = Transfer(chosen.id, to={key.public: 1}, metadata=record)
+        print(client.transfer(service, key).id)
     elif chosen.command == "give":
-        print(ledger.transfer(chosen.id, chosen.to))
+        print(client.transfer(Transfer(chosen.id, to={chosen.to: 1}), key).id)
     else:
-        for step in ledger.items(f"assets/{chosen.id}/history"):
+        for step in client.history(chosen.id):
             owners = "+".join(step["outputs"][0]["public_keys"])
             record = step["metadata"] or {}
-            record.pop("nonce", None)
+            record.pop("$cairn", None)
             print(step["height"], owners, record or "")
 
 
 if __name__ == "__main__":
     try:
         main()
-    except (Refused, OSError, ValueError) as error:
+    except (CairnError, OSError, ValueError) as error:
         raise SystemExit(f"register: {error}") from error
