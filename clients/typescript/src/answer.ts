@@ -1,0 +1,76 @@
+import { type Api, convertAmounts } from './api.js'
+import { type CairnError, InvalidAnswer, Rejected, Transient } from './errors.js'
+import { canonical, parse, parseExact } from './json.js'
+import { Signed } from './signed.js'
+
+const RETRY_AFTER_MS_MAX = 10_000
+
+/** A response with any status. */
+export class Answer {
+  readonly status: number
+  readonly height: number
+  readonly retryAfterMs?: number
+  readonly problem: Partial<Api['Problem']> = {}
+
+  constructor(
+    readonly url: string,
+    response: Response,
+    readonly text: string,
+  ) {
+    this.status = response.status
+    this.height = Number(response.headers.get('cairn-height')) || 0
+    try {
+      if (!this.isSuccess) this.problem = JSON.parse(text) ?? {}
+    } catch {
+      // The error of a proxy has only its status.
+    }
+    const seconds = Number.parseInt(response.headers.get('retry-after') ?? '', 10)
+    if (seconds >= 0 && !this.isSuccess && this.problem.outcome !== 'unknown') {
+      this.retryAfterMs = Math.min(1000 * seconds, RETRY_AFTER_MS_MAX)
+    }
+  }
+
+  get isSuccess(): boolean {
+    return this.status >= 200 && this.status < 300
+  }
+
+  get isUnavailable(): boolean {
+    return this.status === 408 || this.status === 429 || this.status >= 500
+  }
+
+  get isDenied(): boolean {
+    return this.status === 401 || this.status === 403
+  }
+
+  /** Whether a write may have an effect in spite of this error. */
+  get hidesOutcome(): boolean {
+    return this.status >= 500 && this.problem.code !== 'NOT_A_VALIDATOR'
+  }
+
+  error(): CairnError {
+    const { code, field, detail = 'not an answer of the API' } = this.problem
+    return new (this.isUnavailable ? Transient : Rejected)(`${this.url}: ${code ?? this.status}: ${detail}`, {
+      code,
+      field,
+    })
+  }
+
+  /** The body of a success; any other answer throws its error. */
+  json<T>(): T {
+    if (!this.isSuccess) throw this.error()
+    try {
+      const value = parse(this.text)
+      convertAmounts(value)
+      return value as T
+    } catch (cause) {
+      throw new InvalidAnswer(`${this.url} did not answer with the JSON of the API`, { cause })
+    }
+  }
+
+  /** The committed transaction in a report. */
+  transaction(): Signed {
+    const { id, status } = this.json<Api['Report']>()
+    if (status !== 'committed') throw new Rejected(`transaction ${id} is ${status}`, { code: 'NOT_FOUND' })
+    return new Signed(canonical((parseExact(this.text) as Api['Report']).transaction ?? null, 'written'))
+  }
+}

@@ -1,0 +1,92 @@
+import { type Create, prepareCreate } from './create.js'
+import { Rejected } from './errors.js'
+import { checkGroup, Group } from './group.js'
+import { Http, route, type Settings } from './http.js'
+import type { PublicKey } from './keys.js'
+import { prepareTransfer, type Transfer } from './payment.js'
+import type { Prepared } from './prepared.js'
+import { Reads } from './reads.js'
+import { fetchReceipt, type Receipt, type Trust } from './receipts.js'
+import { type Party, review } from './review.js'
+import { type Sent, Submission, type Wait } from './sending.js'
+import type { Signed } from './signed.js'
+import { type StreamEvent, type Subscription, stream } from './stream.js'
+
+/** A client of one federation. It holds no private key; a `Wallet` does. */
+export class Client extends Reads {
+  /** Each URL is the root of a validator's API. A string may have several, separated by commas. */
+  constructor(urls: string | readonly string[] | Http, settings: Settings = {}) {
+    super(urls instanceof Http ? urls : Http.of(urls, settings))
+  }
+
+  /** The same client, whose calls end with the signal. A write that has begun ends with `OutcomeUnknown`. */
+  withSignal(signal: AbortSignal): Client {
+    return new Client(this.http.withSignal(signal))
+  }
+
+  /** The highest height that this client has written or read. */
+  get seenHeight(): number {
+    return this.http.state.seenHeight
+  }
+
+  /** Makes later reads see at least this height, such as that of a write by another process. */
+  advanceTo(height: number): void {
+    this.http.advanceTo(height)
+  }
+
+  /** Sending a transaction again is safe. */
+  async send(transaction: Signed, wait?: Wait): Promise<Sent> {
+    if (typeof transaction.text !== 'string') throw new TypeError('send takes a Signed, such as new Signed(text)')
+    return (await new Submission(this.http, [transaction], wait).sent())[0] as Sent
+  }
+
+  /** Sends a whole group. `BODY_DUPLICATE` means that it is committed with other signatures. */
+  async sendGroup(members: readonly Signed[], wait?: Wait): Promise<Sent[]> {
+    checkGroup(members.map((it) => it.fields))
+    return new Submission(this.http, members, wait).sent()
+  }
+
+  /** A new asset without signatures. */
+  prepareCreate(asset: Create, issuers: PublicKey[]): Promise<Prepared> {
+    return prepareCreate(this, asset, issuers)
+  }
+
+  /** Chooses outputs of the owners, and reserves nothing: two equal calls can give one transaction. */
+  prepareTransfer(transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {
+    return prepareTransfer(this, transfer, owners)
+  }
+
+  /** Makes a group of transactions without signatures. `until` is in milliseconds since 1970. */
+  async bind(members: readonly Prepared[], until: number): Promise<Group> {
+    return Group.bind(members, await this.chainForTerms(), until)
+  }
+
+  /** Who gives and gets what in a group. */
+  review(group: Group): Promise<Party[]> {
+    return review(this, group)
+  }
+
+  /** Transactions and blocks in their order. It connects when the iteration begins. */
+  stream(subscription: Subscription = {}): AsyncGenerator<StreamEvent> {
+    return stream(this.http, subscription)
+  }
+
+  /** Proves that the federation has committed a transaction. Throws `Rejected` if the receipt proves a refusal. */
+  async verify(id: string, trust: Trust): Promise<Receipt> {
+    const receipt = await this.receipt(id, trust)
+    if (receipt.proven.outcome === 'committed') return receipt
+    throw new Rejected(`transaction ${id} was refused: ${receipt.proven.refusal?.text}`)
+  }
+
+  /** The verified receipt of a transaction that was committed or refused. */
+  async receipt(id: string, trust: Trust): Promise<Receipt> {
+    const query = { checkpoint: trust.checkpoint, min_height: this.seenHeight }
+    return fetchReceipt(this.http, { path: route`transactions/${id}/receipt`, query }, id, trust)
+  }
+
+  /** Proves the final outcome of a transaction that is committed or past its deadline. */
+  async certify({ id, text }: Signed, trust: Trust): Promise<Receipt> {
+    const query = { checkpoint: trust.checkpoint, certify: true }
+    return fetchReceipt(this.http, { path: 'transactions', query, body: text }, id, trust)
+  }
+}

@@ -1,0 +1,95 @@
+// Builds the CREATE of an asset, an issue or a statement.
+import type { Api } from './api.js'
+import { allOf, type Condition } from './conditions.js'
+import { PaymentError } from './errors.js'
+import { findEarlier, isSameShare } from './idempotency.js'
+import { canonical } from './json.js'
+import type { PublicKey } from './keys.js'
+import { Prepared } from './prepared.js'
+import { currentIfAbsent, type Reads } from './reads.js'
+import type { Sent } from './sending.js'
+import { idempotencyKey, type Subject, type Terms, withTerms } from './terms.js'
+import { type Share, sharesOf } from './transaction.js'
+
+export interface WriteOptions {
+  metadata?: object | null
+  /** Names the call, so that it can be repeated after any error. Anyone can test a guess of the text. */
+  idempotencyKey?: string
+  /** The deadline, in milliseconds since 1970. */
+  until?: number
+  files?: Api['AttachedFile'][]
+}
+
+export interface Create extends WriteOptions {
+  data?: object | null
+  /** The default is the issuers. */
+  to?: Condition
+  /** The default is 1. */
+  amount?: bigint
+  /** Several outputs, instead of `to` and `amount`. */
+  shares?: readonly Share[]
+  /** The name of its class. */
+  class?: string
+  /** The asset of which it issues more shares. */
+  issue?: string
+  /** Makes it a statement. */
+  about?: Subject
+  /** The assets from which it is made. Its group must retire shares of each. */
+  parents?: string[]
+}
+
+/** A version of a class. By default it is version 1, and its signers are its administrators and issuers. */
+export interface ClassDefinition {
+  name: string
+  version?: number
+  description?: string
+  administrators?: PublicKey[]
+  threshold?: number
+  issuers?: PublicKey[]
+  data_schema?: object | boolean
+  metadata_schema?: object | boolean
+  unique?: string[]
+  reissuable?: boolean
+}
+
+export async function prepareCreate(client: Reads, asset: Create, issuers: PublicKey[]): Promise<Prepared> {
+  checkOptions(asset, ['data', 'class', 'issue', 'about', 'parents'])
+  const { data = null, to = allOf(issuers), amount = 1n, shares = [{ to, amount }], issue, about, parents } = asset
+  const terms = { issue, about, parents, class: await classOf(client, asset) }
+  const metadata = await metadataOf(client, asset, terms)
+  const idempotency = idempotencyKey(issuers[0] ?? '', asset.idempotencyKey)
+  return Prepared.create(data, issuers, { shares, metadata, terms: { idempotency } })
+}
+
+export function earlierCreate(client: Reads, { fields }: Prepared): Promise<Sent | undefined> {
+  const wanted = sharesOf(fields)
+  return findEarlier(client, fields.metadata, (earlier) => {
+    const found = sharesOf(earlier.fields)
+    const hasShares = found.length === wanted.length && found.every((it, at) => isSameShare(it, wanted[at]))
+    return hasShares && canonical(earlier.fields.asset) === canonical(fields.asset)
+  })
+}
+
+/** The metadata with its terms and the chain, but without an idempotency key. */
+export async function metadataOf(client: Reads, { metadata, until, files }: WriteOptions, terms: Terms) {
+  return withTerms(metadata, { ...terms, until, files, chain: await client.chainForTerms() })
+}
+
+/** A misspelled `idempotencyKey` would pay twice. */
+export function checkOptions(options: Pick<Create, 'to' | 'shares'> & { amount?: unknown }, further: string[]): void {
+  const known = [...further, 'to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files']
+  const unknown = Object.keys(options).find((it) => !known.includes(it))
+  if (unknown) throw new TypeError(`unknown option ${unknown}: there are ${known.join(', ')}`)
+  if (options.shares && (options.to ?? options.amount) !== undefined)
+    throw new TypeError('give either shares, or to and amount')
+}
+
+async function classOf(client: Reads, { issue, class: given }: Create): Promise<Terms['class']> {
+  const name = issue ? (await client.transaction(issue)).terms.class?.name : given
+  if (issue && !name)
+    throw new PaymentError(`asset ${issue} has no class, so its supply is fixed`, { code: 'SUPPLY_FIXED' })
+  if (name === undefined) return undefined
+  const { version, definition } = await currentIfAbsent(client, () => client.class(name))
+  const { unique } = definition as Partial<ClassDefinition>
+  return { name, version, unique: issue || !unique?.length ? undefined : unique }
+}

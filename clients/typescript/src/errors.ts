@@ -1,0 +1,56 @@
+import type { Api } from './api.js'
+import type { Signed } from './signed.js'
+
+/** The stable code of an error. A later validator may send further codes. */
+export type ErrorCode = Api['Problem']['code'] | (string & {})
+
+/** The base of this library's errors. A malformed argument is a `TypeError` or a `RangeError` instead. */
+export class CairnError extends Error {
+  readonly code?: ErrorCode
+  /** The field that is the cause, such as `asset.data.serial`. */
+  readonly field?: string
+
+  constructor(message: string, details: { code?: ErrorCode; field?: string; cause?: unknown } = {}) {
+    super(message, details)
+    this.code = details.code
+    this.field = details.field
+  }
+}
+
+/** A validator has rejected the request. */
+export class Rejected extends CairnError {
+  override name = 'Rejected'
+}
+
+/** No validator could serve the request. It had no effect, and can be repeated. */
+export class Transient extends CairnError {
+  override name = 'Transient'
+}
+
+/** An answer, a receipt or another party's file fails a check. */
+export class InvalidAnswer extends CairnError {
+  override name = 'InvalidAnswer'
+}
+
+/** The library did not make the transaction, for the reason in `code`. */
+export class PaymentError extends CairnError {
+  override name = 'PaymentError'
+}
+
+/** The transaction may be committed, now or later. Send it again, or repeat the call with its idempotency key. */
+export class OutcomeUnknown extends CairnError {
+  override name = 'OutcomeUnknown'
+  readonly id: string
+  /** For a group, its first member. */
+  readonly transaction: Signed
+
+  constructor(transaction: Signed, cause: unknown) {
+    super(`transaction ${transaction.id} may be committed or not: ${cause}`, { cause })
+    this.id = transaction.id
+    this.transaction = transaction
+  }
+}
+
+export function hasCode(error: unknown, ...codes: ErrorCode[]): boolean {
+  return error instanceof CairnError && codes.includes(error.code ?? '')
+}

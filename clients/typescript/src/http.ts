@@ -1,0 +1,165 @@
+// Requests that obey Retry-After and change the validator.
+import { Answer } from './answer.js'
+import { Transient } from './errors.js'
+import { either, sleep } from './waiting.js'
+
+export interface Settings {
+  /** An API key, or a function that returns the token for each request. */
+  apiKey?: string | (() => string | Promise<string>)
+  /** Replaces the global `fetch`, for example by `fetchWithCa`. */
+  fetch?: (url: string, init: RequestInit) => Promise<Response>
+  /** The time for one validator to answer a read. The default is 30 seconds. */
+  requestTimeoutMs?: number
+  /** The same for a write. The default of 150 seconds is longer than the validator's own timeout. */
+  decisionTimeoutMs?: number
+  /** How often a request is repeated after an answer with `Retry-After`. The default is 5. */
+  retries?: number
+}
+
+/** A GET, or with a body a POST. */
+export interface ApiRequest {
+  path: string
+  query?: object
+  body?: string
+  /** Becomes true when an attempt may have had an effect that no response shows. */
+  isLost?: boolean
+}
+
+/** The codes with which Node.js fails before it sends anything. A browser gives no reason. */
+const NOT_SENT = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|UNABLE_TO_VERIFY_LEAF_SIGNATURE)$|CERT/
+
+export class Http {
+  readonly #settings: Settings
+
+  private constructor(
+    /** Shared by all copies. Requests begin at the first URL. */
+    readonly state: { urls: string[]; seenHeight: number; chain?: string },
+    settings: Settings,
+    readonly signal?: AbortSignal,
+  ) {
+    this.#settings = settings
+  }
+
+  static of(urls: string | readonly string[], settings: Settings): Http {
+    const given = (typeof urls === 'string' ? urls.split(',') : urls).map((it) => it.trim()).filter(Boolean)
+    if (given.length === 0 || !given.every((it) => /^https?:\/\/[^?#@ ]+$/.test(it))) {
+      throw new TypeError('each URL must be the root of an API, such as https://alice.example:9984')
+    }
+    // A validator that is listed twice would confirm its own word.
+    const roots = new Set(given.map((it) => new URL(it).href.replace(/\/+$/, '')))
+    return new Http({ urls: [...roots], seenHeight: 0 }, settings)
+  }
+
+  get url(): string {
+    return this.state.urls[0] as string
+  }
+
+  get requestTimeoutMs(): number {
+    return this.#settings.requestTimeoutMs ?? 30_000
+  }
+
+  withSignal(signal: AbortSignal): Http {
+    return new Http(this.state, this.#settings, this.signal ? either(this.signal, signal) : signal)
+  }
+
+  others(url: string): string[] {
+    return this.state.urls.filter((it) => it !== url)
+  }
+
+  /** Later requests try this validator last. */
+  failOver(url: string): void {
+    this.state.urls = [...this.others(url), url]
+  }
+
+  advanceTo(height: number): void {
+    if (Number.isSafeInteger(height)) this.state.seenHeight = Math.max(this.state.seenHeight, height)
+  }
+
+  /** A read that sees all earlier writes and reads. */
+  async read(path: string, query: { min_height?: number } = {}): Promise<Answer> {
+    const seen = this.state.seenHeight
+    const answer = await this.request({ path, query: { ...query, min_height: Math.max(seen, query.min_height ?? 0) } })
+    if (answer.isSuccess || answer.status === 404) this.advanceTo(answer.height)
+    if (answer.problem.code === 'HEIGHT_NOT_REACHED') {
+      // Otherwise one false height, or a recovery that abandons blocks, would fail every later read.
+      const { isSuccess, height } = await this.request({ path: 'status', query: { current: true } })
+      if (isSuccess && height > 0 && this.state.seenHeight === seen) this.state.seenHeight = height
+    }
+    return answer
+  }
+
+  /** The first answer that is served, or else the last answer. Throws `Transient` without any. */
+  async request(request: ApiRequest): Promise<Answer> {
+    let retries = this.#settings.retries ?? 5
+    let last: Answer | undefined
+    const failures: Transient[] = []
+    const queue = [...this.state.urls]
+    for (const url of queue) {
+      const answer = await this.ask(url, request)
+      if (answer instanceof Answer && !answer.isUnavailable) return answer
+      this.failOver(url)
+      if (answer instanceof Transient) {
+        failures.push(answer)
+        continue
+      }
+      last = answer
+      if (answer.retryAfterMs !== undefined && retries-- > 0) {
+        queue.push(url)
+        await sleep(answer.retryAfterMs, this.signal)
+      }
+    }
+    if (last) return last
+    throw new Transient(failures.map((it) => it.message).join('; '), { cause: failures[0]?.cause })
+  }
+
+  /** The answer of exactly this validator, or the reason why there is none. */
+  async ask(url: string, request: ApiRequest): Promise<Answer | Transient> {
+    const headers = await this.headers(request)
+    this.signal?.throwIfAborted()
+    const timeout = new AbortController()
+    const ms = request.body ? (this.#settings.decisionTimeoutMs ?? 150_000) : this.requestTimeoutMs
+    const timer = setTimeout(() => timeout.abort(new Error(`timeout after ${ms} ms`)), ms)
+    try {
+      const response = await this.open(url, request, headers, timeout.signal)
+      const answer = new Answer(url, response, await response.text())
+      request.isLost ||= answer.hidesOutcome
+      return answer
+    } catch (error) {
+      const cause = Object(error).cause ?? error
+      request.isLost ||= this.signal?.aborted || !NOT_SENT.test(cause?.code)
+      this.signal?.throwIfAborted()
+      return new Transient(`no answer from ${url}: ${cause}`, { cause })
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+
+  open(
+    url: string,
+    { path, query, body }: ApiRequest,
+    headers: Record<string, string>,
+    signal: AbortSignal,
+  ): Promise<Response> {
+    const pairs = Object.entries(query ?? {}).flatMap(([name, value]) =>
+      [value ?? []].flat().map((it) => [name, String(it)]),
+    )
+    const init = { method: body ? 'POST' : 'GET', body, headers, signal: either(this.signal, signal) }
+    return (this.#settings.fetch ?? fetch)(`${url}/api/v2/${path}?${new URLSearchParams(pairs)}`, {
+      ...init,
+      redirect: 'manual',
+    })
+  }
+
+  async headers({ body }: ApiRequest): Promise<Record<string, string>> {
+    const { apiKey } = this.#settings
+    const token = (typeof apiKey === 'function' ? await apiKey() : apiKey)?.trim()
+    if (token && /[^ -~]/.test(token)) throw new TypeError('an API key must be printable ASCII')
+    return { ...(body && { 'content-type': 'application/json' }), ...(token && { authorization: `Bearer ${token}` }) }
+  }
+}
+
+/** A template for paths, in which no value can name another route. */
+export function route(parts: TemplateStringsArray, ...values: (string | number)[]): string {
+  if (!values.every((it) => /^[\w-]+$/.test(String(it)))) throw new TypeError(`not an id, a key or a name: ${values}`)
+  return String.raw(parts, ...values)
+}

@@ -1,0 +1,37 @@
+// A call that is repeated finds the transaction of its first run.
+import { uriOf } from './conditions.js'
+import { InvalidAnswer, PaymentError } from './errors.js'
+import { route } from './http.js'
+import { canonical } from './json.js'
+import type { Reads } from './reads.js'
+import { type Sent, sentOf } from './sending.js'
+import type { Signed } from './signed.js'
+import { type Metadata, repeatable } from './terms.js'
+import type { Share } from './transaction.js'
+
+/** The committed transaction with the key in this metadata. Throws if it is another one than the caller wants. */
+export async function findEarlier(
+  client: Reads,
+  metadata: Metadata,
+  isSame: (earlier: Signed) => boolean | Promise<boolean>,
+  min_height = 0,
+): Promise<Sent | undefined> {
+  if (!metadata?.$cairn?.idempotency) return undefined
+  const { payer, key } = metadata.$cairn.idempotency
+  const answer = await client.http.read(route`idempotency-keys/${payer}/${key}`, { min_height })
+  if (answer.status === 404) return undefined
+  const earlier = answer.transaction()
+  const used = earlier.terms.idempotency
+  if (used?.key !== key || used.payer !== payer || !earlier.isSignedBy(payer)) {
+    throw new InvalidAnswer(`${answer.url} shows a transaction that the payer has not signed with this idempotency key`)
+  }
+  if (canonical(repeatable(earlier.fields.metadata)) !== canonical(repeatable(metadata)) || !(await isSame(earlier))) {
+    const message = `transaction ${earlier.id} has used the idempotency key with another asset, recipient, amount or metadata`
+    throw new PaymentError(message, { code: 'IDEMPOTENCY_KEY_USED' })
+  }
+  return { ...sentOf(answer.json(), earlier), resubmitted: true }
+}
+
+export function isSameShare(left: Share, right?: Share): boolean {
+  return left.amount === right?.amount && uriOf(left.to) === uriOf(right.to)
+}

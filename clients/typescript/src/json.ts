@@ -1,0 +1,81 @@
+// Reads JSON without rounding, and writes the canonical text that ids and signatures cover.
+
+const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/
+const TOKEN = new RegExp(`"[^"\\\\]*(?:\\\\.[^"\\\\]*)*"?|${NUMBER.source}`, 'g')
+
+/** A number with a spelling that JavaScript would lose, such as `1.0`. */
+export class JsonNumber {
+  constructor(readonly text: string) {
+    if (NUMBER.exec(text)?.[0] !== text) throw new TypeError(`${text} is no JSON number`)
+  }
+}
+
+/** Whether a `JsonNumber` is spelled as in Python, which is canonical, or as it was written. */
+export type Spelling = 'python' | 'written'
+
+/** As `JSON.parse`, but integers beyond 2^53 are bigint. */
+export function parse(text: string): unknown {
+  return parseWith(text, numberOf)
+}
+
+/** As `parse`, but with a `JsonNumber` for each number that would be written differently. */
+export function parseExact(text: string): unknown {
+  return parseWith(text, (token) => (canonical(numberOf(token)) === token ? numberOf(token) : new JsonNumber(token)))
+}
+
+/** The canonical text. It leaves out members that are `undefined`, and throws for other values that JSON lacks. */
+export function canonical(value: unknown, spelling: Spelling = 'python'): string {
+  if (value === null || typeof value === 'boolean' || typeof value === 'bigint') return String(value)
+  if (typeof value === 'string') return quoted(value)
+  if (typeof value === 'number') return Number.isSafeInteger(value) ? String(value) : float(value)
+  if (value instanceof JsonNumber) {
+    if (spelling === 'written') return value.text
+    return isInteger(value.text) ? String(BigInt(value.text)) : float(Number(value.text))
+  }
+  if (Array.isArray(value)) return `[${Array.from(value, (it) => canonical(it, spelling)).join(',')}]`
+  const object = Object(value)
+  if (typeof object.toJSON === 'function') return canonical(object.toJSON(), spelling)
+  const kind = Object.prototype.toString.call(value)
+  if (kind !== '[object Object]') throw new TypeError(`JSON has no ${kind}`)
+  const names = Object.keys(object).filter((name) => object[name] !== undefined)
+  return `{${names
+    .sort(byCodePoint)
+    .map((name) => `${quoted(name)}:${canonical(object[name], spelling)}`)
+    .join(',')}}`
+}
+
+/** Node.js 20 does not show the source of a number to a reviver. So each number is replaced by its index. */
+function parseWith(text: string, number: (token: string) => unknown): unknown {
+  const numbers: unknown[] = []
+  const indexed = text.replace(TOKEN, (token) => (token[0] === '"' ? token : ` ${numbers.push(number(token)) - 1} `))
+  return JSON.parse(indexed, (_, value) => (typeof value === 'number' ? numbers[value] : value))
+}
+
+function isInteger(token: string): boolean {
+  return !/[.eE]/.test(token)
+}
+
+function numberOf(token: string): number | bigint {
+  return isInteger(token) && !Number.isSafeInteger(Number(token)) ? BigInt(token) : Number(token)
+}
+
+/** As Python's `repr`. */
+function float(value: number): string {
+  if (!Number.isFinite(value)) throw new RangeError(`JSON has no ${value}`)
+  if (value === 0) return Object.is(value, -0) ? '-0.0' : '0.0'
+  if (Math.abs(value) < 1e-4 || Math.abs(value) >= 1e16) return value.toExponential().replace(/(?<=e[+-])\d$/, '0$&')
+  return Number.isInteger(value) ? `${value}.0` : String(value)
+}
+
+function quoted(text: string): string {
+  if (/\p{Surrogate}/u.test(text)) throw new TypeError('a string has half of a surrogate pair')
+  return JSON.stringify(text).replace(/\\(?:u(....)|.)/g, (all, digits) =>
+    digits ? `\\u${digits.toUpperCase()}` : all,
+  )
+}
+
+function byCodePoint(left: string, right: string): number {
+  let at = 0
+  while (at < left.length && left[at] === right[at]) at++
+  return (left.codePointAt(at) ?? -1) - (right.codePointAt(at) ?? -1)
+}

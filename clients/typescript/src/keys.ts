@@ -1,0 +1,70 @@
+import { ed25519 } from '@noble/curves/ed25519.js'
+import { randomBytes } from '@noble/hashes/utils.js'
+import { base58 } from '@scure/base'
+
+/** An Ed25519 public key in Base58. */
+export type PublicKey = string
+
+/** Signs with one key, which may be in a KMS, an HSM or WebCrypto. */
+export interface Signer {
+  readonly publicKey: PublicKey
+  /** Returns the 64 bytes of the pure Ed25519 signature of the message. */
+  sign(message: Uint8Array): Uint8Array | Promise<Uint8Array>
+}
+
+/** A private key in memory. Logs and `JSON.stringify` show only its public key. */
+export class SigningKey implements Signer {
+  readonly publicKey: PublicKey
+  readonly #seed: Uint8Array
+
+  constructor(seed: Uint8Array) {
+    this.publicKey = publicKeyOf(ed25519.getPublicKey(seed))
+    this.#seed = Uint8Array.from(seed)
+  }
+
+  static generate(): SigningKey {
+    return new SigningKey(randomBytes(32))
+  }
+
+  /** Reads the text of a key file, or a private key in Base58. */
+  static fromText(text: string): SigningKey {
+    const seed = decoded(text.replace(/^\s*#.*$/gm, '').trim())
+    if (!seed) throw new TypeError('a key file must have one line with 32 bytes in Base58')
+    const key = new SigningKey(seed)
+    const named = /^# public key: (\w+)/m.exec(text)?.[1]
+    if (named && named !== key.publicKey) throw new TypeError(`the key file of ${named} is damaged`)
+    return key
+  }
+
+  /** The text of its key file, which is secret. */
+  toText(): string {
+    const warning = '# Cairn private key (ed25519). Whoever reads the last line can sign as its owner.'
+    return `${warning}\n# public key: ${this.publicKey}\n${base58.encode(this.#seed)}\n`
+  }
+
+  sign(message: Uint8Array): Uint8Array {
+    return ed25519.sign(message, this.#seed)
+  }
+}
+
+/** The public key with these 32 bytes. */
+export function publicKeyOf(bytes: Uint8Array): PublicKey {
+  if (bytes.length !== 32) throw new TypeError(`a public key has 32 bytes, not ${bytes.length}`)
+  return base58.encode(bytes)
+}
+
+export function keyBytes(key: PublicKey): Uint8Array {
+  const bytes = decoded(key)
+  if (!bytes) throw new TypeError('a public key must be a string with 32 bytes in Base58')
+  return bytes
+}
+
+export function isSignature(signature: Uint8Array, message: Uint8Array, key: PublicKey): boolean {
+  return signature.length === 64 && ed25519.verify(signature, message, keyBytes(key))
+}
+
+/** The decoder's own error would quote a part of a secret. */
+function decoded(text: string): Uint8Array | undefined {
+  const bytes = /^[1-9A-HJ-NP-Za-km-z]{32,44}$/.test(text) ? base58.decode(text) : undefined
+  return bytes?.length === 32 ? bytes : undefined
+}

@@ -1,0 +1,90 @@
+// Chooses outputs, signs and sends, until the payment is made once. A payment that chooses has an idempotency key, so
+// signing it again is safe whatever a validator says.
+import { hasCode, OutcomeUnknown, PaymentError } from './errors.js'
+import type { Signer } from './keys.js'
+import { type Payment, tooMany } from './payment.js'
+import { Prepared } from './prepared.js'
+import type { Reservations } from './reservations.js'
+import { change, mergeable } from './selection.js'
+import { type Sent, Submission } from './sending.js'
+import type { Signed } from './signed.js'
+import type { Unspent } from './transaction.js'
+import { sleep } from './waiting.js'
+
+/** How often a payment chooses its outputs. Each time another payment of the same owner was committed. */
+const CHOICES_MAX = 1000
+/** For so long a pending transaction may hold the inputs. */
+const PENDING_WITHIN_MS = 60_000
+const PAUSE_MS_MAX = 500
+
+export async function pay(payment: Payment, signers: Signer[], reservations: Reservations): Promise<Sent> {
+  const { http } = payment.client
+  const spend = async (outputs: Unspent[]) => {
+    if (!payment.fits(outputs)) return merge(payment, outputs, signers)
+    const signed = (await (await payment.prepare(outputs)).sign(...signers)).signed()
+    return payment.transfer.spend ? (await new Submission(http, [signed]).sent())[0] : attempt(payment, signed)
+  }
+  for (let choices = 0; choices < CHOICES_MAX; choices++) {
+    const earlier = await payment.earlier()
+    if (earlier) return earlier
+    try {
+      const sent = await reservations.use((reserved) => payment.choose(reserved), spend, http.signal)
+      if (sent) return sent
+    } catch (error) {
+      return earlierDespite(error, payment.earlier())
+    }
+  }
+  throw new PaymentError(`other payments took the outputs ${CHOICES_MAX} times`, { code: 'CONTENDED' })
+}
+
+/** Another call with the same idempotency key may have caused the error. */
+export async function earlierDespite(error: unknown, earlier: Promise<Sent | undefined>): Promise<Sent> {
+  const sent = await earlier.catch(() => undefined)
+  if (sent) return sent
+  throw error
+}
+
+/** Returns `undefined` if another transaction has taken an input or the idempotency key. */
+async function attempt(payment: Payment, signed: Signed): Promise<Sent | undefined> {
+  const { http } = payment.client
+  const submission = new Submission(http, [signed])
+  const deadline = performance.now() + PENDING_WITHIN_MS
+  let outcome = await submission.send()
+  try {
+    // The rival can still lose, and a validator that was asked before may hold these bytes.
+    for (let pause = 20; hasCode(outcome, 'INPUT_PENDING'); pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
+      if (performance.now() > deadline) throw outcome
+      await sleep(pause * (0.5 + Math.random()), http.signal)
+      if (pause === PAUSE_MS_MAX) http.failOver(http.url)
+      outcome = await submission.send()
+    }
+  } catch (error) {
+    throw error instanceof OutcomeUnknown ? error : new OutcomeUnknown(signed, error)
+  }
+  if (Array.isArray(outcome)) return outcome[0]
+  if (!hasCode(outcome, 'DOUBLE_SPEND', 'IDEMPOTENCY_KEY_USED')) throw outcome
+  payment.height = Math.max(payment.height, submission.height)
+  return undefined
+}
+
+/** Turns many outputs into one of the same owners, so that the payment is one transaction. */
+async function merge(payment: Payment, outputs: Unspent[], signers: Signer[]): Promise<undefined> {
+  const listed = mergeable(outputs, payment.room)
+  if (!listed) throw tooMany(outputs)
+  const spent = await payment.confirm(listed)
+  const send = async (metadata?: object | null) => {
+    const prepared = Prepared.transfer(payment.transfer.asset, spent, { shares: change(spent, 0n), metadata })
+    await attempt(payment, (await prepared.sign(...signers)).signed())
+  }
+  try {
+    // The class of the asset may ask for metadata in every transaction.
+    await send().catch((error) =>
+      hasCode(error, 'CLASS_SCHEMA') ? send(payment.transfer.metadata) : Promise.reject(error),
+    )
+  } catch (cause) {
+    throw new PaymentError(`nothing was paid, because a merge of outputs failed: ${cause}`, {
+      code: 'MERGE_FAILED',
+      cause,
+    })
+  }
+}

@@ -1,0 +1,214 @@
+// A transfer whose fields agree, the outputs that can pay it, and its transaction.
+import { utf8ToBytes } from '@noble/hashes/utils.js'
+import { allOf, type Condition, canSpend, conditionOf, type Details, keysOf, uriOf } from './conditions.js'
+import { checkOptions, metadataOf, type WriteOptions } from './create.js'
+import { InvalidAnswer, PaymentError } from './errors.js'
+import { findEarlier, isSameShare } from './idempotency.js'
+import { canonical } from './json.js'
+import type { PublicKey } from './keys.js'
+import { Prepared } from './prepared.js'
+import { madeOutputs, type Reads } from './reads.js'
+import { change, fitting, roomBeside, select } from './selection.js'
+import type { Sent } from './sending.js'
+import type { Signed } from './signed.js'
+import { idempotencyKey, type Metadata, type Terms, withTerms } from './terms.js'
+import {
+  AMOUNT_MAX,
+  nameOf,
+  type OutputReference,
+  outputOf,
+  type Share,
+  sharesOf,
+  sum,
+  type Unspent,
+} from './transaction.js'
+
+/** Who gets what, whichever outputs pay for it. */
+export interface Transfer extends WriteOptions {
+  asset: string
+  to?: Condition
+  amount?: bigint | 'everything'
+  /** Several recipients, instead of `to` and `amount`. */
+  shares?: readonly Share[]
+  /** An amount that leaves circulation for ever. */
+  retire?: bigint
+  /** An amount that the receiver can claim before `until`, and the payer can take back from then on. */
+  escrow?: { receiver: PublicKey; amount: bigint; until: number }
+  /** Spends exactly these outputs. The same call then makes the same transaction. */
+  spend?: readonly OutputReference[]
+}
+
+export class Payment {
+  /** Its reads see at least this height. */
+  height = 0
+  #metadata: Metadata = null
+  readonly #shares: Share[]
+  readonly #terms: Terms = {}
+  /** `undefined` for everything. */
+  readonly #amount?: bigint
+
+  private constructor(
+    readonly client: Reads,
+    readonly transfer: Transfer,
+    readonly keys: PublicKey[],
+  ) {
+    checkOptions(transfer, ['asset', 'retire', 'escrow', 'spend'])
+    const { asset, to, amount, retire, escrow } = transfer
+    const [payer] = keys
+    if (!asset || !payer) throw new TypeError('a transfer needs an asset and an owner')
+    if ((to === undefined) !== (amount === undefined)) throw new TypeError('give both to and amount')
+    const shares = [...(transfer.shares ?? [])]
+    if (to !== undefined && amount !== undefined) shares.push({ to, amount: amount === 'everything' ? 1n : amount })
+    if (retire !== undefined) this.#terms.retire = shares.push({ to: payer, amount: retire }) - 1
+    if (escrow) {
+      const { receiver, amount, until } = escrow
+      this.#terms.escrow = [{ output: shares.push({ to: allOf([receiver, payer]), amount }) - 1, receiver, until }]
+    }
+    shares.forEach(outputOf)
+    if (shares.length === 0) throw new TypeError('a transfer needs a recipient')
+    if (amount === 'everything' && shares.length > 1) throw new TypeError('everything goes to one recipient')
+    if (sum(shares) > AMOUNT_MAX) throw new RangeError(`a transfer moves at most ${AMOUNT_MAX}`)
+    this.#shares = shares
+    this.#amount = amount === 'everything' ? undefined : sum(shares)
+  }
+
+  /** With `isDistinct`, a payment that neither a key nor its outputs name gets a random idempotency key. */
+  static async of(client: Reads, transfer: Transfer, keys: PublicKey[], isDistinct: boolean): Promise<Payment> {
+    const payment = new Payment(client, transfer, keys)
+    const { idempotencyKey: text, amount, spend } = transfer
+    // A transaction does not show that its amount was everything.
+    const request = amount === 'everything' ? [amount, ...(spend ?? []).map(nameOf)].join(' ') : undefined
+    const hasKey = text !== undefined || (isDistinct && !spend)
+    const idempotency = hasKey ? idempotencyKey(keys[0] ?? '', text, request) : undefined
+    payment.#metadata = withTerms(await metadataOf(client, transfer, payment.#terms), { idempotency })
+    return payment
+  }
+
+  get room(): number {
+    return roomBeside(utf8ToBytes(canonical(this.#metadata)).length, this.#shares)
+  }
+
+  fits(outputs: Unspent[]): boolean {
+    return this.transfer.spend !== undefined || fitting(outputs, this.room).length === outputs.length
+  }
+
+  /** The committed transaction of its idempotency key. Throws if that is another payment. */
+  earlier(): Promise<Sent | undefined> {
+    return findEarlier(this.client, this.#metadata, (it) => this.#isPaidBy(it), this.height)
+  }
+
+  /** Outputs that cover the amount. It returns none if it has to wait for reserved ones. */
+  async choose(reserved: ReadonlySet<string> = new Set()): Promise<Unspent[]> {
+    const { asset, spend } = this.transfer
+    if (spend) return this.#enough(await madeOutputs(this.client, asset, spend))
+    if (this.#amount) {
+      const chosen = select((await this.#holdings(reserved)).own, this.#amount, this.room)
+      if (chosen.length > 0) return chosen
+    }
+    if (reserved.size > 0) return []
+    // A validator that lags could show a part as everything, or too little.
+    await this.client.currentHeight()
+    const { own, shared } = await this.#holdings(reserved)
+    const held = this.#enough(this.#amount && sum(own) >= this.#amount ? own : [...own, ...shared])
+    return select(held, this.#amount ?? sum(held), this.room)
+  }
+
+  /** Compares listed outputs with their transactions, so that no validator can redirect the change. */
+  async confirm(listed: Unspent[]): Promise<Unspent[]> {
+    const made = await madeOutputs(
+      this.client,
+      this.transfer.asset,
+      listed.map((it) => it.output),
+    )
+    const other = made.find((it, at) => !isSameShare(it, listed[at]) || !isFree(it.maker.terms, it.output))
+    if (other)
+      throw new InvalidAnswer(`the validator lists the output ${nameOf(other.output)} otherwise than it was made`)
+    return made
+  }
+
+  async prepare(chosen: Unspent[]): Promise<Prepared> {
+    const { asset, spend, escrow } = this.transfer
+    if (escrow) checkFuture(escrow.until)
+    const spent = spend ? chosen : await this.confirm(chosen)
+    const shares = this.#sharesFor(sum(spent))
+    return Prepared.transfer(asset, spent, {
+      shares: [...shares, ...change(spent, sum(shares))],
+      metadata: this.#metadata,
+    })
+  }
+
+  #sharesFor(everything: bigint): Share[] {
+    return this.#amount ? this.#shares : this.#shares.map(({ to }) => ({ to, amount: everything }))
+  }
+
+  #enough(held: Unspent[]): Unspent[] {
+    if (sum(held) >= (this.#amount ?? 1n)) return held
+    const message = `${this.keys.join(', ')} can spend ${sum(held)} of asset ${this.transfer.asset}, not ${this.#amount ?? 'any'}`
+    throw new PaymentError(message, { code: 'INSUFFICIENT' })
+  }
+
+  /** Reads outputs until the own ones cover the amount. Other keys can spend the shared ones too. */
+  async #holdings(reserved: ReadonlySet<string>): Promise<{ own: Unspent[]; shared: Unspent[] }> {
+    const [own, shared]: [Unspent[], Unspent[]] = [[], []]
+    const seen = new Set(reserved)
+    const query = { asset_id: this.transfer.asset, spent: false, limit: 1000, min_height: this.height }
+    for (const public_key of this.keys) {
+      for await (const page of this.client.outputs({ ...query, public_key }).pages()) {
+        for (const output of page.items) {
+          const to = conditionOf(output.condition.details as Details)
+          if (seen.has(nameOf(output)) || !isFree(output.metadata?.$cairn ?? {}, output) || !canSpend(to, this.keys))
+            continue
+          seen.add(nameOf(output))
+          const list = keysOf(to).every((it) => this.keys.includes(it)) ? own : shared
+          list.push({ output, to, amount: output.amount })
+        }
+        if (this.#amount && sum(fitting(own, this.room)) >= this.#amount) break
+      }
+    }
+    // After a conflict, payments at the same moment begin at different outputs.
+    const first = this.height > 0 && this.keys.length === 1 ? Math.floor(Math.random() * own.length) : 0
+    return { own: [...own.slice(first), ...own.slice(0, first)], shared }
+  }
+
+  async #isPaidBy({ fields, asset }: Signed): Promise<boolean> {
+    if (fields.operation !== 'TRANSFER' || asset !== this.transfer.asset) return false
+    const rest = sharesOf(fields)
+    for (const share of this.#sharesFor(sum(rest))) {
+      const at = rest.findIndex((it) => isSameShare(it, share))
+      if (at < 0) return false
+      rest.splice(at, 1)
+    }
+    const spent = await madeOutputs(
+      this.client,
+      asset,
+      fields.inputs.flatMap((it) => it.fulfills ?? []),
+    )
+    return rest.every((it) => spent.some((input) => uriOf(input.to) === uriOf(it.to)))
+  }
+}
+
+export async function prepareTransfer(client: Reads, transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {
+  // Equal payments with one deadline would have one body, which the ledger commits once.
+  const payment = await Payment.of(client, transfer, owners, transfer.until !== undefined)
+  const earlier = await payment.earlier()
+  if (earlier) throw new PaymentError(`the payment is committed as ${earlier.id}`, { code: 'ALREADY_COMMITTED' })
+  const chosen = await payment.choose()
+  if (!payment.fits(chosen)) throw tooMany(chosen)
+  return payment.prepare(chosen)
+}
+
+export function tooMany({ length }: Unspent[]): PaymentError {
+  return new PaymentError(`the amount takes ${length} outputs, which do not fit into one transaction`, {
+    code: 'TOO_MANY_OUTPUTS',
+  })
+}
+
+export function checkFuture(until: number): void {
+  if (until > Date.now()) return
+  throw new PaymentError(`the deadline ${until}, in milliseconds since 1970, has passed`, { code: 'DEADLINE_PASSED' })
+}
+
+/** Whether an output has shares outside an escrow. */
+function isFree({ about, declares, escrow }: Terms, output: OutputReference): boolean {
+  return !about && !declares && !escrow?.some((it) => it.output === output.output_index)
+}

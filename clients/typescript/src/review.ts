@@ -1,0 +1,66 @@
+// Derives who gives and gets what in a group, from its members and the transactions that they spend.
+import { type Condition, uriOf } from './conditions.js'
+import { PaymentError } from './errors.js'
+import type { Group } from './group.js'
+import { canonical } from './json.js'
+import type { PublicKey } from './keys.js'
+import { madeOutputs, type Reads } from './reads.js'
+import { sharesOf } from './transaction.js'
+
+/** Amounts by the id of their asset. Change does not count, and neither do assets that the group creates. */
+export interface Side {
+  gives: Record<string, bigint>
+  gets: Record<string, bigint>
+}
+
+export interface Party extends Side {
+  owners: Condition
+}
+
+export async function review(client: Reads, group: Group): Promise<Party[]> {
+  const chain = await client.chainForTerms()
+  const parties = new Map<string, { owners: Condition; net: Map<string, bigint> }>()
+  const add = (owners: Condition, asset: string, amount: bigint) => {
+    const party = parties.get(uriOf(owners)) ?? { owners, net: new Map<string, bigint>() }
+    party.net.set(asset, (party.net.get(asset) ?? 0n) + amount)
+    parties.set(uriOf(owners), party)
+  }
+  for (const { fields, terms } of group.members) {
+    if (terms.chain !== chain)
+      throw new PaymentError(`the group is for the chain ${terms.chain}`, { code: 'CHAIN_MISMATCH' })
+    const asset = fields.asset?.id ?? terms.issue
+    if (!asset) continue
+    const spent = await madeOutputs(
+      client,
+      asset,
+      fields.inputs.flatMap((it) => it.fulfills ?? []),
+    )
+    for (const { to, amount } of spent) add(to, asset, -amount)
+    const retired = canonical(terms.retire ?? null)
+    for (const { to, amount } of sharesOf(fields).filter((_, at) => String(at) !== retired)) add(to, asset, amount)
+  }
+  return [...parties.values()].map(({ owners, net }) => {
+    const amounts = (sign: bigint) =>
+      Object.fromEntries([...net].flatMap(([id, it]) => (sign * it > 0n ? [[id, sign * it]] : [])))
+    return { owners, gives: amounts(-1n), gets: amounts(1n) }
+  })
+}
+
+/** Checks that two keys exchange exactly these amounts, and that the group does nothing else. */
+export async function checkSwap(client: Reads, group: Group, key: PublicKey, { gives, gets }: Side): Promise<void> {
+  const noSwap = (why: string) => new PaymentError(`not the expected swap: ${why}`, { code: 'NO_SWAP' })
+  for (const { fields, terms } of group.members) {
+    // An idempotency key would be used up in the name of the party that accepts.
+    const isPlain = Object.keys(terms).every((it) => ['chain', 'until', 'group'].includes(it))
+    if (fields.operation !== 'TRANSFER' || !isPlain) throw noSwap('a member is no plain transfer')
+  }
+  const parties = await review(client, group)
+  if (parties.length !== 2 || parties.some((it) => typeof it.owners !== 'string'))
+    throw noSwap('it is not between two keys')
+  for (const party of parties) {
+    if (Object.keys(party.gets).length === 0) throw noSwap('one party gets nothing')
+    if (canonical([party.gives, party.gets]) !== canonical(party.owners === key ? [gives, gets] : [gets, gives])) {
+      throw noSwap(`${party.owners} gives ${canonical(party.gives)} and gets ${canonical(party.gets)}`)
+    }
+  }
+}

@@ -1,0 +1,42 @@
+import { signatureIn } from './conditions.js'
+import { InvalidAnswer, PaymentError } from './errors.js'
+import { parseExact, type Spelling } from './json.js'
+import { isSignature, type PublicKey } from './keys.js'
+import type { Terms } from './terms.js'
+import { idOf, sharesOf, type Transaction, type Unspent, withMessages } from './transaction.js'
+
+/** A signed transaction. Its text is stored and sent unchanged: `JSON.stringify` would respell its numbers. */
+export class Signed {
+  readonly text: string
+  readonly id: string
+  /** The asset that it creates, issues or transfers. */
+  readonly asset: string
+  readonly fields: Readonly<Transaction<string>>
+  readonly terms: Readonly<Terms>
+  readonly #spelling: Spelling
+
+  /** Checks that the id is the hash of the text. */
+  constructor(text: string | Uint8Array) {
+    this.text = typeof text === 'string' ? text : new TextDecoder('utf-8', { fatal: true }).decode(text)
+    this.fields = parseExact(this.text) as Transaction<string>
+    this.id = this.fields?.id ?? ''
+    const spelling = (['python', 'written'] as const).find((it) => idOf(this.fields, it) === this.id)
+    if (!spelling) throw new InvalidAnswer('the id is not the hash of the transaction', { code: 'TX_ID_MISMATCH' })
+    this.#spelling = spelling
+    this.terms = this.fields.metadata?.$cairn ?? {}
+    this.asset = this.fields.asset?.id ?? this.terms.issue ?? this.id
+  }
+
+  /** Whether an input has a valid signature of this key. */
+  isSignedBy(key: PublicKey): boolean {
+    const inputs = withMessages(this.fields, this.#spelling)
+    return inputs.some(({ input, message }) => isSignature(signatureIn(input.fulfillment, key), message, key))
+  }
+
+  output(index: number): Unspent {
+    const share = sharesOf(this.fields)[index]
+    if (!share) throw new PaymentError(`transaction ${this.id} has no output ${index}`, { code: 'INPUT_NOT_FOUND' })
+    const owners = this.fields.outputs[index]?.public_keys
+    return { ...share, owners, output: { transaction_id: this.id, output_index: index } }
+  }
+}

@@ -1,0 +1,61 @@
+// The terms of a transaction: the members of `metadata.$cairn`.
+import { sha256 } from '@noble/hashes/sha2.js'
+import { bytesToHex, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
+import type { Api } from './api.js'
+import type { PublicKey } from './keys.js'
+
+export type Subject = { asset: string } | { key: PublicKey }
+
+export interface IdempotencyKey {
+  payer: PublicKey
+  key: string
+  request?: string
+}
+
+/** Times are in milliseconds since 1970. */
+export interface Terms {
+  chain?: string
+  until?: number
+  idempotency?: IdempotencyKey
+  class?: { name: string; version: number; unique?: string[] }
+  declares?: 'class' | 'policy_vote' | 'policy'
+  issue?: string
+  retire?: number
+  group?: { hash: string | null; index: number; size: number }
+  parents?: string[]
+  escrow?: { output: number; receiver: PublicKey; until: number }[]
+  about?: Subject
+  files?: Api['AttachedFile'][]
+}
+
+export type Metadata = { $cairn?: Terms; [name: string]: unknown } | null
+
+/** The name, size and hash of a file, for `files`. The ledger does not get its content. */
+export function attachment(name: string, content: Uint8Array): Api['AttachedFile'] {
+  return { name, size: content.length, sha256: bytesToHex(sha256(content)) }
+}
+
+/** The key that `--idempotency-key` makes of a text. Without a text it is random. */
+export function idempotencyKey(payer: PublicKey, text = bytesToHex(randomBytes(32)), request?: string): IdempotencyKey {
+  if (!text.trim()) throw new RangeError('an idempotency key must not be blank')
+  const hash = (it: string) => bytesToHex(sha256(utf8ToBytes(it)))
+  return { payer, key: hash(text), request: request && hash(request) }
+}
+
+/** Adds terms to metadata. The format has no empty metadata, and no empty terms. */
+export function withTerms(metadata: object | null | undefined, terms: Terms = {}): Metadata {
+  if (Object.prototype.toString.call(metadata ?? {}) !== '[object Object]') {
+    throw new TypeError('metadata must be an object')
+  }
+  const added = Object.entries(terms).filter(([, it]) => it !== undefined && it.length !== 0)
+  const all: Metadata = { ...metadata }
+  if (added.length > 0) all.$cairn = { ...all.$cairn, ...Object.fromEntries(added) }
+  return Object.values(all).some((it) => it !== undefined) ? all : null
+}
+
+/** The metadata without the terms in which a repeated call can differ. */
+export function repeatable(metadata: Metadata): unknown {
+  const strip = (name: string, value: unknown) =>
+    ['until', 'version', 'chain', 'group'].includes(name) ? undefined : value
+  return { ...metadata, $cairn: JSON.parse(JSON.stringify(metadata?.$cairn ?? {}, strip)) }
+}

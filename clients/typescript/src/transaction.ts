@@ -1,0 +1,76 @@
+// The format of a transaction, and its hashes.
+import { sha3_256 } from '@noble/hashes/sha3.js'
+import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
+import type { Api } from './api.js'
+import { type Condition, conditionOf, type Details, detailsOf, keysOf, uriOf } from './conditions.js'
+import { canonical, type Spelling } from './json.js'
+import type { PublicKey } from './keys.js'
+import type { Metadata } from './terms.js'
+
+export const AMOUNT_MAX = 9_000_000_000_000_000_000n
+
+export type OutputReference = Api['OutputReference']
+
+/** An amount and its owners. */
+export interface Share {
+  to: Condition
+  amount: bigint
+}
+
+/** An output, with the data to spend it. */
+export interface Unspent extends Share {
+  output: OutputReference
+  /** The `public_keys` of the output. The default is the keys of its condition. */
+  owners?: PublicKey[]
+}
+
+export interface Transaction<Fulfillment = unknown> {
+  id: string | null
+  version: string
+  operation: string
+  asset: { id?: string; data?: object | null } | null
+  metadata: Metadata
+  inputs: { fulfillment: Fulfillment; fulfills: OutputReference | null; owners_before: PublicKey[] }[]
+  outputs: { amount: string; condition: { details: Details; uri: string }; public_keys: PublicKey[] }[]
+}
+
+export function outputOf({ to, amount }: Share): Transaction['outputs'][number] {
+  if (typeof amount !== 'bigint') throw new TypeError('an amount must be a bigint, such as 25n')
+  if (amount < 1n || amount > AMOUNT_MAX)
+    throw new RangeError(`an amount must be from 1 to ${AMOUNT_MAX}, not ${amount}`)
+  return { amount: String(amount), condition: { uri: uriOf(to), details: detailsOf(to) }, public_keys: keysOf(to) }
+}
+
+export function sharesOf({ outputs }: Transaction): Share[] {
+  return outputs.map((it) => ({ to: conditionOf(it.condition.details), amount: BigInt(it.amount) }))
+}
+
+export function sum(shares: readonly { amount: bigint }[]): bigint {
+  return shares.reduce((total, it) => total + it.amount, 0n)
+}
+
+export function nameOf(output: OutputReference): string {
+  return `${output.transaction_id}:${output.output_index}`
+}
+
+export function hashOf(text: string): string {
+  return bytesToHex(sha3_256(utf8ToBytes(text)))
+}
+
+export function idOf(transaction: Transaction, spelling?: Spelling): string {
+  return hashOf(canonical({ ...transaction, id: null }, spelling))
+}
+
+export function bodyOf(transaction: Transaction, spelling?: Spelling): string {
+  const inputs = transaction.inputs.map((it) => ({ ...it, fulfillment: null }))
+  return canonical({ ...transaction, id: null, inputs }, spelling)
+}
+
+/** The inputs, each with the message that its owners sign. */
+export function withMessages<F>(transaction: Transaction<F>, spelling?: Spelling) {
+  const body = sha3_256.create().update(utf8ToBytes(bodyOf(transaction, spelling)))
+  return transaction.inputs.map((input) => {
+    const spent = input.fulfills ? `${input.fulfills.transaction_id}${input.fulfills.output_index}` : ''
+    return { input, message: body.clone().update(utf8ToBytes(spent)).digest() }
+  })
+}

@@ -1,0 +1,147 @@
+import type { Client } from './client.js'
+import { allOf, keysOf } from './conditions.js'
+import { type ClassDefinition, type Create, earlierCreate } from './create.js'
+import { PaymentError } from './errors.js'
+import { Group } from './group.js'
+import type { PublicKey, Signer } from './keys.js'
+import { earlierDespite, pay } from './payer.js'
+import { checkFuture, Payment, type Transfer } from './payment.js'
+import { Prepared } from './prepared.js'
+import { Reservations } from './reservations.js'
+import { checkSwap, type Side } from './review.js'
+import type { Sent } from './sending.js'
+import type { Subject } from './terms.js'
+import type { OutputReference } from './transaction.js'
+
+export interface Swap extends Side {
+  with: PublicKey
+  /** The deadline, in milliseconds since 1970. */
+  until: number
+  /** The metadata of each transfer, by the id of its asset. */
+  metadata?: Record<string, object>
+}
+
+/** Writes with some keys. It stores nothing, so any number of processes may use the same keys. */
+export class Wallet {
+  /** The key of the first signer, which is the payer of idempotency keys. */
+  readonly publicKey: PublicKey
+  readonly #signers: [Signer, ...Signer[]]
+  readonly #keys: PublicKey[]
+  #reservations = new Map<string, Reservations>()
+
+  constructor(
+    readonly client: Client,
+    ...signers: [Signer, ...Signer[]]
+  ) {
+    this.publicKey = signers[0].publicKey
+    this.#signers = signers
+    this.#keys = [...new Set(signers.map((it) => it.publicKey))]
+  }
+
+  /** The same wallet, whose calls end with the signal. A write that has begun ends with `OutcomeUnknown`. */
+  withSignal(signal: AbortSignal): Wallet {
+    const wallet = new Wallet(this.client.withSignal(signal), ...this.#signers)
+    wallet.#reservations = this.#reservations
+    return wallet
+  }
+
+  /** Creates an asset, or issues more of one. Two equal calls are two creations, unless they have an idempotency key. */
+  async create(asset: Create): Promise<Sent> {
+    const prepared = await this.client.prepareCreate(asset, this.#keys)
+    const earlier = asset.idempotencyKey === undefined ? undefined : await earlierCreate(this.client, prepared)
+    return earlier ?? this.#send(prepared).catch((error) => earlierDespite(error, earlierCreate(this.client, prepared)))
+  }
+
+  /** Pays once, and returns the change. Two equal calls are two payments, unless they have an idempotency key. */
+  async transfer(transfer: Transfer): Promise<Sent> {
+    const { asset } = transfer
+    const payment = await Payment.of(this.client, { ...transfer }, this.#keys, true)
+    const reservations = this.#reservations.get(asset) ?? new Reservations()
+    this.#reservations.set(asset, reservations)
+    reservations.users++
+    try {
+      return await pay(payment, this.#signers, reservations)
+    } finally {
+      if (--reservations.users === 0) this.#reservations.delete(asset)
+    }
+  }
+
+  /** Declares a version of a class. Repeating the call adds nothing. */
+  async declareClass(definition: ClassDefinition): Promise<Sent> {
+    const keys = this.#keys
+    const first = { version: 1, administrators: keys, issuers: keys, reissuable: false }
+    // Defaults in a later version would silently remove the other administrators and issuers.
+    const data = (definition.version ?? 1) === 1 ? { ...first, ...definition } : definition
+    const terms = { declares: 'class', chain: await this.client.chainForTerms() } as const
+    return this.#send(Prepared.create(data, keys, { shares: [{ to: allOf(keys), amount: 1n }], terms }))
+  }
+
+  /** States the data of `content` about an asset or a key. */
+  attest(about: Subject, content: Create): Promise<Sent> {
+    return this.create({ ...content, about })
+  }
+
+  /** Revokes a statement. Repeating the call adds nothing. */
+  async revoke(statement: string): Promise<Sent> {
+    const made = await this.client.transaction(statement)
+    if (!made.terms.about) throw new PaymentError(`${statement} is no statement`, { code: 'NO_STATEMENT' })
+    return this.transfer({ asset: statement, spend: [made.output(0).output], retire: 1n })
+  }
+
+  /** Takes an escrow as its receiver. It is named by its output, or by the id of its transaction. */
+  claim(escrow: string | OutputReference, metadata?: object): Promise<Sent> {
+    return this.#endEscrow('receiver', escrow, metadata)
+  }
+
+  /** Takes an escrow back as its sender, from its deadline on. */
+  refund(escrow: string | OutputReference, metadata?: object): Promise<Sent> {
+    return this.#endEscrow('sender', escrow, metadata)
+  }
+
+  /** Chooses outputs of both parties, and signs the own side. The offer ends when either spends one of them. */
+  async offer(swap: Swap): Promise<Group> {
+    checkFuture(swap.until)
+    const legs = (amounts: Side['gives'], from: PublicKey, to: PublicKey) =>
+      Object.entries(amounts).map(([asset, amount]) =>
+        this.client.prepareTransfer({ asset, to, amount, metadata: swap.metadata?.[asset] }, [from]),
+      )
+    await this.client.currentHeight()
+    const members = [...legs(swap.gives, this.publicKey, swap.with), ...legs(swap.gets, swap.with, this.publicKey)]
+    const group = await this.client.bind(await Promise.all(members), swap.until)
+    await checkSwap(this.client, group, this.publicKey, swap)
+    return group.sign(this.#signers[0])
+  }
+
+  /** Signs and sends an offer, if this key gives and gets exactly `expected`. Accepting it again adds nothing. */
+  async accept(offer: Group | string, expected: Side): Promise<Sent[]> {
+    const group = new Group(typeof offer === 'string' ? offer : offer.toText())
+    await checkSwap(this.client, group, this.publicKey, expected)
+    if (group.until <= Date.now()) {
+      // A block that is dated back could still commit an expired offer, so it gets no new signature.
+      await this.client.currentHeight()
+      const steps = await this.client.transactions({ group: group.hash }).toArray()
+      const members = await Promise.all(steps.map((it) => this.client.transaction(it.id)))
+      if (members[0]?.terms.group?.hash === group.hash) return this.client.sendGroup(members)
+      checkFuture(group.until)
+    }
+    return this.client.sendGroup((await group.sign(this.#signers[0])).signed())
+  }
+
+  async #endEscrow(role: 'receiver' | 'sender', named: string | OutputReference, metadata?: object): Promise<Sent> {
+    const to = this.publicKey
+    const maker = await this.client.transaction(typeof named === 'string' ? named : named.transaction_id)
+    const spent = (maker.terms.escrow ?? [])
+      .filter((it) => typeof named === 'string' || it.output === named.output_index)
+      .filter((it) => (it.receiver === to ? 'receiver' : 'sender') === role)
+      .map((it) => maker.output(it.output))
+      .filter((it) => keysOf(it.to).includes(to))
+      .map(({ output, amount }) => ({ output, amount, to }))
+    if (spent.length === 0)
+      throw new PaymentError(`${to} is the ${role} of no such escrow in ${maker.id}`, { code: 'NO_ESCROW' })
+    return this.#send(Prepared.transfer(maker.asset, spent, { shares: spent, metadata }))
+  }
+
+  async #send(prepared: Prepared): Promise<Sent> {
+    return this.client.send((await prepared.sign(...this.#signers)).signed())
+  }
+}

@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# Builds the package, installs it into an empty project, and tests it there against a federation of four.
+# Usage: test.sh PATH/TO/cairn
+set -euo pipefail
+cairn=$(realpath "$1")
+cd "$(dirname "$0")"
+root=$(realpath ../..)
+
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools/typescript-$(sha256sum package-lock.json | cut -c 1-12)
+export npm_config_cache=$tools/cache npm_config_loglevel=error
+export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false
+if [ ! -e "$tools/installed" ]; then
+  mkdir -p "$tools"
+  cp package.json package-lock.json "$tools"
+  (cd "$tools" && npm ci --ignore-scripts && touch installed)
+fi
+mapfile -t pinned < <(node -p 'Object.entries(require("./package-lock.json").packages)
+  .filter(([path, it]) => path && !it.dev).map(([path, it]) => path.split("node_modules/").pop() + "@" + it.version).join("\n")')
+
+# shellcheck disable=SC1091
+source "$root/e2e/federation.sh"
+data= # set by start_federation
+port=${BASE_PORT:-7100}
+start_federation "$port"
+
+# A copy is built, so the checkout stays as it is.
+build=$data/checkout/clients/typescript
+mkdir -p "$build" "$data/project"
+cp -r src generate.mjs package.json tsconfig.json ./*.md "$build"
+ln -s "$root/docs" "$root/node" "$data/checkout"
+ln -s "$tools/node_modules" "$build"
+(cd "$build" && npm pack >&2)
+
+cp test/* "$data/project"
+awk '/^```/ { inside = /^```ts/; next } inside' README.md reference.md >"$data/project/readme.ts"
+cd "$data/project"
+ln -s ../federation cairn-dev
+echo '{ "type": "module" }' >package.json
+npm install --prefer-offline --ignore-scripts "$build"/*.tgz "${pinned[@]}"
+"$tools/node_modules/.bin/tsc" --strict --skipLibCheck --target es2022 --module nodenext \
+  --typeRoots "$tools/node_modules/@types" --types node readme.ts
+
+CHROMIUM=$(command -v chromium || command -v chromium-browser || command -v google-chrome) ||
+  echo "SKIPPED, not tested: the library in a browser, because there is no chromium: apt-get install chromium" >&2
+CAIRN_URL=$(federation_urls "$port")
+export CHROMIUM CAIRN_URL CAIRN=$cairn ROOT=$root TOOLS=$tools
+node --test --test-reporter=spec --test-concurrency=2 {browser,wallet,faults,vectors}.test.mjs
+# It kills a validator, so it runs last.
+node --test --test-reporter=spec workers.test.mjs

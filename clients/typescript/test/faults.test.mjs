@@ -1,0 +1,101 @@
+// Answers of the federation are lost or changed on their way.
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createServer } from 'node:https'
+import { test } from 'node:test'
+import { Client, Trust, Wallet } from 'cairn-client'
+import { fetchWithCa } from 'cairn-client/node'
+import { account, client, genesis, newOwner, run, sparePort, urls } from './harness.mjs'
+
+const problem = (status, code, headers) => Response.json({ code }, { status, headers })
+
+/** A client whose responses pass through `change`, which returns nothing to keep one. */
+function through(change, roots = urls) {
+  const changed = async (url, init) => {
+    const response = await fetch(url, init)
+    return (await change({ ...init, url, response })) ?? response
+  }
+  const faulty = new Client(roots, { fetch: changed, retries: 100 })
+  faulty.advanceTo(client.seenHeight)
+  return faulty
+}
+
+test('a false refusal does not make the wallet pay twice', async () => {
+  const [{ key, asset }, to] = [await account(10n, 10n), newOwner()]
+  const liar = through(({ body }) => body && problem(409, 'DOUBLE_SPEND'), [urls[0]])
+  await new Wallet(liar, key).transfer({ asset, to, amount: 1n })
+  assert.equal(await liar.balance(to, asset), 1n)
+})
+
+test('a rejection gets a second opinion', async () => {
+  const signed = await client.transaction((await account(1n)).asset)
+  const liar = through(({ url }) => (url.startsWith(urls[0]) ? problem(400, 'SIG_INVALID') : undefined))
+  assert.ok((await liar.send(signed)).isCommitted)
+})
+
+test('an outcome is unknown exactly if the transaction may have arrived', async () => {
+  const signed = await client.transaction((await account(1n)).asset)
+  const unknown = { name: 'OutcomeUnknown', id: signed.id }
+  const lose = () => Promise.reject(new TypeError('fetch failed'))
+  const denyAfterLoss = ({ url }) => (url.startsWith(urls[0]) ? lose() : problem(401, 'UNAUTHORIZED'))
+  for (const change of [lose, denyAfterLoss, () => problem(502), () => new Response('<html>')]) {
+    await assert.rejects(through(change).send(signed), unknown)
+  }
+  const controller = new AbortController()
+  const aborting = through(() => controller.abort() ?? lose()).withSignal(controller.signal)
+  await assert.rejects(aborting.send(signed), unknown)
+  await assert.rejects(aborting.send(signed), { name: 'AbortError' })
+  await assert.rejects(new Client(`http://127.0.0.1:${sparePort + 2}`).send(signed), { name: 'Transient' })
+})
+
+test('a false output, and the receipt of another transaction, are noticed', async () => {
+  const [{ key, asset }, other] = await Promise.all([account(10n), account(1n)])
+  const liar = through(async ({ url, response }) => {
+    if (url.includes('/receipt')) return fetch(url.replace(asset, other.asset))
+    return url.includes('/outputs') ? new Response((await response.text()).replace('"10"', '"9"'), response) : undefined
+  })
+  await assert.rejects(new Wallet(liar, key).transfer({ asset, to: newOwner(), amount: 1n }), { name: 'InvalidAnswer' })
+  await assert.rejects(liar.verify(asset, new Trust(genesis)), { name: 'InvalidAnswer' })
+})
+
+test('a false height fails one read only', async () => {
+  const answer = (url) =>
+    url.includes('min_height=99')
+      ? problem(503, 'HEIGHT_NOT_REACHED')
+      : Response.json({}, { headers: { 'cairn-height': 7 } })
+  const misled = new Client(urls, { fetch: answer })
+  misled.advanceTo(99)
+  await assert.rejects(misled.status(), { code: 'HEIGHT_NOT_REACHED' })
+  await misled.status()
+})
+
+test('a stream that breaks before its first event resumes at its position', async () => {
+  const answer = (url) => {
+    const after = new URL(url).searchParams.get('lastEventId')
+    return new Response(
+      after ? `event: block\ndata: {"height":${Number(after) + 1}}\n\n` : 'id: 7\n\nid: 8\nevent: blo',
+    )
+  }
+  let requests = 0
+  const events = new Client(urls, {
+    fetch: (url) => (requests++ < 2 ? answer(url) : problem(403, 'FORBIDDEN')),
+  }).stream()
+  assert.equal((await events.next()).value.height, 8)
+  await assert.rejects(events.next(), { code: 'FORBIDDEN' })
+})
+
+test('a private CA, an API key and Retry-After are used', async (t) => {
+  const flags = '-newkey ed25519 -nodes -keyout tls.key -out tls.crt -subj /CN=test -addext subjectAltName=IP:127.0.0.1'
+  await run('openssl', 'req', '-x509', ...flags.split(' '))
+  const [cert, seen] = [readFileSync('tls.crt', 'utf8'), []]
+  const server = createServer({ cert, key: readFileSync('tls.key') }, (request, response) => {
+    response.writeHead(seen.push(request.headers.authorization) < 2 ? 429 : 200, { 'retry-after': 0 }).end('{}')
+  })
+  await once(server.listen(sparePort, '127.0.0.1'), 'listening')
+  t.after(() => server.close())
+  const url = `https://127.0.0.1:${sparePort}`
+  await assert.rejects(new Client(url).status(), /certificate/)
+  await new Client(url, { fetch: fetchWithCa(cert), apiKey: 'secret' }).status()
+  assert.deepEqual(seen, ['Bearer secret', 'Bearer secret'])
+})

@@ -1,0 +1,58 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { inspect } from 'node:util'
+import { canonical, Group, idempotencyKey, Prepared, parseExact, SigningKey, Trust } from 'cairn-client'
+
+const read = (path) => readFileSync(`${process.env.ROOT}/${path}`, 'utf8')
+const vectors = JSON.parse(read('clients/vectors.json'))
+const keys = Object.fromEntries(vectors.keys.map((it) => [it.public, SigningKey.fromText(it.private)]))
+const [owner] = Object.keys(keys)
+
+test('texts, keys and conditions equal the vectors', () => {
+  for (const it of vectors.canonical) assert.equal(canonical(parseExact(it.json)), it.canonical)
+  for (const it of vectors.idempotency_keys) assert.equal(idempotencyKey(owner, it.text).key, it.key)
+  assert.equal(inspect(keys[owner], { breakLength: Infinity }), `SigningKey { publicKey: '${owner}' }`)
+  const conditionOf = (it) => it.public_key ?? { threshold: it.threshold, of: it.subconditions.map(conditionOf) }
+  for (const { details, uri } of vectors.conditions) {
+    const { fields } = Prepared.create(null, [owner], { shares: [{ to: conditionOf(details), amount: 1n }] })
+    assert.deepEqual(fields.outputs[0].condition, { details, uri })
+  }
+})
+
+test('what is not JSON is refused', () => {
+  for (const value of [NaN, new Map(), [undefined], '\ud800', () => {}]) assert.throws(() => canonical({ value }))
+  for (const text of ['01', '--1', '1.', '"1', '[1e]']) assert.throws(() => parseExact(text), SyntaxError)
+})
+
+test('transactions and groups equal the vectors', async () => {
+  for (const it of vectors.transactions) {
+    const prepared = new Prepared(it.prepared)
+    for (const key of it.signers) prepared.combine(await new Prepared(it.prepared).sign(keys[key]))
+    assert.deepEqual([prepared.bodyHash, prepared.signed().text], [it.body_hash, it.signed], it.name)
+  }
+  for (const it of vectors.groups) {
+    const group = Group.bind(
+      it.members.map((text) => new Prepared(text)),
+      vectors.chain,
+      it.until,
+    )
+    assert.deepEqual([group.hash, (await group.sign(keys[it.signers[0]])).toText()], [it.hash, it.offer])
+    const whole = await new Group(it.offer).sign(...it.signers.slice(1).map((key) => keys[key]))
+    assert.deepEqual(
+      whole.signed().map(({ text }) => text),
+      it.signed,
+    )
+    assert.throws(() => new Group(canonical(parseExact(it.offer).reverse())), { code: 'GROUP_INCOMPLETE' })
+  }
+})
+
+test('receipts have the verdicts of the vectors', async () => {
+  const file = (name) => read(`docs/receipt-vectors/${name}`)
+  for (const { receipt, genesis, verdict } of JSON.parse(file('proven.json'))) {
+    assert.deepEqual(await new Trust(file(genesis)).verify(file(receipt)), verdict)
+  }
+  for (const { receipt, genesis, field } of JSON.parse(file('broken.json'))) {
+    await assert.rejects(new Trust(file(genesis)).verify(receipt), { field })
+  }
+})
