@@ -30,6 +30,7 @@ from cairn_client import (
     Swap,
     Transfer,
     Trust,
+    VerifyError,
     attachment,
 )
 
@@ -124,7 +125,13 @@ def test_the_first_steps_work(client, alice, bob):
     assert [it["net"]["own"] for it in client.movements(alice.public)] == [1, -1]
     trust = Trust.read(FEDERATION / "genesis.json")
     assert client.verify(given.id, trust).proven.height == given.height
-    assert trust.verify(cairn(f"asset receipt {asset} --without-data")).transaction_id == asset
+
+
+def test_a_receipt_without_data_cannot_show_other_data(points):
+    trust, receipt = Trust.read(FEDERATION / "genesis.json"), cairn(f"asset receipt {points} --without-data")
+    assert trust.verify(receipt).transaction_id == points
+    with pytest.raises(VerifyError, match="data_hash"):
+        trust.verify(receipt.replace(rb"\"data\":null", rb"\"data\":{}"))
 
 
 def test_a_refusal_has_its_code_and_field(client, alice):
