@@ -1,7 +1,7 @@
 // Builds the CREATE of an asset, an issue or a statement.
 import type { Api } from './api.js'
 import { allOf, type Condition } from './conditions.js'
-import { PaymentError } from './errors.js'
+import { hasCode, PaymentError } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
 import type { PublicKey } from './keys.js'
@@ -89,7 +89,9 @@ async function classOf(client: Reads, { issue, class: given }: Create): Promise<
   if (issue && !name)
     throw new PaymentError(`asset ${issue} has no class, so its supply is fixed`, { code: 'SUPPLY_FIXED' })
   if (name === undefined) return undefined
-  const { version, definition } = await currentIfAbsent(client, () => client.class(name))
+  const { version, definition } = await currentIfAbsent(client, () => client.class(name)).catch((error) => {
+    throw hasCode(error, 'NOT_FOUND') ? new PaymentError(`there is no class ${name}`, { code: 'CLASS_UNKNOWN' }) : error
+  })
   const { unique } = definition as Partial<ClassDefinition>
   return { name, version, unique: issue || !unique?.length ? undefined : unique }
 }

@@ -16,6 +16,7 @@ test('the programs of the documentation run', async () => {
   assert.deepEqual((await client.holders(euro).toArray()).map((it) => it.amount).sort(), [3n, 59n, 70n])
   assert.ok((await client.attestations({ about: euro }).toArray())[0].revoked)
   const { wallet } = await account(1n)
+  await assert.rejects(wallet.create({ class: 'part' }), { code: 'CLASS_UNKNOWN' })
   await wallet.declareClass({ name: 'part', unique: ['serial', 'code'] })
   await wallet.create({ class: 'part', data: { serial: 1, code: 1 } })
   const twin = wallet.create({ class: 'part', data: { serial: 1, code: 2 } })
