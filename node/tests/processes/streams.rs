@@ -367,7 +367,7 @@ fn five_hundred_streams_get_all_events_and_cost_little_memory() {
     let socket = "GET /api/v1/streams/valid_transactions HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n".to_owned();
     let readers: Vec<_> = (0..STREAMS)
         .map(|at| match at % 2 {
-            0 => listen(node.api, &sse, "\"committed\"}", 2 * BATCH),
+            0 => listen(node.api, &sse, r#""status":"committed""#, 2 * BATCH),
             _ => listen(node.events, &socket, "\"transaction_id\"", 2 * BATCH),
         })
         .collect();
