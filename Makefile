@@ -185,7 +185,7 @@ needs:
 
 # Each has ports of its own: two run at a time, since some wait and others compile. The longest first.
 # LATER names those that the caller runs itself.
-SUITES := test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-backup test-deb
+SUITES := test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup test-deb
 
 .PHONY: test-rest
 test-rest: licences test-images test-rust # all tests that `make test` leaves out
@@ -268,6 +268,11 @@ test-driver-python: debug # the official BigchainDB driver from PyPI; ends with 
 .PHONY: test-examples
 test-examples: debug # the applications in examples/; ends with 75 where their packages cannot be installed
 	e2e/examples/run.sh target/debug/cairn
+
+.PHONY: test-clients
+test-clients: debug # the libraries for Python and TypeScript, built and installed into empty projects
+	clients/python/test.sh target/debug/cairn
+	clients/typescript/test.sh target/debug/cairn
 
 .PHONY: test-backup
 test-backup: debug s3-build # backups in a real S3 server; ends with 75 where it cannot be installed
