@@ -1,0 +1,1 @@
+//! Events of the ledger, as webhooks and in NATS JetStream.

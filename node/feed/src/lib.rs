@@ -1,0 +1,1 @@
+//! Certified blocks over HTTP, verified and in order.

@@ -1,0 +1,1 @@
+//! Transactions across the ledger and PostgreSQL.

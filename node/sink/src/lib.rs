@@ -1,0 +1,1 @@
+//! Runs the sinks, as a command or inside an observer.
