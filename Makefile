@@ -152,6 +152,7 @@ UNITS = --lib --bins $(addprefix --test ,$(sort $(filter-out processes $(SERVER_
 NO_TIKV := CAIRN_TIKV_DEV=add-this-test-to-TIKV_TESTS-in-the-Makefile
 SKIP_TIKV := $(addprefix --skip ,$(TIKV_TESTS))
 TWO_AT_ONCE := --no-print-directory --jobs=2 --output-sync=target
+THREE_AT_ONCE := --no-print-directory --jobs=3 --output-sync=target
 
 .PHONY: test test-units test-processes
 test: ## Format, lints, unit and golden tests, the simulation, real processes, the demo; CRATE=api [FILTER=] runs one crate's unit tests
@@ -183,18 +184,18 @@ test-all: ## That and everything else: TiKV, Kubernetes' API, Prometheus, the of
 needs:
 	@.ci/needs
 
-# Each has ports of its own: two run at a time, since some wait and others compile. The longest first.
+# Each has ports of its own: three run at a time, since some wait and others compile. The longest first.
 # LATER names those that the caller runs itself.
-SUITES := test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup test-deb
+SUITES := test-sinks test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup test-deb
 
 .PHONY: test-rest
 test-rest: licences test-images test-rust # all tests that `make test` leaves out
-	@$(MAKE) $(TWO_AT_ONCE) $(filter-out $(LATER),$(SUITES))
+	@$(MAKE) $(THREE_AT_ONCE) $(filter-out $(LATER),$(SUITES))
 
-# Two at a time, because they mostly wait. Those with TiKV are last: its servers can be built meanwhile.
+# Three at a time, because they mostly wait. Those with TiKV are last: its servers can be built meanwhile.
 .PHONY: test-rust test-kubernetes test-outages test-tikv-federation test-tikv
 test-rust: debug kubernetes-build # the Rust tests that `make test` leaves out
-	@$(MAKE) $(TWO_AT_ONCE) test-kubernetes test-outages test-tikv-federation test-tikv
+	@$(MAKE) $(THREE_AT_ONCE) test-kubernetes test-outages test-tikv-federation test-tikv
 
 test-kubernetes:
 	$(TEST) --test kubernetes
@@ -273,6 +274,10 @@ test-examples: debug # the applications in examples/; ends with 75 where their p
 test-clients: debug # the libraries for Python and TypeScript, built and installed into empty projects
 	clients/python/test.sh target/debug/cairn
 	clients/typescript/test.sh target/debug/cairn
+
+.PHONY: test-sinks
+test-sinks: debug # the sinks and the outbox with real PostgreSQL, PgBouncer and NATS
+	e2e/sinks/run.sh target/debug/cairn
 
 .PHONY: test-backup
 test-backup: debug s3-build # backups in a real S3 server; ends with 75 where it cannot be installed

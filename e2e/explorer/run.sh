@@ -13,7 +13,7 @@ npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
 # shellcheck disable=SC1091
 source ../federation.sh
 data= # set by start_federation
-port=${BASE_PORT:-27984}
+port=${BASE_PORT:-30984}
 start_federation "$port"
 export CHROMIUM CAIRN="$cairn" CAIRN_URL="http://127.0.0.1:$port" DATA="$data"
 node --test --test-concurrency=1
