@@ -11,7 +11,7 @@ use cairn_api_types::{
     TransactionEvent, TransactionStatus, operation_named,
 };
 use cairn_ledger::{
-    block::Block,
+    block::{Block, Header},
     execution::Outcome,
     ids::{Height, PublicKey, TransactionId},
     json::{self, Strictness, Value},
@@ -28,7 +28,7 @@ use crate::{
 
 /// The properties of a transaction that filters use.
 #[derive(Clone, Debug)]
-pub(super) struct TransactionFields {
+pub struct TransactionFields {
     pub(super) id: Option<TransactionId>,
     pub(super) asset: Option<TransactionId>,
     pub(super) operation: Option<Operation>,
@@ -37,7 +37,7 @@ pub(super) struct TransactionFields {
     pub(super) owners: Vec<PublicKey>,
     action: Option<Action>,
     /// Only committed transactions have it, and only if it is needed.
-    pub(super) origin: Option<Box<AssetOrigin>>,
+    pub origin: Option<Box<AssetOrigin>>,
 }
 
 /// Reads the origins of the assets of a block, each once.
@@ -58,6 +58,40 @@ impl Origins<'_> {
 }
 
 impl TransactionFields {
+    /// The properties that follow from the transaction alone.
+    pub fn without_origin(bytes: &[u8], committed: bool) -> Self {
+        Self::of(bytes, committed, None).expect("only origins are read from the store")
+    }
+
+    /// The event of the transaction at `index`. `text` is the transaction, if the event includes it.
+    pub fn event(
+        &self,
+        header: &Header,
+        index: u32,
+        reason: Option<Reason>,
+        text: Option<&[u8]>,
+    ) -> TransactionEvent {
+        TransactionEvent {
+            event: EventKind::Transaction,
+            event_id: EventId { height: header.height, index: Some(index) },
+            height: header.height,
+            index,
+            id: self.id,
+            asset_id: self.asset,
+            operation: self.operation.map(Into::into),
+            status: if self.committed {
+                TransactionStatus::Committed
+            } else {
+                TransactionStatus::Refused
+            },
+            reason,
+            time_ms: Some(header.time_ms),
+            action: self.action,
+            asset: self.origin.clone(),
+            transaction: text.and_then(in_one_line),
+        }
+    }
+
     /// Reads the properties of a transaction as far as possible: a refused one may be malformed.
     fn of(
         bytes: &[u8],
@@ -79,6 +113,19 @@ impl TransactionFields {
         }
         let (owners, action) = (owners(&read), Action::of(&terms));
         Ok(Self { id, asset, operation, committed, owners, action, origin })
+    }
+}
+
+/// The event that follows those of a block's transactions.
+pub fn block_event(header: &Header) -> BlockEvent {
+    BlockEvent {
+        event: EventKind::Block,
+        event_id: EventId::block(header.height),
+        height: header.height,
+        id: header.id(),
+        time_ms: header.time_ms,
+        transactions: header.transactions,
+        committed: header.committed,
     }
 }
 
@@ -131,41 +178,17 @@ impl BlockEvents {
         let mut texts = Vec::with_capacity(block.body.len() + 1);
         let mut fields = Vec::with_capacity(block.body.len());
         for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
-            let (status, reason) = match outcome {
-                Outcome::Committed => (TransactionStatus::Committed, None),
-                Outcome::Refused(why) => (TransactionStatus::Refused, Some(Reason::of(why))),
+            let reason = match outcome {
+                Outcome::Committed => None,
+                Outcome::Refused(why) => Some(Reason::of(why)),
             };
             let read = TransactionFields::of(bytes, reason.is_none(), origins.as_mut())?;
-            let id = EventId { height: header.height, index: Some(index) };
-            let event = TransactionEvent {
-                event: EventKind::Transaction,
-                event_id: id,
-                height: header.height,
-                index,
-                id: read.id,
-                asset_id: read.asset,
-                operation: read.operation.map(Into::into),
-                status,
-                reason,
-                time_ms: Some(header.time_ms),
-                action: read.action,
-                asset: read.origin.clone(),
-                transaction: details.transaction.then(|| in_one_line(bytes)).flatten(),
-            };
-            texts.push(write(&mut text, event.event, id, &event));
+            let event = read.event(header, index, reason, details.transaction.then_some(bytes));
+            texts.push(write(&mut text, event.event, event.event_id, &event));
             fields.push(read);
         }
-        let id = EventId::block(header.height);
-        let event = BlockEvent {
-            event: EventKind::Block,
-            event_id: id,
-            height: header.height,
-            id: header.id(),
-            time_ms: header.time_ms,
-            transactions: header.transactions,
-            committed: header.committed,
-        };
-        texts.push(write(&mut text, event.event, id, &event));
+        let event = block_event(header);
+        texts.push(write(&mut text, event.event, event.event_id, &event));
         let frames = OnceLock::new();
         Ok(Self { height: header.height, fields, text: text.into(), texts, frames })
     }

@@ -63,13 +63,13 @@ impl Filter {
     }
 
     /// The requested fields, and those that selecting needs.
-    pub(super) fn needed_details(&self) -> Details {
+    pub fn needed_details(&self) -> Details {
         let asset = self.details.asset || !self.classes.is_empty() || !self.issuers.is_empty();
         Details { asset, ..self.details }
     }
 
     /// Whether a transaction is selected.
-    pub(super) fn selects(&self, fields: &TransactionFields) -> bool {
+    pub fn selects(&self, fields: &TransactionFields) -> bool {
         let Self { transactions, refused, assets, operations, owners, classes, issuers, .. } = self;
         let class = fields.origin.as_ref().and_then(|origin| origin.class.as_ref());
         let mut signers = fields.origin.iter().flat_map(|origin| &origin.issuers);

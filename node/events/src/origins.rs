@@ -1,0 +1,70 @@
+//! The class and the issuers of assets, which only their CREATE has.
+
+use std::collections::HashMap;
+
+use cairn_api_types::{AssetOrigin, Report};
+use cairn_feed::{Ledger, SinkError};
+use cairn_ledger::{
+    ids::{Height, TransactionId},
+    json::{self, Strictness, Value},
+    transaction::{self, Parsed},
+};
+use cairn_query::origin::{origin_of, terms_in};
+
+/// The cache is emptied when it has this many issuers. It then takes about 30 MB.
+const ISSUERS_MAX: usize = 100_000;
+
+#[derive(Default)]
+pub(crate) struct OriginCache {
+    known: HashMap<TransactionId, AssetOrigin>,
+    issuers: usize,
+}
+
+impl OriginCache {
+    /// The origin of the asset of a transaction that was committed at `height`.
+    pub(crate) async fn of(
+        &mut self,
+        transaction: &Parsed,
+        height: Height,
+        ledger: &Ledger,
+    ) -> Result<AssetOrigin, SinkError> {
+        let asset = transaction.asset();
+        if asset == transaction.id() {
+            return Ok(self.insert(transaction));
+        }
+        let created = match self.known.get(&asset) {
+            Some(known) => known.clone(),
+            None => self.insert(&fetch(asset, height, ledger).await?),
+        };
+        Ok(origin(transaction, Some(created)))
+    }
+
+    fn insert(&mut self, create: &Parsed) -> AssetOrigin {
+        if self.issuers >= ISSUERS_MAX {
+            *self = Self::default();
+        }
+        let origin = origin(create, None);
+        self.issuers += origin.issuers.len().max(1);
+        self.known.insert(create.id(), origin.clone());
+        origin
+    }
+}
+
+fn origin(transaction: &Parsed, earlier: Option<AssetOrigin>) -> AssetOrigin {
+    let read = json::parse(transaction.bytes(), Strictness::Lenient).unwrap_or(Value::Null);
+    origin_of(&read, &terms_in(read.get("metadata")), earlier)
+}
+
+/// A certified block has named the id, which is the hash of the CREATE. So the source cannot change it.
+async fn fetch(asset: TransactionId, height: Height, ledger: &Ledger) -> Result<Parsed, SinkError> {
+    let answer = ledger.get(&format!("/api/v2/transactions/{asset}?min_height={height}")).await?;
+    let text = serde_json::from_slice::<Report>(&answer.body).ok().and_then(|it| it.transaction);
+    let parsed =
+        text.and_then(|it| transaction::parse(it.get().as_bytes().into(), Strictness::Strict).ok());
+    parsed.filter(|it| it.id() == asset).ok_or_else(|| {
+        let (url, status) = (&answer.url, answer.status);
+        SinkError::retry(format!(
+            "{url} answered with status {status}, and without the CREATE of the asset {asset}"
+        ))
+    })
+}

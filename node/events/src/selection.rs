@@ -1,0 +1,102 @@
+//! The filters of `/api/v2/stream`, as flags and as a table of `cairn.toml`.
+
+use std::collections::BTreeSet;
+
+use cairn_api_types::operation_named;
+use cairn_base::text::bare;
+use cairn_feed::SinkError;
+use cairn_ledger::{class::is_name, transaction::Operation};
+use cairn_query::streams::{Details, Filter};
+use serde::Deserialize;
+
+/// Selects events. A list matches if one of its values does, and all lists must match.
+#[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[group(skip)]
+pub struct Selection {
+    /// Only transactions of these assets
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    pub asset_id: Vec<String>,
+    /// Only these operations, such as CREATE
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    pub operation: Vec<String>,
+    /// Only transactions with one of these keys in an input or an output
+    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    pub public_key: Vec<String>,
+    /// Only assets of these classes
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    pub class: Vec<String>,
+    /// Only assets that one of these keys has issued
+    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    pub issuer: Vec<String>,
+    /// The kinds of events: transaction (the default), block
+    #[arg(long, value_name = "KIND", value_delimiter = ',')]
+    pub events: Vec<String>,
+    /// Add to each event: transaction (with its data), asset (class and issuers)
+    #[arg(long, value_name = "PART", value_delimiter = ',')]
+    pub include: Vec<String>,
+    /// Also send refused transactions
+    #[arg(long)]
+    pub refused: bool,
+}
+
+impl Selection {
+    pub(crate) fn filter(&self) -> Result<Filter, SinkError> {
+        let words = |name, values, known: [&'static str; 2]| {
+            let find = |text: &str| known.into_iter().find(|it| it.eq_ignore_ascii_case(text));
+            parse(name, values, &known.join(" or "), find)
+        };
+        let keys = |name, values| parse(name, values, "a public key", |it| it.parse().ok());
+        let kinds = words("events", &self.events, ["transaction", "block"])?;
+        let parts = words("include", &self.include, ["transaction", "asset"])?;
+        let operations = Operation::ALL.map(|it| it.name()).join(" or ");
+        Ok(Filter {
+            transactions: kinds.is_empty() || kinds.contains(&"transaction"),
+            blocks: kinds.contains(&"block"),
+            refused: self.refused,
+            assets: parse("asset_id", &self.asset_id, "64 hexadecimal digits", |it| {
+                it.to_ascii_lowercase().parse().ok()
+            })?,
+            operations: parse("operation", &self.operation, &operations, |it| {
+                operation_named(&it.to_ascii_uppercase())
+            })?,
+            owners: keys("public_key", &self.public_key)?,
+            classes: parse("class", &self.class, "the name of a class", |it| {
+                Some(it.to_ascii_lowercase()).filter(|name| is_name(name))
+            })?,
+            issuers: keys("issuer", &self.issuer)?,
+            details: Details {
+                asset: parts.contains(&"asset"),
+                transaction: parts.contains(&"transaction"),
+            },
+        })
+    }
+}
+
+/// The conditions of a filter, whatever their order and spelling were. The text is stored, and must not change.
+pub(crate) fn canonical(filter: &Filter) -> String {
+    let flags = [
+        (filter.transactions, "events=transaction"),
+        (filter.blocks, "events=block"),
+        (filter.refused, "refused=true"),
+    ];
+    let mut parts = BTreeSet::new();
+    parts.extend(flags.into_iter().filter(|(set, _)| *set).map(|(_, text)| text.to_owned()));
+    parts.extend(filter.assets.iter().map(|it| format!("asset_id={it}")));
+    parts.extend(filter.operations.iter().map(|it| format!("operation={}", it.name())));
+    parts.extend(filter.owners.iter().map(|it| format!("public_key={it}")));
+    parts.extend(filter.classes.iter().map(|it| format!("class={it}")));
+    parts.extend(filter.issuers.iter().map(|it| format!("issuer={it}")));
+    Vec::from_iter(parts).join("&")
+}
+
+fn parse<T>(
+    name: &str,
+    values: &[String],
+    wanted: &str,
+    read: impl Fn(&str) -> Option<T>,
+) -> Result<Vec<T>, SinkError> {
+    let invalid =
+        |text| SinkError::config(format!("the filter `{name}` takes {wanted}, not {text:?}"));
+    values.iter().map(|text| read(bare(text)).ok_or_else(|| invalid(text))).collect()
+}
