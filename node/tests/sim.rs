@@ -35,6 +35,8 @@ mod log;
 mod network;
 #[path = "sim/node.rs"]
 mod node;
+#[path = "sim/observers.rs"]
+mod observers;
 #[path = "sim/plants.rs"]
 mod plants;
 #[path = "sim/proposals.rs"]

@@ -72,7 +72,7 @@ pub struct Asset {
     pub class: Option<AssetClass>,
     /// What a statement is about: `{"asset": ID}` or `{"key": PUBLICKEY}`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<Object>)]
+    #[schema(value_type = Option<schema::Subject>)]
     pub about: Option<Subject>,
     /// The assets from which it was made.
     #[serde(default)]
@@ -165,7 +165,7 @@ pub struct Output {
     #[schema(value_type = Vec<schema::PublicKey>)]
     pub public_keys: Vec<String>,
     /// The condition that a spending transaction must fulfil, as in the transaction.
-    #[schema(value_type = Object)]
+    #[schema(value_type = schema::Condition)]
     pub condition: Box<RawValue>,
     /// The metadata of the transaction that created it.
     #[schema(value_type = schema::FreeForm)]

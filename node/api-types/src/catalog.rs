@@ -29,6 +29,7 @@ pub enum AssetKind {
     Class,
     PolicyVote,
     Policy,
+    Observer,
     /// A kind of a later version.
     #[serde(other)]
     Other,
@@ -41,6 +42,7 @@ impl AssetKind {
             Some(Declares::Class) => Self::Class,
             Some(Declares::PolicyVote) => Self::PolicyVote,
             Some(Declares::Policy) => Self::Policy,
+            Some(Declares::Observer) => Self::Observer,
             None if terms.about.is_some() => Self::Statement,
             None => Self::Asset,
         }
@@ -65,7 +67,7 @@ pub enum Action {
     Escrow,
     /// It makes a statement.
     Attest,
-    /// It declares a class, a policy, or a vote for a policy.
+    /// It declares a class, a policy, a vote for a policy, or a change of observers.
     Declare,
     /// An action of a later version.
     #[serde(other)]
@@ -261,7 +263,7 @@ pub struct Attestation {
     #[schema(value_type = schema::Id)]
     pub id: TransactionId,
     /// `{"asset": ID}` or `{"key": PUBLICKEY}`.
-    #[schema(value_type = Object)]
+    #[schema(value_type = schema::Subject)]
     pub about: Subject,
     /// The keys that signed it.
     #[schema(value_type = Vec<schema::PublicKey>)]

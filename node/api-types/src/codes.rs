@@ -130,6 +130,9 @@ codes! {
         NotCertifiable = "NOT_CERTIFIABLE", 409,
             "With `certify=true`, the transaction is neither committed nor past a deadline",
             "Ask again after its deadline; without one, no receipt can prove that it stays uncommitted";
+        NotCertified = "NOT_CERTIFIED", 503,
+            "With `certified=true`, too few validators confirmed the height or signed the result; `detail` names the others",
+            "Retry after `Retry-After`, or ask another validator";
         NotCurrent = "NOT_CURRENT", 503,
             "This validator may be behind the others and cannot answer reliably",
             "Retry after `Retry-After`, or ask another validator";
@@ -338,6 +341,21 @@ codes! {
         NotTransferable = "NOT_TRANSFERABLE", 400,
             "The asset is a statement or a declaration",
             "Revoke the statement, or declare the next version";
+        ObserverExists = "OBSERVER_EXISTS", 409,
+            "The member has an observer of this name or key, or the key is a validator's",
+            "Revoke that observer, or take another name or key";
+        ObserverLimit = "OBSERVER_LIMIT", 409,
+            "The member has no place for another observer, or admits them too fast",
+            "Revoke one, or let another member admit it";
+        ObserverMember = "OBSERVER_MEMBER", 400,
+            "The signer of a change of observers is no member",
+            "Sign with the member key of a validator";
+        ObserverStale = "OBSERVER_STALE", 409,
+            "A change of observers does not name its member's last one",
+            "Read `/api/v2/observers`, and sign anew";
+        ObserverUnknown = "OBSERVER_UNKNOWN", 409,
+            "The key has no admission that this member may revoke",
+            "Ask the member that admitted it";
         OperationUnsupported = "OPERATION_UNSUPPORTED", 400,
             "The block that refused the transaction was decided by validators without support for elections",
             "Send the election again";

@@ -1,7 +1,15 @@
 //! Types that exist only for the OpenAPI document, to describe the format of texts.
 #![expect(dead_code, reason = "only its schema is used")]
 
+mod receipt;
+mod transaction;
+
 use utoipa::ToSchema;
+
+pub use self::{
+    receipt::Receipt,
+    transaction::{Condition, Subject, Transaction},
+};
 
 /// The id of a transaction: 64 hexadecimal digits.
 #[derive(ToSchema)]
@@ -49,28 +57,6 @@ pub struct Cursor(String);
 #[derive(ToSchema)]
 #[schema(value_type = Option<Object>)]
 pub struct FreeForm(serde_json::Value);
-
-/// A signed transaction of the BigchainDB 2.0 specification. Clients create it with a driver or
-/// with `cairn`. `id` is the hash of the other fields; `inputs` contain the signatures.
-#[derive(ToSchema)]
-pub struct Transaction {
-    id: Id,
-    /// `2.0`
-    version: String,
-    /// `CREATE` creates an asset, `TRANSFER` transfers one.
-    operation: String,
-    /// `{"data": …}` in a CREATE; `{"id": …}` with the asset's id in a TRANSFER.
-    #[schema(value_type = Object)]
-    asset: serde_json::Value,
-    /// Any data about this transaction.
-    metadata: FreeForm,
-    /// The outputs that it spends, with the signatures.
-    #[schema(value_type = Vec<Object>)]
-    inputs: Vec<serde_json::Value>,
-    /// The new outputs: amounts, owners, conditions.
-    #[schema(value_type = Vec<Object>)]
-    outputs: Vec<serde_json::Value>,
-}
 
 /// Any JSON value.
 #[derive(ToSchema)]

@@ -53,7 +53,7 @@ pub(super) struct RejectedTransaction {
 enum Missing {
     /// The transaction of an input.
     Input(TransactionId),
-    /// A class, an asset, a policy or a vote for one.
+    /// A class, an asset, a policy, a vote for one, or a change of observers.
     Entry,
 }
 
@@ -64,6 +64,7 @@ impl Missing {
         match refusal {
             Refusal::InputUnknown(id) => Some(Self::Input(*id)),
             Refusal::Rule { rule, .. } if OF_POLICIES.contains(rule) => Some(Self::Entry),
+            Refusal::Rule { rule: Rule::ObserverStale, .. } => Some(Self::Entry),
             _ => Prerequisite::may_cause(refusal.number()).then_some(Self::Entry),
         }
     }

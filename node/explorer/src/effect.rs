@@ -105,6 +105,7 @@ impl Effect {
             (_, AssetKind::Class) => "Class declared",
             (_, AssetKind::PolicyVote) => "Vote for a policy",
             (_, AssetKind::Policy) => "Policy put in force",
+            (_, AssetKind::Observer) => "Observers changed",
             (Operation::Create, _) if self.step.terms.issue.is_some() => "Issued more",
             (Operation::Create, _) => "Created",
             (Operation::Transfer, _) => match (&self.givers[..], &self.takers[..]) {
@@ -194,6 +195,7 @@ impl Effect {
                 }
                 (_, AssetKind::PolicyVote) => { " voted for " (link("a policy")) }
                 (_, AssetKind::Policy) => { " put " (link("an elected policy")) " in force" }
+                (_, AssetKind::Observer) => { " changed " (link("the admission of an observer")) }
                 _ => { @if is_new { " proposed " } @else { " voted in " } (link("an election")) }
             }
         })

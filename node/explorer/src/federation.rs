@@ -1,7 +1,8 @@
-//! The validators, and elections.
+//! The validators, observers and elections.
 
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{ApiState, NodeStatus, pages::QueryParameters};
+use cairn_ledger::federation::Observer;
 use maud::{Markup, html};
 
 use crate::{
@@ -15,6 +16,7 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
     let status = api.status.borrow().clone();
     let height = api.query.height();
     let validators = api.query.validators_at(height.next());
+    let tip = api.query.history().tip();
     let content = html! {
         h1 { "Federation" }
         div #live {
@@ -44,6 +46,10 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
         }
         (order(&status))
         }
+        @if tip.rules().has_observers() {
+            h2 #observers { "Observers" }
+            (observers(tip.record().observers()))
+        }
         h2 { "Elections" }
         (elections::list(&api.query, from))
         p { "The members also elect " a href="/explorer/classes#policy" { "the policy" } ": who may create assets and classes." }
@@ -56,6 +62,30 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
         }
     };
     respond(&api, Ok(Page::new("Federation", height, content)))
+}
+
+fn observers(admissions: &[Observer]) -> Markup {
+    html! {
+        p {
+            "An observer reads and verifies the whole chain, and has no vote. Any one member can admit one."
+            @if admissions.is_empty() { " None is admitted." }
+        }
+        @if !admissions.is_empty() {
+            table {
+                thead { tr { th { "Observer" } th { "Admitted by" } th { "Since" } th.extra { "Public key" } } }
+                tbody {
+                    @for Observer { name, key, member, since, member_left } in admissions {
+                        tr {
+                            td { bdi { (name) } }
+                            td { bdi { (member) } @if *member_left { span.muted { ", removed: any member may revoke it" } } }
+                            td { a href={ "/explorer/blocks/" (since) } { "block " (since) } }
+                            td.extra { code title=(key) { (layout::shortened(&key.to_string())) } }
+                        }
+                    }
+                }
+            }
+        }
+    }
 }
 
 fn state(status: &NodeStatus, name: &String) -> Markup {

@@ -1,15 +1,15 @@
 //! The blocks that have to be executed to know the federation.
 //!
-//! Most changes of the record are proposals and votes. They change only the open elections, so a
-//! [`Checkpoint`] of these replaces all such blocks before it. The steps are the blocks that changed
-//! more, and the last change of any kind. An election that ended without a result leaves no step.
+//! Most changes of the record are proposals, votes and admissions. They change only open elections and
+//! observers, so a [`Checkpoint`] of these replaces all such blocks before it. The steps are the blocks that
+//! changed more, and the last change of any kind. An election that ended without a result leaves no step.
 
 use cairn_ledger::{block::Header, federation::FederationTip, ids::Height, recovery::is_recovery};
 
-/// The open elections after a block.
+/// The open elections and the observers after a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Checkpoint {
-    /// The block, which changed only elections.
+    /// The block, which changed only these.
     pub(super) height: Height,
     /// The last block before it that changed more; 0 if there is none.
     pub(super) base: Height,
@@ -23,7 +23,7 @@ pub(super) struct Step {
     pub(super) height: Height,
     /// `None` if no block changed the federation since the step before.
     pub(crate) before: Option<Checkpoint>,
-    /// Whether it changed more than elections.
+    /// Whether it changed more than a checkpoint has.
     lasts: bool,
 }
 

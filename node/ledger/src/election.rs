@@ -79,6 +79,11 @@ impl Electorate {
         self.federation.as_ref().map_or(Protocol::V1, |federation| federation.rules())
     }
 
+    /// The federation; `None` in protocol 1.
+    pub(crate) fn record(&self) -> Option<&Federation> {
+        self.federation.as_deref()
+    }
+
     /// The chain; `None` in protocol 1.
     pub(crate) fn chain(&self) -> Option<crate::ids::ChainId> {
         self.federation.as_ref().map(|federation| federation.set().chain())

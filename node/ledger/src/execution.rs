@@ -5,7 +5,8 @@ use std::{collections::HashSet, sync::Arc};
 
 use crate::{
     election::Electorate,
-    ids::{OutputReference, TransactionId},
+    federation::ObserverChange,
+    ids::{OutputReference, PublicKey, TransactionId},
     json::Strictness,
     refusal::{RecordedRefusal, Refusal},
     registry::Registry,
@@ -118,6 +119,7 @@ fn run(
     let mut block = BlockExecution {
         view,
         own_transactions: HashSet::new(),
+        changed_observers: Vec::new(),
         removed: Vec::new(),
         outcomes: Vec::with_capacity(transactions.len()),
         changes: Changes::none(state.clone()),
@@ -136,6 +138,7 @@ fn run(
             }
             Candidate::Admitted(transaction) => {
                 let result = checker.check(&block.view, transaction);
+                let result = result.and_then(|()| block.note_observer_change(transaction));
                 if let (Ok(()), Some(Declaration::Policy(_))) = (&result, transaction.declaration())
                 {
                     checker.registry.forget_policy();
@@ -182,6 +185,8 @@ struct BlockExecution {
     view: View,
     /// The transactions that this block has committed so far.
     own_transactions: HashSet<TransactionId>,
+    /// The members that have admitted or revoked an observer in this block.
+    changed_observers: Vec<PublicKey>,
     /// Rows of the parent state that the block spent; the state hash must remove them.
     removed: Vec<(OutputReference, OutputRow)>,
     outcomes: Vec<Outcome>,
@@ -189,6 +194,18 @@ struct BlockExecution {
 }
 
 impl BlockExecution {
+    /// Refuses a member's second change of observers: both were checked against the record before the block.
+    fn note_observer_change(&mut self, transaction: &Parsed) -> Result<(), Refusal> {
+        if ObserverChange::of(transaction).is_some() {
+            let member = transaction.inputs()[0].owners_before[0];
+            if self.changed_observers.contains(&member) {
+                return Err(ObserverChange::stale());
+            }
+            self.changed_observers.push(member);
+        }
+        Ok(())
+    }
+
     fn decide(&mut self, transaction: &Parsed, result: Result<(), Refusal>) {
         match result {
             Ok(()) => self.commit(transaction),
@@ -235,7 +252,7 @@ impl BlockExecution {
     /// Updates the state hash by the difference only. Outputs that the block both created and spent
     /// would cancel out, and hashing them twice is expensive.
     fn finish(self) -> Execution {
-        let Self { view, own_transactions: _, removed, outcomes, mut changes } = self;
+        let Self { view, removed, outcomes, mut changes, .. } = self;
         for (at, row) in &removed {
             changes.state.remove(at, row);
         }

@@ -12,12 +12,14 @@
 //! * Elections change one validator at a time: `elections` has their votes and their rate, `change`
 //!   the changes that are possible.
 //! * A member replaces its own consensus key: `registration`.
+//! * A member admits and revokes keys that follow the chain without a vote: `observers`.
 //! * A consensus key that was replaced never counts again.
 //! * In protocol 1 only an [`Upgrade`] changes the record. The block with the upgrade is the first
 //!   whose header names records.
 
 mod change;
 mod elections;
+mod observers;
 #[cfg(feature = "planted-bugs")]
 pub mod plants;
 mod registration;
@@ -27,6 +29,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use sha2::{Digest, Sha256};
 
+use self::observers::Admissions;
 use crate::{
     encoding::Writer,
     genesis::{Genesis, Validator},
@@ -40,6 +43,10 @@ use crate::{
 
 pub use change::Difference;
 pub use elections::{Election, PROPOSAL_BLOCKS, PROPOSALS_AT_ONCE};
+pub use observers::{
+    ADMISSION_BLOCKS, ADMISSIONS_AT_ONCE, OBSERVERS_MAX, OBSERVERS_PER_MEMBER_MAX, Observer,
+    ObserverAction, ObserverChange,
+};
 pub use registration::REGISTRATION_BLOCKS;
 pub use tip::{FederationTip, is_named};
 
@@ -83,7 +90,9 @@ pub struct Federation {
     /// For each member that has proposed since an election last concluded: the height at which it has
     /// all of its [`PROPOSALS_AT_ONCE`] again. Empty before protocol 3.
     proposals_restored: BTreeMap<PublicKey, Height>,
-    /// The last block that changed more than these two, under the rules of protocol 3 or later; or 0.
+    /// The observers. Empty before protocol 3.
+    admissions: Admissions,
+    /// The last block that changed more than these three, under the rules of protocol 3 or later; or 0.
     since: Height,
     /// The validator that the last change removed.
     left: Option<Member>,
@@ -103,6 +112,7 @@ impl Federation {
             details,
             elections: Vec::new(),
             proposals_restored: BTreeMap::new(),
+            admissions: Admissions::default(),
             since: Height(0),
             left: None,
             retired: Vec::new(),
@@ -203,8 +213,12 @@ impl Federation {
         if self.protocol != Protocol::V2 {
             writer.u16(self.protocol.number());
         }
-        if self.since > Height(0) || !self.proposals_restored.is_empty() {
+        if self.since > Height(0)
+            || !self.proposals_restored.is_empty()
+            || !self.admissions.is_empty()
+        {
             self.write_tallies(writer.u64(self.since.0));
+            self.admissions.write(&mut writer);
         }
         writer.finish()
     }
@@ -235,7 +249,10 @@ impl Federation {
         }
         match transaction.operation() {
             Operation::ValidatorElection => self.admits_election(height, transaction),
-            Operation::Create => self.admits_registration(transaction),
+            Operation::Create => {
+                self.check_admission_rate(height, transaction)?;
+                self.admits_registration(transaction)
+            }
             Operation::Vote | Operation::Transfer | Operation::ChainMigrationElection => Ok(()),
         }
     }
@@ -260,6 +277,9 @@ impl Federation {
                 let next = next.get_or_insert_with(|| self.clone());
                 concluded.extend(next.take(height, transaction, self));
             }
+        }
+        if let Some(next) = next.as_mut().filter(|_| !concluded.is_empty()) {
+            next.mark_orphaned_observers();
         }
         (next, concluded)
     }
@@ -316,6 +336,7 @@ impl Federation {
         if !before.protocol.changes_validators() {
             return None;
         }
+        self.change_observers(height, transaction, before);
         let is_open = self.electorate_is(&before.set) && self.protocol == before.protocol;
         match transaction.operation() {
             Operation::ValidatorElection if is_open => self.open(height, transaction),

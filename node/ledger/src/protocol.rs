@@ -93,9 +93,19 @@ impl Protocol {
         self >= Self::V3
     }
 
+    /// Members admit observers, which all validators serve.
+    pub fn has_observers(self) -> bool {
+        self >= Self::V3
+    }
+
     /// Validators send their batches to each other, and no block depends on the ordered log.
     pub fn has_direct_path(self) -> bool {
         self >= Self::V3
+    }
+
+    /// Whether all validators run a program that signs the results of reads.
+    pub fn certifies_reads(self) -> bool {
+        self.includes(Self::V3)
     }
 
     /// Headers record which proposers have failed, and those that keep failing are passed over.

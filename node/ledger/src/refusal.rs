@@ -331,6 +331,11 @@ const CODES: &[(u16, &str)] = &[
     (73, "POLICY_NUMBER"),
     (74, "POLICY_VOTER"),
     (75, "POLICY_QUORUM"),
+    (76, "OBSERVER_MEMBER"),
+    (77, "OBSERVER_STALE"),
+    (78, "OBSERVER_EXISTS"),
+    (79, "OBSERVER_UNKNOWN"),
+    (80, "OBSERVER_LIMIT"),
 ];
 
 fn code_of(number: u16) -> &'static str {

@@ -107,6 +107,8 @@ pub enum Declares {
     PolicyVote,
     /// That a policy has the votes, and is in force.
     Policy,
+    /// A member's [`crate::federation::ObserverChange`].
+    Observer,
 }
 
 /// A file that is kept outside the ledger.

@@ -120,7 +120,7 @@ pub(crate) fn check(validators: &[Validator]) -> Result<(), String> {
 }
 
 /// Whether this is a DNS label (RFC 1123): validators give their names to pods and certificates.
-fn is_dns_label(name: &str) -> bool {
+pub(crate) fn is_dns_label(name: &str) -> bool {
     let inside = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     !name.is_empty()
         && name.len() <= NAME_BYTES_MAX

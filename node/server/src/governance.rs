@@ -3,6 +3,7 @@
 
 mod desired;
 mod elections;
+mod observers;
 mod registration;
 mod upgrade;
 
@@ -17,6 +18,7 @@ pub use self::elections::{RunningMembers, power_advice};
 pub(crate) use self::{
     desired::{is_left_out, listed_addresses},
     elections::Elections,
+    observers::ObserverAdmissions,
     registration::Registration,
     upgrade::{ConsentSigner, Upgrader},
 };
@@ -25,7 +27,7 @@ use cairn_mempool::Mempool;
 /// The interval between two attempts.
 const ATTEMPT_EVERY: Duration = Duration::from_secs(1);
 
-/// Why the desired members or the desired protocol cannot be reached, for the status. It outlives an epoch.
+/// Why the desired members, protocol or observers cannot be reached, for the status. It outlives an epoch.
 pub(super) type ElectionProblem = Arc<Mutex<Option<String>>>;
 
 /// Runs as long as an epoch lasts. An upgrade waits for all validators, so elections go on beside it.

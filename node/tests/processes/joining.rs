@@ -9,7 +9,7 @@ use super::{
     client::{Client, Load, asset_and_transfer},
     federation::{Federation, Node, until},
     members::{votes, want_protocol},
-    terms,
+    observer_admissions, terms,
 };
 
 /// Waits until a validator votes, has its history, and has counted none of it as damage.
@@ -20,6 +20,7 @@ fn has_joined(node: &Node) {
     assert!(log.contains("joined from a snapshot"), "{log}");
     assert!(!log.contains("a stored block is damaged"), "{log}");
     assert_eq!(status["damaged"], status["repaired"]);
+    observer_admissions::lists(node, &["validator-0/auditor"]);
 }
 
 #[test]
@@ -32,6 +33,8 @@ fn validators_join_from_a_snapshot_and_get_the_history_afterwards() {
     }
     let founders = "[validator-0]\n[validator-1]\n[validator-2]\n[validator-3]\n";
     want_protocol(&federation.nodes, 3, founders);
+    let observers = format!("[observers]\nauditor = '{}'", observer_admissions::key(1));
+    fs::write(federation.nodes[0].directory.join("observers.toml"), observers).unwrap();
     federation.nodes[..4].iter_mut().for_each(Node::start);
     let is_upgraded = |node: &Node| node.status().filter(|it| it["protocol"] == 3).and(votes(node));
     until("the founders vote in protocol 3", || {
@@ -48,6 +51,7 @@ fn validators_join_from_a_snapshot_and_get_the_history_afterwards() {
     let load = Load::start(&federation.ports()[..3], 2);
     until("the ledger has grown", || (load.seen.count() >= 30).then_some(()));
 
+    observer_admissions::lists(&federation.nodes[0], &["validator-0/auditor"]);
     let fifth = &federation.nodes[4];
     let consensus_key = keys::read(&fifth.data().join("consensus.key")).unwrap().public();
     let member_key = keys::read(&fifth.directory.join("member.key")).unwrap().public();

@@ -9,6 +9,7 @@ use super::{
     commands::Shell,
     federation::{Federation, Node, until},
     members::{validators, votes, want_protocol},
+    observer_admissions,
     recovery::all_see_no_quorum,
 };
 
@@ -141,6 +142,7 @@ fn a_signer_upgrades_proposes_votes_and_recovers() {
     until("it is elected", || (validators(&nodes[1])[1].power == 2).then_some(()));
     nodes[0].commits();
     by(KEY, &["propose", "power", "validator-0", "2"]);
+    shell.says(&["observer", "admit", "auditor", &observer_admissions::key(1), "--key", KEY]);
 
     let id = nodes[1].commits();
     nodes[0].kill();
@@ -156,6 +158,7 @@ fn a_signer_upgrades_proposes_votes_and_recovers() {
     shell.says(&["federation", "recover", "apply", "recovery.json", "--admin", &admin]);
     until("it votes again", || votes(&nodes[0]));
     nodes[0].commits();
+    observer_admissions::lists(&nodes[0], &["validator-0/auditor"]);
 }
 
 #[test]

@@ -83,10 +83,12 @@ impl Planted {
     ];
 
     /// Those that need a federation that changes.
-    pub(crate) const IN_CHANGES: [Self; 10] = [
+    pub(crate) const IN_CHANGES: [Self; 12] = [
         Self::Federation(plants::Plant::RegistrationOfAnyChain),
         Self::Federation(plants::Plant::ProposalsWithoutRate),
         Self::Federation(plants::Plant::KeyUsedTwice),
+        Self::Federation(plants::Plant::StaleAdmission),
+        Self::Federation(plants::Plant::AnybodyRevokes),
         Self::OldSetVotesTooLong,
         Self::KeyCountsEarly,
         Self::RemovedVoteCounts,

@@ -1,6 +1,6 @@
 //! The malicious member of a federation that changes: it floods the chain with proposals, proposes its
 //! own removal again and again, and replays the registrations of another chain with the same keys.
-//! It also sends several transactions with one idempotency key.
+//! It also sends several transactions with one idempotency key, and the lies of `observers`.
 //!
 //! The changes of the other members must come about all the same, and no others: `changes` checks that.
 
@@ -18,7 +18,7 @@ use cairn_ledger::{
     },
 };
 
-use crate::{federation::member_key, node::Scene, roster::node_of};
+use crate::{federation::member_key, node::Scene, observers, roster::node_of};
 
 #[derive(Default)]
 pub(crate) struct LyingMember {
@@ -40,7 +40,7 @@ impl LyingMember {
             build::proposal(&change, &format!("{seed}-{number}"), voters, &member_key(liar))
                 .unwrap()
         };
-        let (kind, lies) = match kind {
+        let (kind, mut lies) = match kind {
             // In protocol 2 only the admission refuses them, which a malicious validator skips.
             0 if rules.binds_governance_to_chain() => {
                 ("replay", foreign_registrations(record, seed))
@@ -54,13 +54,15 @@ impl LyingMember {
             3 => ("twins", twins(seed)),
             _ => return None,
         };
+        lies.extend(observers::changes(record, &member_key(liar), seed));
         let lies: Vec<Arc<[u8]>> = lies.into_iter().map(Arc::from).collect();
         lies.iter().for_each(|bytes| scene.invariants.admit(bytes));
         Some((kind, lies))
     }
 
-    /// Checks that no proposal beyond the rate has opened an election.
+    /// Checks that no proposal beyond the rate has opened an election, and the observers.
     pub(crate) fn check(&self, record: &Federation) {
+        observers::check(record);
         let opened = record.elections().iter().find(|it| self.beyond_rate.contains(&it.id));
         assert!(opened.is_none(), "a proposal beyond the rate opened {opened:?}");
     }

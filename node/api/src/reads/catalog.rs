@@ -40,7 +40,8 @@ pub fn statement_at(query: &Query, row: &Row) -> Result<Attestation, StoreError>
 pub fn class_at(query: &Query, row: &Row, as_of: Height) -> Result<ClassVersion, StoreError> {
     let class = match declaration_at(query, row.place)? {
         Some(Declaration::Class(class)) => query.class(&class.name, None, as_of)?,
-        Some(Declaration::PolicyVote(_) | Declaration::Policy(_)) | None => None,
+        Some(Declaration::PolicyVote(_) | Declaration::Policy(_) | Declaration::Observer(_))
+        | None => None,
     };
     class.ok_or_else(|| unreadable(row.place, "it declares no class"))
 }

@@ -10,6 +10,7 @@ use axum::{
 };
 use cairn_api_types::{
     ElectionFields, Elections, Links, Status, ValidatorFields, Validators, Versions,
+    observers::Observers,
 };
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{ids::Height, quorum::least_quorum};
@@ -95,6 +96,28 @@ async fn open_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
     Ok(at(height, Json(answer)))
 }
 
+/// Observers
+///
+/// The keys that members have admitted to follow the chain without a vote. There are none before protocol 3.
+#[utoipa::path(
+    get,
+    path = "/api/v2/observers",
+    operation_id = "list_observers",
+    tag = "federation",
+    responses((status = 200, description = "The admissions", body = Observers), CommonFailures),
+)]
+pub(super) async fn observers(State(api): ApiState, uri: Uri) -> Response {
+    respond(admitted_observers(&api, &uri).await)
+}
+
+async fn admitted_observers(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    QueryParameters::ask(api, uri, &[]).await?;
+    let height = followed(api).await?;
+    let tip = api.query.history().tip();
+    let height = height.max(tip.changed());
+    Ok(at(height, Json(Observers::of(tip.record(), height))))
+}
+
 /// Waits until the history of the federation has the last stored block, and returns its height. After a block
 /// that changes the validators, that takes until their epoch begins.
 pub(super) async fn followed(api: &Arc<Api>) -> Result<Height, ApiError> {
@@ -145,7 +168,9 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         recoveries: current.recoveries,
         joining: current.joining,
         no_election_because: current.no_election_because,
+        observers_problem: current.observers_problem,
         signer_problem: current.signer_problem,
+        sinks: current.sinks,
         validator,
         height: tip.height,
         block_id: tip.block.to_string(),
@@ -171,6 +196,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         clock_offset_ms,
         search_height: api.search.nearly().unwrap_or(Height(0)),
         pending: api.mempool.waiting(),
+        observer: current.observer,
         versions: Versions {
             cairn: version,
             api: vec!["1".to_owned(), "2".to_owned()],

@@ -55,7 +55,7 @@ pub(super) struct ByContent {
 #[into_params(parameter_in = Query)]
 pub(super) struct ByKind {
     /// Only rows of this kind. The default is `asset`, and `any` for transactions and with `asset_id`
-    #[param(pattern = "^(asset|statement|class|policy_vote|policy|any)$")]
+    #[param(pattern = "^(asset|statement|class|policy_vote|policy|observer|any)$")]
     kind: Option<String>,
 }
 
@@ -192,6 +192,7 @@ fn kind(parameters: &QueryParameters, of: &Selection) -> Result<Option<AssetKind
         ("class", Some(AssetKind::Class)),
         ("policy_vote", Some(AssetKind::PolicyVote)),
         ("policy", Some(AssetKind::Policy)),
+        ("observer", Some(AssetKind::Observer)),
         ("any", None),
     ];
     // A list with labels of its own, such as that of statements, has chosen its kind.

@@ -24,6 +24,7 @@ use crate::{
     asset::{send, send_advising},
     client::Client,
     json::Json,
+    observer::note_outliving,
     pasted::pasted,
     print::{Printed, table},
 };
@@ -174,6 +175,7 @@ pub(super) fn propose(
     })?;
     if member.sending.is_dry_run() {
         note_equal(open.iter().filter(|it| proposes(it, &change)));
+        note_outliving(&client, &change.validator);
         note!("{}", describe(&change, &known).0.trim_end());
         return Ok(proposed);
     }
@@ -223,6 +225,7 @@ impl Voter<'_> {
         };
         let known = validators(client, None)?.0;
         let (described, differences) = describe(change, &known);
+        note_outliving(client, &change.validator);
         // A vote that is repeated changes nothing.
         let has_voted = || claimed_id(&vote).is_some_and(|vote| client.transaction(&vote).is_ok());
         let counts_by_change = chain(client)?.rules.counts_votes_by_change();

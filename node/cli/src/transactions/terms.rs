@@ -36,6 +36,7 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         Declares::Class => "a version of a class",
         Declares::PolicyVote => "a vote for a policy",
         Declares::Policy => "that a policy is in force",
+        Declares::Observer => "the admission or revocation of an observer",
     });
     let single = [
         ("chain", chain.map(|it| it.to_string())),

@@ -122,6 +122,10 @@ impl Content {
                 declared(format!("a vote for policy {}", data["number"]))
             }
             (Some(Declares::Policy), _) => declared(format!("policy {}", data["number"])),
+            (Some(Declares::Observer), _) => {
+                let what = if data["action"] == "admit" { "admission" } else { "revocation" };
+                declared(format!("the {what} of the observer {}", text(&data["public_key"])))
+            }
             (None, Some(Subject::Asset(id))) => stated(format!("asset {id}")),
             (None, Some(Subject::Key(key))) => stated(format!("key {key}")),
             (None, None) if terms.issue.is_some() => {

@@ -23,6 +23,14 @@ pub enum TermsError {
         "no second validator confirms the current version of `{0}`: try again, with another URL first"
     )]
     Unconfirmed(String),
+    /// No validator has this member key.
+    #[error("{0} is not the member key of a validator")]
+    NoMember(PublicKey),
+    /// Other changes of observers by the same member came first, again and again. Some may have been sent.
+    #[error(
+        "another process keeps changing the observers of this member: list them, and try again"
+    )]
+    ObserverContended,
     /// The class has no administrators.
     #[error("the class `{0}` has no administrators, so it never changes")]
     Immutable(String),

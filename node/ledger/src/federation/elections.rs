@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Federation, Member, change::ADDRESS_BYTES_MAX, count, write_member};
+use super::{Admissions, Federation, Member, change::ADDRESS_BYTES_MAX, count, write_member};
 use crate::{
     condition::Condition,
     encoding::{DecodeError, Reader, Writer},
@@ -56,22 +56,24 @@ impl Federation {
         Height(restored.saturating_sub((PROPOSALS_AT_ONCE - 1) * PROPOSAL_BLOCKS))
     }
 
-    /// Whether both records are equal, apart from open elections and the rate of proposals.
+    /// Whether both records are equal, apart from the fields of [`Self::encode_elections`].
     pub fn differs_only_in_elections(&self, other: &Self) -> bool {
         let without = |record: &Self| Self {
             elections: Vec::new(),
             proposals_restored: BTreeMap::new(),
+            admissions: Admissions::default(),
             ..record.clone()
         };
         without(self) == without(other)
     }
 
-    /// The open elections and the rate of proposals: all that proposals and votes change, until an
-    /// election concludes. [`super::FederationTip::with_elections`] reads it.
+    /// The open elections, the rate of proposals and the observers: all that changes within an
+    /// epoch. [`super::FederationTip::with_elections`] reads it.
     pub fn encode_elections(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         self.write_elections(&mut writer);
         self.write_tallies(&mut writer);
+        self.admissions.write(&mut writer);
         writer.finish()
     }
 
@@ -95,8 +97,8 @@ impl Federation {
         if proposals_restored.is_empty() && elections.iter().any(has_tally) {
             return Err(reader.malformed());
         }
-        reader.finish()?;
-        Ok(Self { elections, proposals_restored, ..self.clone() })
+        let admissions = Admissions::read(&mut reader)?;
+        Ok(Self { elections, proposals_restored, admissions, ..self.clone() })
     }
 
     pub(super) fn write_elections(&self, writer: &mut Writer) {
@@ -203,6 +205,6 @@ fn read_election(reader: &mut Reader<'_>) -> Result<Election, DecodeError> {
     Ok(Election { id, proposer, change, votes, shares: 0, approvers: BTreeSet::new() })
 }
 
-fn read_text(reader: &mut Reader<'_>, most: usize) -> Result<String, DecodeError> {
+pub(super) fn read_text(reader: &mut Reader<'_>, most: usize) -> Result<String, DecodeError> {
     String::from_utf8(reader.bytes(most)?.to_vec()).map_err(|_| reader.malformed())
 }

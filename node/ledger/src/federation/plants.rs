@@ -40,6 +40,10 @@ pub enum Plant {
     RetiredStays,
     /// A policy is in force without votes.
     PolicyWithoutQuorum,
+    /// An admission of an observer counts although its member has made a later change.
+    StaleAdmission,
+    /// A member revokes the observers of others.
+    AnybodyRevokes,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.

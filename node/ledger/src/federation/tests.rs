@@ -1,3 +1,5 @@
+mod observers;
+
 use super::*;
 use crate::{
     execution::{

@@ -58,6 +58,16 @@ pub enum Rule {
     PolicyVoter = 74,
     /// A policy is declared without the votes of more than two thirds of the power.
     PolicyQuorum = 75,
+    /// The signer of a change of observers is no member.
+    ObserverMember = 76,
+    /// A change of observers does not name its member's last one.
+    ObserverStale = 77,
+    /// The member has an observer of this name or key, or the key is a validator's.
+    ObserverExists = 78,
+    /// The key has no admission that this member may revoke.
+    ObserverUnknown = 79,
+    /// The member has no place for another observer, or admits them too fast.
+    ObserverLimit = 80,
 }
 
 impl Rule {

@@ -42,6 +42,10 @@ impl Checker<'_, '_> {
             Some(Declaration::Class(class)) => return self.check_version(view, transaction, class),
             Some(Declaration::PolicyVote(it)) => return self.check_vote(view, transaction, it),
             Some(Declaration::Policy(policy)) => return self.check_elected(view, policy),
+            Some(Declaration::Observer(_)) => {
+                let record = self.electorate.record().expect("a chain with terms has a record");
+                return record.check_observer_change(transaction);
+            }
             None => {}
         }
         if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)

@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     class::{Class, unique_form},
+    federation::ObserverChange,
     field::{Field, check_keys},
     idempotency::IdempotencyKey,
     ids::{Hash, OutputReference, TransactionId},
@@ -50,6 +51,8 @@ pub enum Declaration {
     PolicyVote(Policy),
     /// A policy that is in force from here on.
     Policy(Policy),
+    /// The signer admits or revokes an observer.
+    Observer(ObserverChange),
 }
 
 /// The reserved member of a transaction's metadata.
@@ -125,7 +128,7 @@ impl Reserved {
             let limit = format_args!("at most {DECLARATION_BYTES_MAX} bytes long, and has {size}");
             return Err(Field::root(data, "asset.data").must_be(limit));
         }
-        // Both are read from the text that the registry keeps, so that they can always be read again.
+        // Classes and policies are read from the text that the registry keeps, so that it is always valid.
         let declaration = match kind {
             Declares::Class => {
                 let class = Class::parse(&self.data)?;
@@ -148,6 +151,7 @@ impl Reserved {
                 self.entries = registry::text_entries(key, id, &self.data);
                 Declaration::Policy(policy)
             }
+            Declares::Observer => Declaration::Observer(ObserverChange::read(data)?),
         };
         self.declaration = Some(Box::new(declaration));
         Ok(())

@@ -9,7 +9,7 @@ use tokio::task::AbortHandle;
 
 use super::{Node, OpenedEpoch, unconnected::UnconnectedCatchUp};
 use crate::{
-    governance::{self, Elections, Registration, Upgrader},
+    governance::{self, Elections, ObserverAdmissions, Registration, Upgrader},
     recovery::{BranchCheck, ChainRecovery, recover_when_due},
     status::StatusPublisher,
 };
@@ -36,6 +36,7 @@ impl Duties<'_> {
         tasks.push(self.check_branches(fork));
         tasks.push(self.catch_up_unconnected());
         *self.status.election_problem.lock() = None;
+        *self.status.observers_problem.lock() = None;
         match self.epoch.role {
             Role::Voter(me, ()) | Role::WithoutJournal(me) => tasks.push(self.govern(me)),
             Role::WithoutKey(me) => {
@@ -99,7 +100,7 @@ impl Duties<'_> {
         Some(spawn(registration.run()))
     }
 
-    /// Takes part in elections and in the upgrade of the protocol.
+    /// Takes part in elections and in the upgrade of the protocol, and admits observers.
     fn govern(&self, me: ValidatorIndex) -> AbortHandle {
         let node @ Node { config, mempool, .. } = self.node;
         let (protocol, mesh) = (self.epoch.history.rules(), &self.epoch.mesh);
@@ -123,7 +124,19 @@ impl Duties<'_> {
             reports: self.shell.reports(),
             status: self.status.subscribe(),
         });
-        spawn(governance::run(elections, upgrader, Arc::clone(&self.status.election_problem)))
+        let observers = ObserverAdmissions {
+            desired: config.desired_observers.clone(),
+            desired_members: config.desired_members.clone(),
+            member: node.member_key.clone(),
+            query: Arc::clone(&node.query),
+            mempool: Arc::clone(mempool),
+            status: self.status.subscribe(),
+            problem: Arc::clone(&self.status.observers_problem),
+        };
+        let problem = Arc::clone(&self.status.election_problem);
+        spawn(async {
+            tokio::join!(governance::run(elections, upgrader, problem), observers.run());
+        })
     }
 }
 

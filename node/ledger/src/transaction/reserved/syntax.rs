@@ -126,7 +126,8 @@ fn declares(field: Field<'_>) -> Result<Declares, Refusal> {
         Some("class") => Ok(Declares::Class),
         Some("policy_vote") => Ok(Declares::PolicyVote),
         Some("policy") => Ok(Declares::Policy),
-        _ => Err(field.must_be("one of class, policy_vote, policy")),
+        Some("observer") => Ok(Declares::Observer),
+        _ => Err(field.must_be("one of class, policy_vote, policy, observer")),
     }
 }
 

@@ -1,0 +1,184 @@
+//! The format of a transaction. The ledger parses it by hand, and the API passes its bytes on.
+
+use std::collections::BTreeMap;
+
+use utoipa::ToSchema;
+
+use super::{FreeForm, Hash, Id, PublicKey};
+use crate::{AttachedFile, Reference};
+
+/// A signed transaction of the BigchainDB 2.0 specification. Clients create it with a library or
+/// with `cairn`. `id` is the hash of the other fields; `inputs` contain the signatures.
+#[derive(ToSchema)]
+pub struct Transaction {
+    id: Id,
+    #[schema(pattern = r"^2\.0$")]
+    version: String,
+    operation: TransactionOperation,
+    asset: TransactionAsset,
+    #[schema(required = true)]
+    metadata: Option<TransactionMetadata>,
+    inputs: Vec<TransactionInput>,
+    outputs: Vec<TransactionOutput>,
+}
+
+/// `CREATE` creates an asset, `TRANSFER` transfers one. The others belong to elections.
+#[derive(ToSchema)]
+#[schema(rename_all = "SCREAMING_SNAKE_CASE")]
+enum TransactionOperation {
+    Create,
+    Transfer,
+    ValidatorElection,
+    ChainMigrationElection,
+    Vote,
+}
+
+/// `data` in a CREATE or an election; the asset's `id` in a TRANSFER or a VOTE.
+#[derive(ToSchema)]
+struct TransactionAsset {
+    #[schema(required = false)]
+    id: Id,
+    #[schema(required = false)]
+    data: FreeForm,
+}
+
+/// Any data about a transaction, with at least one member.
+#[derive(ToSchema)]
+struct TransactionMetadata {
+    #[schema(rename = "$cairn", required = false)]
+    terms: Terms,
+    #[serde(flatten)]
+    others: BTreeMap<String, serde_json::Value>,
+}
+
+/// An output that is spent, or the issuers of a CREATE.
+#[derive(ToSchema)]
+struct TransactionInput {
+    owners_before: Vec<PublicKey>,
+    #[schema(required = true)]
+    fulfills: Option<Reference>,
+    /// The signatures: a fulfillment of crypto-conditions, in base64url.
+    fulfillment: String,
+}
+
+/// Shares and their owners.
+#[derive(ToSchema)]
+struct TransactionOutput {
+    /// The number of shares, as decimal digits.
+    #[schema(pattern = "^[0-9]{1,20}$")]
+    amount: String,
+    condition: Condition,
+    /// The keys of the condition.
+    public_keys: Vec<PublicKey>,
+}
+
+/// Who can spend an output.
+#[derive(ToSchema)]
+pub struct Condition {
+    details: ConditionDetails,
+    /// The fingerprint of `details`, as `ni:///sha-256;…`.
+    uri: String,
+}
+
+/// One key, or a threshold of other conditions.
+#[derive(ToSchema)]
+#[serde(tag = "type")]
+enum ConditionDetails {
+    #[serde(rename = "ed25519-sha-256")]
+    Key { public_key: PublicKey },
+    #[serde(rename = "threshold-sha-256")]
+    Threshold {
+        threshold: u32,
+        #[schema(no_recursion)]
+        subconditions: Vec<ConditionDetails>,
+    },
+}
+
+/// What a transaction asks of the rules of protocol 3. Times are in milliseconds since 1970.
+#[derive(ToSchema)]
+struct Terms {
+    /// The only chain that commits it.
+    #[schema(required = false)]
+    chain: Hash,
+    /// Only a block with an earlier time commits it.
+    #[schema(required = false)]
+    until: u64,
+    #[schema(required = false)]
+    idempotency: IdempotencyTerm,
+    #[schema(required = false)]
+    class: ClassTerm,
+    #[schema(required = false)]
+    declares: DeclaresTerm,
+    /// The asset of which a CREATE issues more.
+    #[schema(required = false)]
+    issue: Id,
+    /// The index of the output that a TRANSFER takes out of circulation.
+    #[schema(required = false)]
+    retire: u32,
+    #[schema(required = false)]
+    group: GroupTerm,
+    /// The assets from which a CREATE is made.
+    #[schema(required = false)]
+    parents: Vec<Id>,
+    #[schema(required = false)]
+    escrow: Vec<EscrowTerm>,
+    #[schema(required = false)]
+    about: Subject,
+    #[schema(required = false)]
+    files: Vec<AttachedFile>,
+}
+
+/// The ledger commits one transaction for each payer and key.
+#[derive(ToSchema)]
+struct IdempotencyTerm {
+    payer: PublicKey,
+    key: Hash,
+    /// A hash of the payment's description, which a repeated call compares.
+    #[schema(required = false)]
+    request: Hash,
+}
+
+/// The current version of a class, with its unique fields.
+#[derive(ToSchema)]
+struct ClassTerm {
+    name: String,
+    version: u32,
+    #[schema(required = false)]
+    unique: Vec<String>,
+}
+
+/// What the `asset.data` of a CREATE declares.
+#[derive(ToSchema)]
+#[schema(rename_all = "snake_case")]
+enum DeclaresTerm {
+    Class,
+    PolicyVote,
+    Policy,
+    Observer,
+}
+
+/// The position in a group, whose members are committed all or none.
+#[derive(ToSchema)]
+struct GroupTerm {
+    hash: Hash,
+    index: u32,
+    size: u32,
+}
+
+/// An output that `receiver` can spend before `until`, and its other key from then on.
+#[derive(ToSchema)]
+struct EscrowTerm {
+    output: u32,
+    receiver: PublicKey,
+    until: u64,
+}
+
+/// What a statement is about.
+#[derive(ToSchema)]
+#[schema(rename_all = "snake_case")]
+pub enum Subject {
+    /// An asset.
+    Asset(Id),
+    /// The holder of a key.
+    Key(PublicKey),
+}

@@ -1,0 +1,241 @@
+//! Observers: keys that all validators serve with blocks, and that have no vote.
+//!
+//! * One member admits an observer, by an [`ObserverChange`] that its member key signs.
+//! * Each change names the member's previous one. So a signature that somebody has held back is void
+//!   after the next change, and a member has at most one change in a block.
+//! * Names, places and the rate of admissions are each member's own. Several members may admit one key.
+//! * An admission outlives every election. Its member revokes it; after that member's removal, any does.
+//! * An admission that comes too early for the rate leaves the record as it is. A revocation never waits.
+
+mod change;
+
+use std::collections::BTreeMap;
+
+pub use change::{ObserverAction, ObserverChange};
+
+use super::{Federation, count, elections::read_text};
+use crate::{
+    encoding::{DecodeError, Reader, Writer},
+    ids::{Height, PublicKey, TransactionId},
+    limits::{NAME_BYTES_MAX, VALIDATORS_MAX},
+    refusal::{Refusal, Rule},
+    transaction::Parsed,
+};
+
+/// Maximum number of admissions of one member.
+pub const OBSERVERS_PER_MEMBER_MAX: usize = 16;
+
+/// While removed members have left more admissions than this, nobody adds one.
+const ORPHANED_MAX: usize = VALIDATORS_MAX * OBSERVERS_PER_MEMBER_MAX;
+
+/// Maximum number of all admissions.
+pub const OBSERVERS_MAX: usize = VALIDATORS_MAX * OBSERVERS_PER_MEMBER_MAX + ORPHANED_MAX;
+
+/// The number of admissions that a member can make without waiting.
+pub const ADMISSIONS_AT_ONCE: u64 = 128;
+
+/// A member gets one admission back after so many blocks. Every change costs each validator two synced files.
+pub const ADMISSION_BLOCKS: u64 = 16;
+
+/// The admission of an observer by one member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Observer {
+    /// A DNS label. Another member may use it for another key.
+    pub name: String,
+    /// The key with which it connects.
+    pub key: PublicKey,
+    /// The name of the validator whose member admitted it.
+    pub member: String,
+    /// The block of the admission.
+    pub since: Height,
+    /// Whether an election has removed that validator. A later one of its name inherits nothing.
+    pub member_left: bool,
+}
+
+impl Observer {
+    /// Whether it is an admission of the current validator with this name.
+    pub fn is_of(&self, member: &str) -> bool {
+        !self.member_left && self.member == member
+    }
+}
+
+/// The part of the record that concerns observers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Admissions {
+    /// Oldest first.
+    list: Vec<Observer>,
+    /// By member key. A removed member's entry stays, because the member may return.
+    last: BTreeMap<PublicKey, LastChange>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct LastChange {
+    id: TransactionId,
+    /// The height at which the member has all of its [`ADMISSIONS_AT_ONCE`] again.
+    restored: Height,
+}
+
+impl Federation {
+    /// All admissions, oldest first. A key occurs once for each member that has admitted it.
+    pub fn observers(&self) -> &[Observer] {
+        &self.admissions.list
+    }
+
+    /// The oldest admission of a key.
+    pub fn observer(&self, key: &PublicKey) -> Option<&Observer> {
+        self.observers().iter().find(|it| it.key == *key)
+    }
+
+    /// The transaction that the next [`ObserverChange`] by this member key has to name.
+    pub fn last_observer_change(&self, member: &PublicKey) -> Option<TransactionId> {
+        self.admissions.last.get(member).map(|it| it.id)
+    }
+
+    /// Checks a transaction that declares an [`ObserverChange`], apart from its rate. Others pass.
+    ///
+    /// # Errors
+    /// The rule that it breaks.
+    pub fn check_observer_change(&self, transaction: &Parsed) -> Result<(), Refusal> {
+        let Some(change) = ObserverChange::of(transaction) else { return Ok(()) };
+        let Some(signer) = self.issuer(transaction).map(|at| &self.set.validators()[at]) else {
+            let why = "must be the member key of one validator";
+            return Err(Rule::ObserverMember.at("inputs[0].owners_before", why));
+        };
+        if change.previous != self.last_observer_change(&signer.member_key)
+            && !planted!(StaleAdmission)
+        {
+            return Err(ObserverChange::stale());
+        }
+        if let ObserverAction::Admit(name) = &change.action {
+            return self.check_admission(&signer.name, name, &change.key);
+        }
+        if self.observers().iter().any(|it| change.revokes(it, &signer.name)) {
+            return Ok(());
+        }
+        let is_own = change.action == ObserverAction::Revoke;
+        let whose = if is_own { &signer.name } else { "a removed member" };
+        let why = format_args!("is no observer that {whose} has admitted");
+        Err(Rule::ObserverUnknown.at("asset.data.public_key", why))
+    }
+
+    fn check_admission(&self, member: &str, name: &str, key: &PublicKey) -> Result<(), Refusal> {
+        let mut validators = self.set.validators().iter();
+        if let Some(it) = validators.find(|it| [it.member_key, it.consensus_key].contains(key)) {
+            let why = format_args!("belongs to the validator {}: an observer has its own", it.name);
+            return Err(Rule::ObserverExists.at("asset.data.public_key", why));
+        }
+        let own: Vec<_> = self.observers().iter().filter(|it| it.is_of(member)).collect();
+        if let Some(it) = own.iter().find(|it| it.name == name || it.key == *key) {
+            let field = if it.key == *key { "asset.data.public_key" } else { "asset.data.name" };
+            let Observer { name, key, .. } = it;
+            let why = format!("is taken: {member} has admitted {key} as {name}; revoke that first");
+            return Err(Rule::ObserverExists.at(field, why));
+        }
+        let orphaned = self.observers().iter().filter(|it| it.member_left).count();
+        let why = if own.len() >= OBSERVERS_PER_MEMBER_MAX {
+            format!("exceeds the {OBSERVERS_PER_MEMBER_MAX} observers of {member}: revoke one")
+        } else if orphaned > ORPHANED_MAX {
+            format!("finds no place: revoke some of the {orphaned} observers of removed members")
+        } else {
+            return Ok(());
+        };
+        Err(Rule::ObserverLimit.at("asset.data", why))
+    }
+
+    /// Refuses an admission that is too early for the block at `height`.
+    pub(super) fn check_admission_rate(
+        &self,
+        height: Height,
+        transaction: &Parsed,
+    ) -> Result<(), Refusal> {
+        let action = ObserverChange::of(transaction).map(|change| &change.action);
+        let (Some(ObserverAction::Admit(_)), Some(at)) = (action, self.issuer(transaction)) else {
+            return Ok(());
+        };
+        let last = self.admissions.last.get(&self.set.validators()[at].member_key);
+        let restored = last.map_or(0, |it| it.restored.0);
+        let from = restored.saturating_sub((ADMISSIONS_AT_ONCE - 1) * ADMISSION_BLOCKS);
+        if height.0 < from {
+            let why = format_args!("exceeds this member's rate of admissions until block {from}");
+            return Err(Rule::ObserverLimit.at("asset.data", why));
+        }
+        Ok(())
+    }
+
+    /// Applies a committed change. It was checked against `before`, the record at the beginning of its block.
+    pub(super) fn change_observers(&mut self, height: Height, transaction: &Parsed, before: &Self) {
+        let Some(change) = ObserverChange::of(transaction) else { return };
+        let Some(at) = before.issuer(transaction) else { return };
+        if before.check_admission_rate(height, transaction).is_err() {
+            return;
+        }
+        let (signer, Admissions { list, last }) =
+            (&before.set.validators()[at], &mut self.admissions);
+        let last = last.entry(signer.member_key).or_default();
+        last.id = transaction.id();
+        list.retain(|it| !change.revokes(it, &signer.name));
+        if let ObserverAction::Admit(name) = &change.action {
+            last.restored = Height(last.restored.max(height).0 + ADMISSION_BLOCKS);
+            let (name, member) = (name.clone(), signer.name.clone());
+            list.push(Observer {
+                name,
+                key: change.key,
+                member,
+                since: height,
+                member_left: false,
+            });
+        }
+    }
+
+    /// Marks the admissions of a removed member. It runs after all transactions of the block, so that each
+    /// change has the effect for which it was checked.
+    pub(super) fn mark_orphaned_observers(&mut self) {
+        for observer in &mut self.admissions.list {
+            observer.member_left |=
+                self.set.validators().iter().all(|it| it.name != observer.member);
+        }
+    }
+}
+
+impl Admissions {
+    pub(super) fn is_empty(&self) -> bool {
+        self.list.is_empty() && self.last.is_empty()
+    }
+
+    /// Writes nothing for a chain that never had an observer.
+    pub(super) fn write(&self, writer: &mut Writer) {
+        if self.is_empty() {
+            return;
+        }
+        writer.u32(count(self.list.len()));
+        for Observer { name, key, member, since, member_left } in &self.list {
+            writer.bytes(name.as_bytes()).raw(&key.0).bytes(member.as_bytes());
+            writer.u64(since.0).u8((*member_left).into());
+        }
+        for (member, LastChange { id, restored }) in &self.last {
+            writer.raw(&member.0).raw(&id.0).u64(restored.0);
+        }
+    }
+
+    /// Reads all bytes that are left.
+    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let mut read = Self::default();
+        if reader.is_done() {
+            return Ok(read);
+        }
+        for _ in 0..reader.count(OBSERVERS_MAX)? {
+            read.list.push(Observer {
+                name: read_text(reader, NAME_BYTES_MAX)?,
+                key: PublicKey(reader.array()?),
+                member: read_text(reader, NAME_BYTES_MAX)?,
+                since: Height(reader.u64()?),
+                member_left: reader.u8()? != 0,
+            });
+        }
+        while !reader.is_done() {
+            let (member, id) = (PublicKey(reader.array()?), TransactionId(reader.array()?));
+            read.last.insert(member, LastChange { id, restored: Height(reader.u64()?) });
+        }
+        Ok(read)
+    }
+}

@@ -1,0 +1,111 @@
+//! The declaration with which a member admits or revokes an observer.
+
+use super::Observer;
+use crate::{
+    field::{Field, check_keys},
+    ids::{ChainId, Height, PublicKey, TransactionId},
+    json::Value,
+    limits::NAME_BYTES_MAX,
+    refusal::{Refusal, Rule},
+    signature::Sign,
+    terms::{Declares, Terms},
+    transaction::{Declaration, Parsed, build},
+    validator_set::is_dns_label,
+};
+
+/// The `asset.data` of a CREATE with `declares: "observer"`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ObserverChange {
+    /// What the signer does.
+    pub action: ObserverAction,
+    /// The observer's key.
+    pub key: PublicKey,
+    /// The last change that the same member key has signed, if there is one.
+    pub previous: Option<TransactionId>,
+}
+
+/// What a member does with an observer's key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ObserverAction {
+    /// It admits the key under this name.
+    Admit(String),
+    /// It revokes its own admission.
+    Revoke,
+    /// It revokes the admissions by members that were removed.
+    RevokeOrphaned,
+}
+
+impl ObserverChange {
+    /// The change that a transaction declares.
+    pub fn of(transaction: &Parsed) -> Option<&Self> {
+        let Declaration::Observer(change) = transaction.declaration()? else { return None };
+        Some(change)
+    }
+
+    /// Builds and signs its declaration. Each attempt needs another `height`: an admission that came too early
+    /// may be committed without an effect, and its id is used then.
+    pub fn signed(&self, chain: ChainId, height: Height, member: &dyn Sign) -> Vec<u8> {
+        let mut data = match &self.action {
+            ObserverAction::Admit(name) => serde_json::json!({"action": "admit", "name": name}),
+            ObserverAction::Revoke => serde_json::json!({"action": "revoke"}),
+            ObserverAction::RevokeOrphaned => serde_json::json!({"action": "revoke_orphaned"}),
+        };
+        data["public_key"] = self.key.to_string().into();
+        if let Some(previous) = self.previous {
+            data["previous"] = previous.to_string().into();
+        }
+        let terms =
+            Terms { chain: Some(chain), declares: Some(Declares::Observer), ..Terms::default() };
+        let metadata = terms.add_to(&format!(r#"{{"height":{height}}}"#));
+        let built = metadata.and_then(|it| build::statement(&data.to_string(), &it, member));
+        built.expect("both texts were written as JSON")
+    }
+
+    /// Whether it ends an admission, if the member of the validator `signer` signs it.
+    pub fn revokes(&self, admission: &Observer, signer: &str) -> bool {
+        admission.key == self.key
+            && match self.action {
+                ObserverAction::Admit(_) => false,
+                ObserverAction::Revoke => admission.is_of(signer) || planted!(AnybodyRevokes),
+                ObserverAction::RevokeOrphaned => admission.member_left,
+            }
+    }
+
+    pub(crate) fn read(data: &Value<'_>) -> Result<Self, Refusal> {
+        const MEMBERS: [&str; 4] = ["action", "public_key", "previous", "name"];
+        let data = Field::root(data, "asset.data");
+        let action = data.required("action")?;
+        let (action, members) = match action.value.as_str() {
+            Some("admit") => (ObserverAction::Admit(name(data.required("name")?)?), &MEMBERS[..]),
+            Some("revoke") => (ObserverAction::Revoke, &MEMBERS[..3]),
+            Some("revoke_orphaned") => (ObserverAction::RevokeOrphaned, &MEMBERS[..3]),
+            _ => return Err(action.must_be("one of admit, revoke, revoke_orphaned")),
+        };
+        data.only(members)?;
+        let key = data.required("public_key")?.key()?;
+        check_keys([&key])?;
+        Ok(Self { action, key, previous: data.optional("previous", |it| it.hash())? })
+    }
+
+    pub(crate) fn stale() -> Refusal {
+        let why = "must be the id of this member's last change of observers, in an earlier block";
+        Rule::ObserverStale.at("asset.data.previous", why)
+    }
+}
+
+impl Observer {
+    /// Checks the name of an observer.
+    ///
+    /// # Errors
+    /// What a name must be.
+    pub fn check_name(name: &str) -> Result<(), String> {
+        is_dns_label(name).then_some(()).ok_or_else(|| {
+            format!("1 to {NAME_BYTES_MAX} of a-z, 0-9 and '-', with no '-' at either end")
+        })
+    }
+}
+
+fn name(field: Field<'_>) -> Result<String, Refusal> {
+    let name = field.text()?;
+    Observer::check_name(&name).map(|()| name).map_err(|form| field.must_be(form))
+}

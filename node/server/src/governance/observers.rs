@@ -1,0 +1,147 @@
+//! The file in which a member lists its observers, and the changes that lead there.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use cairn_api::NodeStatus;
+use cairn_base::{clock::Stopwatch, text, toml_text::parse_toml};
+use cairn_ledger::{
+    federation::{Federation, Observer, ObserverAction, ObserverChange},
+    ids::PublicKey,
+    json::Strictness,
+    refusal::Refusal,
+    transaction,
+};
+use cairn_mempool::Mempool;
+use cairn_query::Query;
+use cairn_signer::{Draft, MemberKey};
+use serde::Deserialize;
+use tokio::{sync::watch, task::block_in_place, time::sleep};
+
+use super::{ATTEMPT_EVERY, ElectionProblem, submit};
+
+/// The name of the file beside that of the members. It counts if the configuration names no other.
+const OBSERVERS_FILE: &str = "observers.toml";
+
+/// The interval between two submissions of one change.
+const RESUBMIT_EVERY: Duration = Duration::from_secs(10);
+
+/// The content of the file. The table is required, because an empty file is one that is being written.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct DesiredObservers {
+    observers: BTreeMap<String, PublicKey>,
+}
+
+impl DesiredObservers {
+    /// Each change that leads there for the member of the validator `own`. Revocations come first: they free
+    /// names and places.
+    fn changes(&self, admitted: &[Observer], own: &str) -> Vec<(ObserverAction, PublicKey)> {
+        let (mut changes, mut missing) = (Vec::new(), self.observers.clone());
+        for Observer { name, key, .. } in admitted.iter().filter(|it| it.is_of(own)) {
+            if missing.get(name) == Some(key) {
+                missing.remove(name);
+                continue;
+            }
+            // A removed validator of the same organisation may have admitted it from the same file.
+            if admitted.iter().any(|it| it.member_left && it.key == *key) {
+                changes.push((ObserverAction::RevokeOrphaned, *key));
+            }
+            changes.push((ObserverAction::Revoke, *key));
+        }
+        changes.extend(missing.into_iter().map(|(name, key)| (ObserverAction::Admit(name), key)));
+        changes
+    }
+}
+
+/// Keeps the admissions of this validator's member equal to its file.
+pub(crate) struct ObserverAdmissions {
+    pub(crate) desired: Option<PathBuf>,
+    pub(crate) desired_members: Option<PathBuf>,
+    pub(crate) member: MemberKey,
+    pub(crate) query: Arc<Query>,
+    pub(crate) mempool: Arc<Mempool>,
+    pub(crate) status: watch::Receiver<NodeStatus>,
+    pub(crate) problem: ElectionProblem,
+}
+
+/// The last change that was submitted, and the time since.
+type Submitted = Option<(ObserverChange, Stopwatch)>;
+
+impl ObserverAdmissions {
+    /// Runs as long as an epoch lasts.
+    pub(crate) async fn run(self) {
+        let beside = self.desired_members.as_ref().map(|it| it.with_file_name(OBSERVERS_FILE));
+        let Some(path) = self.desired.clone().or(beside) else { return };
+        let mut submitted = None;
+        loop {
+            sleep(ATTEMPT_EVERY).await;
+            let problem = block_in_place(|| self.compare(&path, &mut submitted)).err();
+            let problem = problem.map(|why| format!("{}: {why}", path.display()));
+            let before = std::mem::replace(&mut *self.problem.lock(), problem.clone());
+            if let Some(why) = problem.as_ref().filter(|_| problem != before) {
+                tracing::warn!(target: "cairn_node::node", why, "the listed observers cannot be admitted or revoked");
+            }
+        }
+    }
+
+    /// Submits the first change that is possible. Fails for the first that is not, which holds up no other.
+    fn compare(&self, path: &Path, submitted: &mut Submitted) -> Result<(), String> {
+        if self.desired.is_none() && !path.exists() {
+            return Ok(());
+        }
+        let desired: DesiredObservers = parse_toml(&text::read(path).map_err(|it| it.to_string())?)
+            .map_err(|why| {
+                format!("{why}; write `[observers]`, and below it `NAME = \"PUBLICKEY\"`")
+            })?;
+        let (tip, member) = (self.query.history().tip(), self.member.public());
+        let own = tip.set().validators().iter().find(|it| it.member_key == member);
+        let (Some(own), record) = (own, tip.record()) else { return Ok(()) };
+        if !record.rules().has_observers() && !desired.observers.is_empty() {
+            return Err(
+                "observers need protocol 3: `cairn federation upgrade` approves it".to_owned()
+            );
+        }
+        let mut result = Ok(());
+        for (action, key) in desired.changes(record.observers(), &own.name) {
+            let change =
+                ObserverChange { action, key, previous: record.last_observer_change(&member) };
+            match self.check(record, &change) {
+                Ok(()) => return self.send(record, change, submitted).and(result),
+                Err(why) => result = result.and(Err(format!("observer {key}: {why}"))),
+            }
+        }
+        result
+    }
+
+    /// Checks a change without asking the signer.
+    fn check(&self, record: &Federation, change: &ObserverChange) -> Result<(), Refusal> {
+        let height = self.query.height();
+        let draft = change.signed(record.set().chain(), height, &Draft(self.member.public()));
+        let draft = transaction::parse(draft.into(), Strictness::Strict)?;
+        record.check_observer_change(&draft)?;
+        record.admits(height.next(), &draft)
+    }
+
+    fn send(
+        &self,
+        record: &Federation,
+        change: ObserverChange,
+        submitted: &mut Submitted,
+    ) -> Result<(), String> {
+        let is_pending = matches!(submitted, Some((last, since)) if *last == change && since.elapsed() < RESUBMIT_EVERY);
+        if is_pending || !self.status.borrow().quorum {
+            return Ok(());
+        }
+        let (chain, height) = (record.set().chain(), self.query.height());
+        let signed = self.member.sign_with(|member| change.signed(chain, height, member));
+        submit(signed.map_err(|error| error.to_string())?, &self.mempool);
+        tracing::info!(target: "cairn_node::node", action = ?change.action, observer = %change.key, "changes its observers");
+        *submitted = Some((change, Stopwatch::start()));
+        Ok(())
+    }
+}
