@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 52f334f43809b599fd0726257c43170a
+    cairndb.io/schema-hash: fc655a6b682d73b9940ac3c7889fce55
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -69,6 +69,11 @@ spec:
       name: Chain
       priority: 1
       type: string
+    - description: Observers that are current
+      jsonPath: .status.observers.readyReplicas
+      name: Observers
+      priority: 1
+      type: integer
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -77,6 +82,45 @@ spec:
           spec:
             description: "The spec of a ledger: the validators that this Kubernetes cluster runs of it."
             properties:
+              admittedObservers:
+                description: "Observers elsewhere that the validators of this object admit: at most 15. Each can read the whole ledger. An entry that is removed is revoked. None by default."
+                items:
+                  description: An observer that runs elsewhere.
+                  properties:
+                    allowWrites:
+                      default: false
+                      description: >-
+                        Whether the validators take the transactions that it forwards, without an API
+                        key. A change restarts them, one at a time. False by default.
+                      type: boolean
+                    name:
+                      description: "Its name on the ledger: a DNS label of at most 63 characters."
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: a name must be a-z, 0-9 and -, without - at either end, for example "auditor"
+                        rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                    publicKey:
+                      description: >-
+                        Its public key, base58, as status.observers.publicKey of its own object shows
+                        it.
+                      maxLength: 44
+                      type: string
+                      x-kubernetes-validations:
+                      - message: a public key is 43 or 44 characters of base58, as in genesis.json
+                        rule: self.matches('^[1-9A-HJ-NP-Za-km-z]{43,44}$')
+                  required:
+                  - name
+                  - publicKey
+                  type: object
+                maxItems: 15
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: "duplicate publicKey: each admitted observer needs its own"
+                  rule: self.all(o, self.exists_one(p, p.publicKey == o.publicKey))
               api:
                 default:
                   service:
@@ -1214,6 +1258,883 @@ spec:
                 description: Labels that a validator's node must have. None by default.
                 maxProperties: 32
                 type: object
+              observers:
+                description: >-
+                  Nodes that follow and verify the chain without a vote, serve reads, and feed
+                  sinks; see docs/guides/kubernetes-observers.md. They need protocol 3. None by
+                  default.
+                properties:
+                  config:
+                    description: "Further fields of the observers' `cairn.toml`, over accounts, api, log and traces of spec.config: `{\"observer\": {\"max_staleness_ms\": 5000}}`."
+                    properties:
+                      api:
+                        properties:
+                          keys:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          tls:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      create_keys:
+                        type: boolean
+                      data:
+                        maxLength: 1024
+                        type: string
+                      genesis:
+                        maxLength: 1024
+                        type: string
+                      listen:
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      log_format:
+                        maxLength: 1024
+                        type: string
+                      member_key:
+                        maxLength: 1024
+                        type: string
+                      name:
+                        maxLength: 1024
+                        type: string
+                      order:
+                        maxLength: 1024
+                        type: string
+                      peers:
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      store:
+                        maxLength: 1024
+                        type: string
+                      tikv:
+                        properties:
+                          pd:
+                            items:
+                              maxLength: 1024
+                              type: string
+                            maxItems: 64
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          prefix:
+                            maxLength: 1024
+                            type: string
+                          tls:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: "config.name is written by the operator: set spec.validators instead"
+                      rule: "!has(self.name)"
+                    - message: "config.data is written by the operator: set spec.storage instead"
+                      rule: "!has(self.data)"
+                    - message: "config.genesis is written by the operator: set spec.bootstrap instead"
+                      rule: "!has(self.genesis)"
+                    - message: "config.member_key is written by the operator: set spec.validators[].memberKeySecret instead"
+                      rule: "!has(self.member_key)"
+                    - message: "config.create_keys is written by the operator: set spec.validators[].memberKeySecret instead"
+                      rule: "!has(self.create_keys)"
+                    - message: "config.listen is written by the operator: set spec.api instead"
+                      rule: "!has(self.listen)"
+                    - message: "config.peers is written by the operator: set spec.federation.members instead"
+                      rule: "!has(self.peers)"
+                    - message: "config.order is written by the operator: set spec.order instead"
+                      rule: "!has(self.order)"
+                    - message: "config.store is written by the operator: set spec.store instead"
+                      rule: "!has(self.store)"
+                    - message: "config.log_format is written by the operator: it is always json"
+                      rule: "!has(self.log_format)"
+                    - message: "config.api.tls is written by the operator: set spec.api.tls instead"
+                      rule: "!has(self.api) || !has(self.api.tls)"
+                    - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
+                      rule: "!has(self.api) || !has(self.api.keys)"
+                    - message: "config.tikv: pd, prefix and tls are written by the operator: set spec.tikv instead; only collect_garbage can be set here"
+                      rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.tls))"
+                  egressPorts:
+                    description: >-
+                      Further TCP ports that the NetworkPolicy lets observers connect to. Open
+                      already are the ports of the addresses in this spec, 9987, and with a sink for
+                      PostgreSQL 5432 and 6432. None by default.
+                    items:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: set
+                  forwardWrites:
+                    default: false
+                    description: >-
+                      Whether the observers pass transactions on to validators. A change restarts the
+                      validators of this object, one at a time, because they have to allow it. False
+                      by default.
+                    type: boolean
+                  keySecret:
+                    description: >-
+                      A Secret with the private key that all replicas share, as "cairn key new"
+                      writes it. The validators of this object admit it by themselves.
+                    properties:
+                      key:
+                        description: The key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                          rule: self.matches('^[-._a-zA-Z0-9]+$')
+                      name:
+                        description: The name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                    required:
+                    - key
+                    - name
+                    type: object
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    description: Labels that an observer's node must have. spec.nodeSelector by default.
+                    maxProperties: 32
+                    type: object
+                  peers:
+                    description: >-
+                      Validators to fetch blocks from, besides those of spec.validators and
+                      spec.federation.members. An object without validators needs at least one. None by default.
+                    items:
+                      description: A validator that observers connect to.
+                      properties:
+                        endpoint:
+                          description: Address of its mesh port as host:port, such as bob.example:9987.
+                          maxLength: 261
+                          type: string
+                          x-kubernetes-validations:
+                          - message: >-
+                              an endpoint must be host:port, for example "bob.example:9987" or
+                              "[2001:db8::1]:9987"
+                            rule: >-
+                              self.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
+                        name:
+                          description: Its name in the federation.
+                          maxLength: 63
+                          type: string
+                          x-kubernetes-validations:
+                          - message: >-
+                              a member's name must be 1 to 63 of a-z, 0-9 and -, without - at either end (a
+                              DNS label), for example "bob"
+                            rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                      required:
+                      - endpoint
+                      - name
+                      type: object
+                    maxItems: 128
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  podOverrides:
+                    description: >-
+                      A PodTemplateSpec that is merged over the operator's. spec.podOverrides by
+                      default.
+                    properties:
+                      metadata:
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 4096
+                              type: string
+                            maxProperties: 64
+                            type: object
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              type: string
+                            maxProperties: 32
+                            type: object
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        properties:
+                          activeDeadlineSeconds:
+                            type: integer
+                          automountServiceAccountToken:
+                            type: boolean
+                          hostIPC:
+                            type: boolean
+                          hostNetwork:
+                            type: boolean
+                          hostPID:
+                            type: boolean
+                          hostname:
+                            maxLength: 1024
+                            type: string
+                          nodeName:
+                            maxLength: 1024
+                            type: string
+                          restartPolicy:
+                            maxLength: 1024
+                            type: string
+                          serviceAccount:
+                            maxLength: 1024
+                            type: string
+                          serviceAccountName:
+                            maxLength: 1024
+                            type: string
+                          subdomain:
+                            maxLength: 1024
+                            type: string
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: "podOverrides.metadata.labels: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                      rule: "!has(self.metadata) || !has(self.metadata.labels) || self.metadata.labels.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                    - message: "podOverrides.metadata.annotations: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                      rule: "!has(self.metadata) || !has(self.metadata.annotations) || self.metadata.annotations.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                    - message: "podOverrides.spec.restartPolicy is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.restartPolicy)"
+                    - message: "podOverrides.spec.serviceAccountName is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.serviceAccountName)"
+                    - message: "podOverrides.spec.serviceAccount is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.serviceAccount)"
+                    - message: "podOverrides.spec.automountServiceAccountToken is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.automountServiceAccountToken)"
+                    - message: "podOverrides.spec.hostNetwork is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostNetwork)"
+                    - message: "podOverrides.spec.hostPID is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostPID)"
+                    - message: "podOverrides.spec.hostIPC is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostIPC)"
+                    - message: "podOverrides.spec.hostname is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostname)"
+                    - message: "podOverrides.spec.subdomain is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.subdomain)"
+                    - message: "podOverrides.spec.nodeName is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.nodeName)"
+                    - message: "podOverrides.spec.activeDeadlineSeconds is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
+                  replicas:
+                    default: 1
+                    description: "Number of pods: 0 to 32. kubectl scale and a HorizontalPodAutoscaler set it. 1 by default."
+                    maximum: 32
+                    minimum: 0
+                    type: integer
+                  resources:
+                    description: >-
+                      CPU and memory of each replica. By default spec.resources, or else requests of
+                      100m and 384Mi.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                          x-kubernetes-int-or-string: true
+                        description: The most that it may use, by resource. None by default.
+                        maxProperties: 16
+                        type: object
+                      requests:
+                        additionalProperties:
+                          pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                          x-kubernetes-int-or-string: true
+                        description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                        maxProperties: 16
+                        type: object
+                    type: object
+                  service:
+                    default:
+                      type: ClusterIP
+                    description: The Service of the observers that are current.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 16384
+                          type: string
+                        description: Annotations, such as those for the cloud's load balancer. None by default.
+                        maxProperties: 64
+                        type: object
+                        x-kubernetes-validations:
+                        - message: >-
+                            keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                            operator
+                          rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                      externalTrafficPolicy:
+                        description: Which nodes forward connections from outside.
+                        enum:
+                        - Cluster
+                        - Local
+                        type: string
+                      ipFamilyPolicy:
+                        description: The IP families of a Service.
+                        enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
+                        type: string
+                      loadBalancerClass:
+                        description: The implementation of the load balancer. The platform's default by default.
+                        maxLength: 253
+                        type: string
+                      loadBalancerSourceRanges:
+                        description: Networks that may use the load balancer, as in 203.0.113.0/24. All by default.
+                        items:
+                          maxLength: 64
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: set
+                      type:
+                        default: ClusterIP
+                        description: ClusterIP, NodePort or LoadBalancer. ClusterIP by default.
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
+                  sinks:
+                    default: {}
+                    description: Where the first replica copies the ledger to. Nowhere by default.
+                    properties:
+                      nats:
+                        description: "Streams of NATS JetStream that get events, each with a unique name: at most 8. None by default."
+                        items:
+                          description: A stream of NATS JetStream.
+                          properties:
+                            caSecret:
+                              description: >-
+                                A Secret with the servers' certificate authorities, in PEM. The public ones by
+                                default.
+                              properties:
+                                key:
+                                  description: The key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              required:
+                              - key
+                              - name
+                              type: object
+                            filter:
+                              description: Which events are published. Those of all committed transactions by default.
+                              properties:
+                                assetId:
+                                  description: Ids of assets. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                class:
+                                  description: Classes of assets. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                events:
+                                  description: Kinds of events. Those of transactions by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                include:
+                                  description: What events carry besides ids. Nothing by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                issuer:
+                                  description: Public keys of issuers, base58. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                operation:
+                                  description: Operations, such as TRANSFER. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                publicKey:
+                                  description: Public keys that a transaction names, base58. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                refused:
+                                  description: Whether refused transactions have events, too. False by default.
+                                  type: boolean
+                              type: object
+                            from:
+                              description: "Where the sink begins with an empty stream: start, now, or a height in quotes. start by default."
+                              maxLength: 1024
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be start, now, or a height from 1
+                                rule: self.matches('^(start|now|[1-9][0-9]{0,17})$')
+                            name:
+                              description: A DNS label of at most 63 characters.
+                              maxLength: 63
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a name must be a-z, 0-9 and -, without - at either end, for example "bus"
+                                rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                            passwordSecret:
+                              description: A Secret with the user's password. None by default.
+                              properties:
+                                key:
+                                  description: The key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              required:
+                              - key
+                              - name
+                              type: object
+                            servers:
+                              description: "The servers, as nats://host:port or tls://host:port: 1 to 8."
+                              items:
+                                maxLength: 268
+                                type: string
+                              maxItems: 8
+                              minItems: 1
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              x-kubernetes-validations:
+                              - message: >-
+                                  a server must be nats://host:port or tls://host:port without credentials, for
+                                  example "nats://nats:4222"
+                                rule: >-
+                                  self.all(s,
+                                  s.matches('^(nats|tls)://([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$'))
+                            stream:
+                              description: The stream. CAIRN by default.
+                              maxLength: 1024
+                              type: string
+                            subject:
+                              description: The prefix of the subjects. cairn by default.
+                              maxLength: 1024
+                              type: string
+                            tlsSecretName:
+                              description: A Secret of type kubernetes.io/tls with a client certificate. None by default.
+                              maxLength: 253
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            tokenSecret:
+                              description: A Secret with a token to log in with. None by default.
+                              properties:
+                                key:
+                                  description: The key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              required:
+                              - key
+                              - name
+                              type: object
+                            user:
+                              description: The user to log in as. None by default.
+                              maxLength: 1024
+                              type: string
+                          required:
+                          - name
+                          - servers
+                          type: object
+                          x-kubernetes-validations:
+                          - message: set user with passwordSecret, or tokenSecret, or none of them
+                            rule: >-
+                              has(self.user) == has(self.passwordSecret) && !(has(self.user) &&
+                              has(self.tokenSecret))
+                        maxItems: 8
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      postgres:
+                        description: A PostgreSQL database that gets every decided transaction. None by default.
+                        properties:
+                          caSecret:
+                            description: >-
+                              A Secret with the server's certificate authorities, in PEM. With it, sslmode is
+                              verify-full unless the URL has another. None by default.
+                            properties:
+                              key:
+                                description: The key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                  rule: self.matches('^[-._a-zA-Z0-9]+$')
+                              name:
+                                description: The name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - key
+                            - name
+                            type: object
+                          resolve:
+                            default: false
+                            description: >-
+                              Whether the observer also sends the outbox and settles the prepared
+                              transactions of this database. It needs forwardWrites. False by default.
+                            type: boolean
+                          schema:
+                            description: The schema of the tables. cairn by default.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          tlsSecretName:
+                            description: A Secret of type kubernetes.io/tls with a client certificate. None by default.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          urlSecret:
+                            description: A Secret with the URL, such as postgresql://cairn:PASSWORD@db/ledger.
+                            properties:
+                              key:
+                                description: The key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                  rule: self.matches('^[-._a-zA-Z0-9]+$')
+                              name:
+                                description: The name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - key
+                            - name
+                            type: object
+                        required:
+                        - urlSecret
+                        type: object
+                      webhooks:
+                        description: "HTTP endpoints that get signed events, each with a unique name: at most 8. None by default."
+                        items:
+                          description: An HTTP endpoint.
+                          properties:
+                            caSecret:
+                              description: >-
+                                A Secret with the endpoint's certificate authorities, in PEM. The public ones
+                                by default.
+                              properties:
+                                key:
+                                  description: The key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              required:
+                              - key
+                              - name
+                              type: object
+                            filter:
+                              description: Which events are sent. Those of all committed transactions by default.
+                              properties:
+                                assetId:
+                                  description: Ids of assets. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                class:
+                                  description: Classes of assets. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                events:
+                                  description: Kinds of events. Those of transactions by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                include:
+                                  description: What events carry besides ids. Nothing by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                issuer:
+                                  description: Public keys of issuers, base58. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                operation:
+                                  description: Operations, such as TRANSFER. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                publicKey:
+                                  description: Public keys that a transaction names, base58. All by default.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                refused:
+                                  description: Whether refused transactions have events, too. False by default.
+                                  type: boolean
+                              type: object
+                            from:
+                              description: "Where a sink without a position begins: start, now, or a height in quotes. start by default."
+                              maxLength: 1024
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be start, now, or a height from 1
+                                rule: self.matches('^(start|now|[1-9][0-9]{0,17})$')
+                            name:
+                              description: >-
+                                A DNS label of at most 63 characters. The position is kept under it, so a new
+                                name begins anew.
+                              maxLength: 63
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a name must be a-z, 0-9 and -, without - at either end, for example "shop"
+                                rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                            signingSecret:
+                              description: "A Secret with the key that signs events: whsec_ and base64, one key on each line."
+                              properties:
+                                key:
+                                  description: The key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              required:
+                              - key
+                              - name
+                              type: object
+                            tokenSecret:
+                              description: A Secret with a bearer token. None by default.
+                              properties:
+                                key:
+                                  description: The key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              required:
+                              - key
+                              - name
+                              type: object
+                            url:
+                              description: The URL that events are posted to.
+                              maxLength: 1024
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  must be an http or https URL without credentials, for example
+                                  "https://shop.example/events"
+                                rule: self.matches('^https?://[^/?#@ ]+([/?][^ ]*)?$')
+                          required:
+                          - name
+                          - signingSecret
+                          - url
+                          type: object
+                        maxItems: 8
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                    type: object
+                  storage:
+                    description: >-
+                      The volume of each replica. Existing volumes grow, and keep their class and
+                      access mode. spec.storage.data by default.
+                    properties:
+                      accessMode:
+                        default: ReadWriteOnce
+                        description: >-
+                          ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting
+                          the volume if the class supports it. ReadWriteOnce by default. Cannot be changed.
+                        enum:
+                        - ReadWriteOnce
+                        - ReadWriteOncePod
+                        type: string
+                      size:
+                        default: 20Gi
+                        description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                        maxLength: 24
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            a size must be more than 0, with a suffix such as Ki, Mi, Gi or Ti, for example
+                            "20Gi"
+                          rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                      storageClassName:
+                        description: >-
+                          StorageClass. The default class of the Kubernetes cluster by default. Cannot be
+                          changed.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a class is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                    type: object
+                  tolerations:
+                    description: Taints that the observers tolerate. spec.tolerations by default.
+                    items:
+                      description: >-
+                        The pod this Toleration is attached to tolerates any taint that matches the
+                        triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: >-
+                            Effect indicates the taint effect to match. Empty means match all taint
+                            effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          maxLength: 1024
+                          type: string
+                        key:
+                          description: >-
+                            Key is the taint key that the toleration applies to. Empty means match all
+                            taint keys. If the key is empty, operator must be Exists; this combination means to
+                            match all values and all keys.
+                          maxLength: 1024
+                          type: string
+                        operator:
+                          description: >-
+                            Operator represents a key's relationship to the value. Valid operators are
+                            Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so
+                            that a pod can tolerate all taints of a particular category.
+                          maxLength: 1024
+                          type: string
+                        tolerationSeconds:
+                          description: >-
+                            TolerationSeconds represents the period of time the toleration (which must be
+                            of effect NoExecute, otherwise this field is ignored) tolerates the taint. By
+                            default, it is not set, which means tolerate the taint forever (do not evict). Zero
+                            and negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: >-
+                            Value is the taint value the toleration matches to. If the operator is Exists,
+                            the value should be empty, otherwise just a regular string.
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - keySecret
+                type: object
+                x-kubernetes-validations:
+                - message: "sinks.postgres.resolve submits transactions: set forwardWrites to true"
+                  rule: self.forwardWrites || !has(self.sinks.postgres) || !self.sinks.postgres.resolve
               order:
                 default:
                   type: Raft
@@ -1608,7 +2529,8 @@ spec:
                     type: integer
                 type: object
               validators:
-                description: "The validators that this object runs, each with a unique name: 1 to 31. A federation of 4 or more tolerates a faulty one; smaller ones tolerate none."
+                default: []
+                description: "The validators that this object runs, each with a unique name: 1 to 31. A federation of 4 or more tolerates a faulty one; smaller ones tolerate none. An object of observers only has none."
                 items:
                   description: A validator that this object runs.
                   properties:
@@ -1965,7 +2887,6 @@ spec:
                   - message: "memberKeySigner needs a signer file: name its Secret in memberKeySecret"
                     rule: "!has(self.memberKeySigner) || has(self.memberKeySecret)"
                 maxItems: 31
-                minItems: 1
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -1977,8 +2898,6 @@ spec:
                     has(w.memberKeySecret) && w.memberKeySecret == v.memberKeySecret))
                 - message: "a validator NAME with a meshService needs the name NAME-mesh for it: no other validator may have that name"
                   rule: self.all(v, !has(v.meshService) || !self.exists(w, w.name == v.name + '-mesh'))
-            required:
-            - validators
             type: object
             x-kubernetes-validations:
             - fieldPath: .tikv
@@ -2002,6 +2921,28 @@ spec:
             - fieldPath: .validators
               message: "a backup has no keys: give each validator its earlier member key in memberKeySecret"
               rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
+            - fieldPath: .validators
+              message: >-
+                name at least one validator; an object of observers only needs observers.peers
+                and bootstrap.genesisRef
+              rule: >-
+                self.validators.size() > 0 || (has(self.observers) && has(self.observers.peers)
+                && self.observers.peers.size() > 0 && has(self.bootstrap.genesisRef))
+            - fieldPath: .validators
+              message: "an object with validators keeps at least one, and one of observers only gets none: create another object"
+              rule: (self.validators.size() > 0) == (oldSelf.validators.size() > 0)
+            - message: "federation, admittedObservers, tikv and chain.protocol need validators: remove them"
+              rule: >-
+                self.validators.size() > 0 || !(has(self.federation) ||
+                has(self.admittedObservers) || has(self.tikv) || has(self.chain.protocol))
+            - fieldPath: .observers
+              message: >-
+                the name of a validator must not begin with observers, because the observers'
+                objects have that name
+              rule: "!has(self.observers) || !self.validators.exists(v, v.name.startsWith('observers'))"
+            - fieldPath: .observers.keySecret
+              message: "this is a validator's member key: make another for the observers with cairn key new"
+              rule: "!has(self.observers) || !self.validators.exists(v, has(v.memberKeySecret) && v.memberKeySecret.name == self.observers.keySecret.name && v.memberKeySecret.key == self.observers.keySecret.key)"
             - fieldPath: .storage
               message: "storageClassName is immutable for validators that exist: their volumes cannot be moved; only new validators can have another class"
               rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? (has(v.storage.storageClassName) ? v.storage.storageClassName : '(default)') : (has(self.storage.data.storageClassName) ? self.storage.data.storageClassName : '(default)')) == (has(o.storage) ? (has(o.storage.storageClassName) ? o.storage.storageClassName : '(default)') : (has(oldSelf.storage.data.storageClassName) ? oldSelf.storage.data.storageClassName : '(default)'))))"
@@ -2164,6 +3105,29 @@ spec:
                   has seen the object.
                 format: int64
                 type: integer
+              observers:
+                description: The observers that this object runs.
+                properties:
+                  publicKey:
+                    description: >-
+                      The public key that a member has to admit, base58. Absent until a pod has
+                      reported it.
+                    type: string
+                  readyReplicas:
+                    default: 0
+                    description: Number of pods that are current, and so in the Service.
+                    minimum: 0
+                    type: integer
+                  replicas:
+                    default: 0
+                    description: Number of pods.
+                    minimum: 0
+                    type: integer
+                  selector:
+                    default: ""
+                    description: The label selector of the pods, for autoscalers.
+                    type: string
+                type: object
               operation:
                 description: The validator that is being changed. Only one is changed at a time.
                 properties:
@@ -2267,6 +3231,9 @@ spec:
           rule: >-
             self.metadata.name.size() <= 30 &&
             self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+        - fieldPath: .spec.admittedObservers
+          message: "this object's name with -observers is taken by spec.observers: choose another name"
+          rule: "!has(self.spec.admittedObservers) || self.spec.admittedObservers.all(o, o.name != self.metadata.name + '-observers')"
         - message: "spec.chain.chainId is immutable: once there is a genesis, only the value of status.chainId is valid; create another object for another chain"
           rule: "has(oldSelf.spec.chain.chainId) ? has(self.spec.chain.chainId) && self.spec.chain.chainId == oldSelf.spec.chain.chainId : !has(self.spec.chain.chainId) || !has(self.status) || !has(self.status.chainId) || self.status.chainId == self.spec.chain.chainId"
         - fieldPath: .spec.bootstrap
@@ -2278,4 +3245,8 @@ spec:
     served: true
     storage: true
     subresources:
+      scale:
+        labelSelectorPath: .status.observers.selector
+        specReplicasPath: .spec.observers.replicas
+        statusReplicasPath: .status.observers.replicas
       status: {}

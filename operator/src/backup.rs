@@ -102,10 +102,11 @@ pub struct NamespaceBackups {
 }
 
 impl NamespaceBackups {
-    /// The cluster of this name, if it has a chain.
+    /// The cluster of this name, if it has validators and a chain.
     fn cluster(&self, name: &str) -> Option<&BlockchainCluster> {
         let cluster = self.clusters.iter().find(|cluster| cluster.name_any() == name)?;
-        cluster.status.as_ref()?.chain_id.as_ref().map(|_| &**cluster)
+        let has_chain = cluster.status.as_ref()?.chain_id.is_some();
+        (has_chain && !cluster.spec.has_only_observers()).then_some(&**cluster)
     }
 
     fn job(&self, name: &str) -> Option<&Value> {

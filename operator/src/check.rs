@@ -25,6 +25,7 @@ pub mod image;
 mod kinds;
 mod member_keys;
 mod membership;
+mod observers;
 mod order;
 mod requests;
 mod spec;
@@ -37,6 +38,8 @@ pub use membership::{Joining, Membership, NewKeys};
 pub(crate) use membership::{
     can_change, elected_address, newest_report, protocol, public_endpoint, voting_power,
 };
+pub use observers::ExistingObservers;
+pub(crate) use observers::observer_key;
 pub use order::{Backend, OrderChange};
 
 /// A spec that passed the checks.
@@ -59,7 +62,7 @@ pub struct Checked {
     pub protocol: Option<u16>,
     /// The backup that validators with an empty volume begin with, until the chain has had a quorum.
     pub restore: Option<RestoreSpec>,
-    /// The voting power of each validator of the next block. `None` without a genesis.
+    /// The voting power of each validator of the next block. `None` without a genesis, or without validators.
     pub power: Option<Power>,
     /// Validators whose objects stay, whether the spec has them or not.
     pub needed: BTreeSet<String>,
@@ -79,6 +82,8 @@ pub struct Checked {
     pub approved: bool,
     /// How the spec's validators and those that vote differ.
     pub membership: Membership,
+    /// What exists of the observers.
+    pub observers: ExistingObservers,
     /// How far the validators are on their way to `spec.order`.
     pub order_change: OrderChange,
     /// Validators whose volume and pod are not changed, and why.
@@ -108,6 +113,18 @@ impl Checked {
     pub fn members_can_change(&self) -> bool {
         let rules = self.rules().unwrap_or_else(|| Protocol::of(self.spec.protocol().into()));
         rules.changes_validators() || self.awaits_upgrade()
+    }
+
+    /// Whether the chain's protocol has observers. Before there is a genesis, as the spec says.
+    #[must_use]
+    pub fn can_admit_observers(&self) -> bool {
+        self.rules().unwrap_or_else(|| Protocol::of(self.spec.protocol().into())).has_observers()
+    }
+
+    /// Whether the cluster has only observers. `spec` also lacks validators if none of them can ever vote.
+    #[must_use]
+    pub fn is_without_validators(&self) -> bool {
+        self.spec.has_only_observers() && self.membership.pending.is_empty()
     }
 
     /// The rules of the next block. `None` without a genesis.
@@ -165,7 +182,8 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     if let Some(refusal) = order::refusal_to_found(&cluster.spec, found.founded) {
         return Err(vec![refusal]);
     }
-    let power = found.genesis.as_ref().map(|genesis| voting_power(genesis, cluster, observed));
+    let governed = found.genesis.as_ref().filter(|_| !cluster.spec.has_only_observers());
+    let power = governed.map(|genesis| voting_power(genesis, cluster, observed));
     let (mut spec, membership) = match found.genesis.as_ref().zip(power.as_ref()) {
         Some(ledger) => membership::reconcile(cluster, &name, ledger, observed),
         None => (cluster.spec.clone(), Membership::default()),
@@ -199,11 +217,16 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         has_default_requests: requests::has_default_requests(observed),
         approved: approval.is_some_and(|approval| *approval == generation.to_string()),
         membership,
+        observers: observers::existing(cluster, &name, observed),
         order_change: OrderChange::default(),
         barred: BTreeMap::new(),
         skipped,
         name,
     };
+    if cluster.spec.has_only_observers() {
+        return Ok(checked);
+    }
+    observers::skip_inadmissible(&mut checked);
     checked.membership.unlisted_endpoints = unlisted::endpoints(&checked, cluster, observed);
     member_keys::hold_changes(&mut checked, observed);
     let barred = volumes::barred(&checked, observed);

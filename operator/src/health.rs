@@ -40,6 +40,14 @@ impl<'a> Health<'a> {
         Self { pod: observed.pods.get(validator), answer: observed.nodes.get(validator), refusal }
     }
 
+    /// The state of the observer with this ordinal.
+    #[must_use]
+    pub fn of_observer(observed: &'a Observed, ordinal: u32) -> Self {
+        let all = &observed.observers;
+        let refusal = all.refused.get(&ordinal).map(String::as_str);
+        Self { pod: all.pods.get(&ordinal), answer: all.nodes.get(&ordinal), refusal }
+    }
+
     /// Its report, if it answered.
     #[must_use]
     pub fn report(&self) -> Option<&'a NodeReport> {

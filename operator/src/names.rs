@@ -29,7 +29,7 @@ pub const LABEL_SCHEDULE: &str = "cairndb.io/schedule";
 /// Annotation: the hash of the manifest that was applied last.
 pub const ANNOTATION_APPLIED: &str = "cairndb.io/applied";
 /// Annotation of pod templates: a hash of the configuration, so that a changed one replaces the
-/// pod.
+/// pod. That of observers has the configuration itself.
 pub const ANNOTATION_CONFIG: &str = "cairndb.io/config";
 /// Annotation of pod templates and their pods: the template's hash.
 pub const ANNOTATION_TEMPLATE: &str = "cairndb.io/template";
@@ -68,6 +68,8 @@ pub const CONFIG_KEY: &str = "cairn.toml";
 pub const MEMBERS_KEY: &str = "members.toml";
 /// Key of the addresses of later validators, in the same ConfigMap.
 pub const ADDRESSES_KEY: &str = "addresses.toml";
+/// Key of the admitted observers, in the same ConfigMap.
+pub const OBSERVERS_KEY: &str = "observers.toml";
 /// Name of the volume with the Secret of the member key.
 pub const VOLUME_MEMBER_KEY: &str = "member-key";
 /// The container that runs the validator.
@@ -159,7 +161,48 @@ impl ClusterName {
         format!("{}.{}.svc:{PORT_MESH}", self.validator(validator), self.namespace)
     }
 
-    /// Labels that select all pods of this cluster. They are in immutable selectors, so they must
+    /// The StatefulSet of the observers, their other objects, and their name on the ledger.
+    #[must_use]
+    pub fn observers(&self) -> String {
+        format!("{}-observers", self.name)
+    }
+
+    /// The pod of an observer.
+    #[must_use]
+    pub fn observer_pod(&self, ordinal: u32) -> String {
+        format!("{}-{ordinal}", self.observers())
+    }
+
+    /// The ordinal in the name of an observer's pod.
+    #[must_use]
+    pub fn observer_ordinal(&self, pod: &str) -> Option<u32> {
+        pod.strip_prefix(&self.observers())?.strip_prefix('-')?.parse().ok()
+    }
+
+    /// The claim of an observer's volume, as its StatefulSet names it.
+    #[must_use]
+    pub fn observer_claim(&self, ordinal: u32) -> String {
+        format!("data-{}", self.observer_pod(ordinal))
+    }
+
+    /// Labels that select the observers' pods. No selector of validators matches them.
+    #[must_use]
+    pub fn observer_selector(&self) -> BTreeMap<String, String> {
+        let mut labels = self.selector();
+        labels.insert("app.kubernetes.io/name".into(), "cairn-observer".into());
+        labels
+    }
+
+    /// All labels of the observers' objects.
+    #[must_use]
+    pub fn observer_labels(&self) -> BTreeMap<String, String> {
+        let mut labels = self.labels(None);
+        labels.extend(self.observer_selector());
+        labels.insert(LABEL_COMPONENT.into(), "observer".into());
+        labels
+    }
+
+    /// Labels that select all validators' pods. They are in immutable selectors, so they must
     /// not change.
     #[must_use]
     pub fn selector(&self) -> BTreeMap<String, String> {
@@ -210,4 +253,10 @@ impl ClusterName {
         ]);
         labels
     }
+}
+
+/// Labels as the text of a selector: `a=b,c=d`.
+#[must_use]
+pub fn selector_text(labels: &BTreeMap<String, String>) -> String {
+    labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",")
 }

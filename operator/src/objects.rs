@@ -5,6 +5,7 @@
 //! They are grouped by when they may change: [`surroundings`] at any time, [`config`] and
 //! [`stateful_set`] when their validator is updated, [`claim`] only to grow, and [`genesis`] never.
 
+mod admissions;
 mod assumed;
 pub(crate) mod backup_container;
 mod config;
@@ -14,6 +15,7 @@ mod ingress;
 mod members;
 mod monitoring;
 mod network;
+mod observers;
 mod overrides;
 mod pod;
 mod restore;
@@ -40,14 +42,17 @@ use crate::{
 };
 
 /// All manifests that can change at any time without affecting a validator: everything except for
-/// configurations, StatefulSets, volumes and the genesis. Sorted in the order in which they are
+/// their configurations, StatefulSets and volumes, and the genesis. Sorted in the order in which they are
 /// applied, then by name. Only the disruption budget depends on `missing`.
 #[must_use]
 pub fn surroundings(checked: &Checked, missing: &MissingVotes) -> Vec<Manifest> {
     let mut manifests = services::all(checked);
-    manifests.extend(network::all(checked));
-    manifests.extend(disruption::budget(checked, missing));
-    manifests.extend(members::desired(checked));
+    manifests.extend(observers::all(checked));
+    if !checked.is_without_validators() {
+        manifests.extend(network::all(checked));
+        manifests.extend(disruption::budget(checked, missing));
+        manifests.extend(members::desired(checked));
+    }
     manifests.push(connection::details(checked));
     manifests.extend(ingress::all(checked));
     manifests.extend(monitoring::all(checked));

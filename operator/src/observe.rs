@@ -10,7 +10,7 @@ pub(crate) mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_api_types::{NodeIdentity, NodeStatus};
+use cairn_api_types::{NodeIdentity, NodeStatus, ObserverState, SinkStatus};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
@@ -32,6 +32,8 @@ pub struct Observed {
     /// Reports of validators by name, or why one could not be asked. Validators without a pod have
     /// no entry.
     pub nodes: BTreeMap<String, Result<NodeReport, String>>,
+    /// The pods of observers, and their reports.
+    pub observers: ObserverPods,
     /// The genesis document of the ConfigMap in `bootstrap.genesisRef`, if it exists.
     pub genesis_reference: Option<String>,
     /// Clusters that had the same TiKV prefix first, as namespace/name.
@@ -46,6 +48,18 @@ pub struct Observed {
     pub refused_pods: BTreeMap<String, String>,
     /// What admission control changed in the last writes of this process.
     pub mutations: Mutations,
+}
+
+/// What is known of a cluster's observers, by ordinal. They are apart from the validators, so that nothing
+/// counts them towards a quorum.
+#[derive(Clone, Debug, Default)]
+pub struct ObserverPods {
+    /// Their pods.
+    pub pods: BTreeMap<u32, Pod>,
+    /// Their reports, or why one could not be asked.
+    pub nodes: BTreeMap<u32, Result<NodeReport, String>>,
+    /// Why one has no pod, or why its files cannot be mounted.
+    pub refused: BTreeMap<u32, String>,
 }
 
 /// What the operator was installed with for the pods of all clusters.
@@ -109,6 +123,8 @@ pub struct NodeReport {
     pub elections: Vec<OpenElection>,
     /// Why no election leads to the validators of the spec.
     pub no_election_because: Option<String>,
+    /// Why it cannot admit or revoke the observers of its list.
+    pub observers_problem: Option<String>,
     /// Whether it leads the log.
     pub leads: bool,
     /// Whether it sees a quorum.
@@ -121,6 +137,10 @@ pub struct NodeReport {
     pub rejected_files: Vec<String>,
     /// Why the signer of its member key fails.
     pub signer_problem: Option<String>,
+    /// Its state, if it is an observer. `member_key` is then the key that a member admits.
+    pub observer: Option<ObserverState>,
+    /// The sinks that an observer runs.
+    pub sinks: Vec<SinkStatus>,
     /// Its version.
     pub version: String,
 }
@@ -158,12 +178,15 @@ impl NodeReport {
             protocol: status.protocol,
             elections: status.elections,
             no_election_because: status.no_election_because,
+            observers_problem: status.observers_problem,
             leads: status.leads,
             quorum: status.quorum,
             no_quorum_because: status.no_quorum_because,
             certificate_expiry: status.certificate_expiry,
             rejected_files: status.rejected_files,
             signer_problem: status.signer_problem,
+            sinks: if status.observer.is_some() { status.sinks } else { vec![] },
+            observer: status.observer.map(|observer| observer.state),
             version: status.version,
         }
     }

@@ -12,6 +12,7 @@ mod update;
 mod validators;
 mod writes;
 
+pub(crate) use changes::is_outdated;
 use input::PlanInput;
 
 use crate::{
@@ -175,6 +176,9 @@ fn next_change(input: &PlanInput<'_>) -> (Vec<PlanStep>, Option<OperationStatus>
         };
         let restarts = founding::restarts(input);
         return (restarts, None, Progress::Founding { waiting_for });
+    }
+    if input.checked.is_without_validators() {
+        return (vec![], None, Progress::Settled);
     }
     update::next(input)
 }

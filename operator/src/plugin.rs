@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::{
     crd::BlockchainCluster,
-    names::{ANNOTATION_APPROVE, PORT_ADMIN, PORT_API},
+    names::{ANNOTATION_APPROVE, PORT_ADMIN, PORT_API, selector_text},
     observe::cache::cluster_name,
 };
 
@@ -70,12 +70,15 @@ enum Command {
     Backup(backup::Arguments),
     /// Continue a chain after the volumes of a third of the voting power or more were lost
     Recover(recover::Arguments),
-    /// Print the logs of the validators
+    /// Print the logs of the validators, or of the observers
     Logs {
         /// The BlockchainCluster
         ledger: String,
         /// Only this validator
         validator: Option<String>,
+        /// Those of the observers
+        #[arg(long, conflicts_with = "validator")]
+        observers: bool,
         /// Go on with new lines, until Ctrl-C
         #[arg(short, long)]
         follow: bool,
@@ -166,9 +169,17 @@ impl Arguments {
             }
             Command::Members(Members::Remove(member)) => validators::remove(&kubectl, &member)?,
             Command::Members(Members::Entry(arguments)) => entry::print(&kubectl, &arguments)?,
-            Command::Logs { ledger, validator, follow, tail } => {
+            Command::Logs { ledger, validator, observers, follow, tail } => {
                 let cluster = kubectl.ledger(&ledger)?;
-                return kubectl.logs(&cluster, validator.as_deref(), follow, tail);
+                let name = cluster_name(&cluster);
+                let labels = match validator {
+                    Some(validator) => name.validator_selector(&validator),
+                    None if observers || cluster.spec.has_only_observers() => {
+                        name.observer_selector()
+                    }
+                    None => name.selector(),
+                };
+                return kubectl.logs(&selector_text(&labels), follow, tail);
             }
             Command::Top { ledger } => return top(&kubectl, &ledger),
             Command::Report { ledger } => report::write(&kubectl, &kubectl.ledger(&ledger)?)?,

@@ -77,7 +77,12 @@ pub fn parse(text: &str) -> Result<BlockchainCluster, String> {
             wanted.0
         ));
     }
-    serde_json::from_value(value).map_err(|error| error.to_string())
+    let cluster: BlockchainCluster =
+        serde_json::from_value(value).map_err(|error| error.to_string())?;
+    if cluster.spec.validators.is_empty() && cluster.spec.observers.is_none() {
+        return Err("its spec has neither validators nor observers".into());
+    }
+    Ok(cluster)
 }
 
 /// Every manifest of a cluster, in the order in which they are first applied.

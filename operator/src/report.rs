@@ -26,6 +26,7 @@ mod federation;
 mod gitops;
 mod members;
 mod membership;
+mod observers;
 mod ready;
 mod work;
 
@@ -90,6 +91,11 @@ impl<'a> ReportInput<'a> {
         self.genesis.is_some_and(|genesis| can_change(genesis, self.cluster, self.observed))
     }
 
+    /// What the cluster mainly runs, for messages.
+    fn kind_of_node(&self) -> &'static str {
+        if self.cluster.spec.has_only_observers() { "observer" } else { "validator" }
+    }
+
     /// Whether a validator has a vote.
     fn has_vote(&self, validator: &str) -> bool {
         self.power.is_some_and(|power| power.held_by(validator) > 0)
@@ -97,7 +103,9 @@ impl<'a> ReportInput<'a> {
 
     /// Whether all validators are stopped, as `spec.suspend` demands.
     fn is_stopped(&self) -> bool {
-        self.cluster.spec.suspend && self.observed.pods.is_empty()
+        self.cluster.spec.suspend
+            && self.observed.pods.is_empty()
+            && self.observed.observers.pods.is_empty()
     }
 
     /// Whether the validators start for the first time.
@@ -133,6 +141,9 @@ pub fn report(
         Outcome::Planned { checked, .. } => checked.genesis.clone(),
         Outcome::Refused(_) => known_genesis(cluster, observed),
     };
+    // Observers do not know who votes now.
+    let has_validators = !cluster.spec.has_only_observers();
+    let known = known.filter(|_| has_validators);
     let power = known.as_ref().map(|genesis| voting_power(genesis, cluster, observed));
     let (genesis, power) = (known.as_ref(), power.as_ref());
     let input = ReportInput { cluster, observed, outcome, genesis, power };
@@ -141,13 +152,15 @@ pub fn report(
     let mut status = BlockchainClusterStatus {
         validators: count(cluster.spec.validators.len()),
         ready_validators: members::ready(&input),
-        current_version: members::version(&members),
+        current_version: members::version(&members)
+            .or_else(|| observers::version(&input).filter(|_| !has_validators)),
         quorum: federation::quorum(&input),
         protocol: genesis.map(|it| protocol(it, cluster, observed)).or(before.protocol),
         membership: membership::summary(&input),
         restored: before.restored,
         leader: leader(input.observed).map(str::to_owned),
-        trust: Some(federation::trust(&input)),
+        trust: has_validators.then(|| federation::trust(&input)),
+        observers: observers::status(&input),
         certificates: certificates::certificates(&input),
         conditions: conditions::conditions(&input),
         members,

@@ -119,6 +119,7 @@ mod tests {
     /// Pods and reports of these validators.
     fn observed(nodes: &[(&str, Result<NodeReport, String>)]) -> Observed {
         Observed {
+            observers: Default::default(),
             now: Timestamp::UNIX_EPOCH,
             objects: BTreeMap::new(),
             pods: nodes.iter().map(|(name, _)| ((*name).to_owned(), running_pod())).collect(),

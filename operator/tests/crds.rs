@@ -167,7 +167,7 @@ fn every_field_is_documented() {
     let mut silent = Vec::new();
     each_of_all(|path, schema| {
         // The fields of open objects are only listed to be rejected.
-        let refused = path.contains(".podOverrides.") || path.starts_with(".spec.config.");
+        let refused = path.contains(".podOverrides.") || path.contains(".config.");
         let named = !path.is_empty() && !path.ends_with("[]") && !refused;
         if named && schema["description"].as_str().unwrap_or_default().is_empty() {
             silent.push(path.to_owned());

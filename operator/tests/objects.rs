@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 const IMAGE: &str = "registry.example/cairn:1.0";
 
 /// Clusters, and whether their genesis is published.
-const CLUSTERS: [(&str, bool); 7] = [
+const CLUSTERS: [(&str, bool); 8] = [
     ("minimal", false),
     ("platform", false),
     ("everything", false),
@@ -30,6 +30,7 @@ const CLUSTERS: [(&str, bool); 7] = [
     ("federation", false),
     ("suspended", false),
     ("founded", true),
+    ("observers", true),
 ];
 
 fn path(name: &str) -> String {

@@ -16,6 +16,8 @@ mod edits;
 mod federation;
 #[path = "simulation/gitops.rs"]
 mod gitops;
+#[path = "simulation/observers.rs"]
+mod observers;
 #[path = "simulation/orders.rs"]
 mod orders;
 #[path = "simulation/properties.rs"]

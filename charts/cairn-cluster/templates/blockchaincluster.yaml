@@ -3,7 +3,7 @@
 {{- $spec = .Files.Get (printf "presets/%s.yaml" .Values.preset) | fromYaml }}
 {{- end }}
 {{- $spec = mergeOverwrite $spec .Values.spec }}
-{{- if not $spec.validators }}
+{{- if not (or $spec.validators $spec.observers) }}
 {{- fail "spec.validators is empty: name at least one, as `--set spec.validators[0].name=alice`, or take a preset" }}
 {{- end }}
 {{- if and (or (eq (dig "order" "type" "" $spec) "TiKV") (eq (dig "store" "type" "" $spec) "TiKV")) (not $spec.tikv) }}

@@ -200,6 +200,9 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+  - apiGroups: [cairndb.io]
+    resources: [blockchainclusters/scale]
+    verbs: [get, update, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -213,4 +216,7 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch]
+  - apiGroups: [cairndb.io]
+    resources: [blockchainclusters/scale]
+    verbs: [get]
 {{- end }}

@@ -47,7 +47,10 @@ fn not_begun(state: &NamespaceBackups, backup: &LedgerBackup, refusal: Option<&s
 }
 
 pub(super) fn cluster_missing(name: &str) -> Cause {
-    ("ClusterMissing", format!("this namespace has no BlockchainCluster {name} with a chain"))
+    (
+        "ClusterMissing",
+        format!("this namespace has no BlockchainCluster {name} with a chain and validators"),
+    )
 }
 
 fn failed_deletion(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<Cause> {

@@ -193,7 +193,7 @@ fn agree(
     let founder = |name: &str| genesis.validators().iter().find(|v| v.name == name);
     let spec = &cluster.spec;
     let joins = spec.validators.iter().all(|it| founder(&it.name).is_none());
-    if joins && can_change(genesis, cluster, observed) {
+    if spec.has_only_observers() || joins && can_change(genesis, cluster, observed) {
         return Ok(None);
     }
     for validator in &spec.validators {

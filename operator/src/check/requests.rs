@@ -2,12 +2,17 @@
 
 use kube::ResourceExt;
 
-use crate::{manifest::Kind, names::ANNOTATION_DEFAULT_REQUESTS, observe::Observed};
+use crate::{
+    manifest::Kind,
+    names::{ANNOTATION_DEFAULT_REQUESTS, LABEL_VALIDATOR},
+    observe::Observed,
+};
 
 /// A new ledger gets them, and its pods record that. A ledger that runs without them stays as it is: a
 /// change would restart its validators, whose nodes may have no room.
 pub(super) fn has_default_requests(observed: &Observed) -> bool {
     let sets = observed.objects.iter().filter(|((kind, _), _)| *kind == Kind::StatefulSet);
+    let sets = sets.filter(|(_, set)| set["metadata"]["labels"][LABEL_VALIDATOR].is_string());
     let sets = sets.map(|(_, set)| {
         set["spec"]["template"]["metadata"]["annotations"][ANNOTATION_DEFAULT_REQUESTS].is_string()
     });

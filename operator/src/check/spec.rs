@@ -20,9 +20,14 @@ pub(super) fn refusals(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
             message,
         });
     };
-    if spec.validators.is_empty() || spec.validators.len() > 31 {
+    let follows = spec.has_only_observers() && spec.bootstrap.genesis_ref.is_some();
+    if spec.validators.is_empty() && !follows || spec.validators.len() > 31 {
         let count = spec.validators.len();
         refuse("spec.validators", format!("there are {count}: must be 1 to 31"));
+    }
+    if spec.observers.is_some() && spec.validators.iter().any(|it| it.name.starts_with("observers"))
+    {
+        refuse("spec.observers", "the name of a validator must not begin with observers".into());
     }
     let members = || spec.federation.iter().flat_map(|federation| &federation.members);
     let names = (spec.validators.iter().map(|v| &v.name)).chain(members().map(|m| &m.name));

@@ -1,7 +1,11 @@
 //! The CEL rules of the CRD, which the API server evaluates. Each function is named after what must
 //! hold. The messages describe valid values.
 
+mod observers;
+
 use kube::core::Rule;
+
+pub(super) use observers::*;
 
 fn rule(rule: &str, message: &str) -> Rule {
     Rule::new(rule).message(message)

@@ -10,9 +10,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ApiSpec, AvailabilitySpec, MonitoringSpec, NetworkPolicySpec, OrderSpec, ProxySpec,
-    RestoreSpec, ServiceSpec, SignerSpec, StorageSpec, StoreSpec, TikvSpec, UpdateSpec, VolumeSpec,
-    rules, schemas,
+    AdmittedObserver, ApiSpec, AvailabilitySpec, MonitoringSpec, NetworkPolicySpec, ObserversSpec,
+    OrderSpec, ProxySpec, RestoreSpec, ServiceSpec, SignerSpec, StorageSpec, StoreSpec, TikvSpec,
+    UpdateSpec, VolumeSpec, rules, schemas,
 };
 
 /// The spec of a ledger: the validators that this Kubernetes cluster runs of it.
@@ -27,6 +27,7 @@ use super::{
     namespaced,
     doc = "A ledger that a federation of validators runs. This object describes the validators that this Kubernetes cluster runs: spec configures them, status shows their state.",
     status = "super::status::BlockchainClusterStatus",
+    scale(spec_replicas_path = ".spec.observers.replicas", status_replicas_path = ".status.observers.replicas", label_selector_path = ".status.observers.selector"),
     derive = "PartialEq",
     selectable = ".spec.order.type",
     selectable = ".spec.store.type",
@@ -42,7 +43,9 @@ use super::{
     printcolumn(name = "Image", type_ = "string", json_path = ".status.image", description = "Image of validators that have none of their own", priority = "1"),
     printcolumn(name = "Leader", type_ = "string", json_path = ".status.leader", description = "Validator that leads the ordered log", priority = "1"),
     printcolumn(name = "Chain", type_ = "string", json_path = ".status.chainId", description = "Chain id", priority = "1"),
+    printcolumn(name = "Observers", type_ = "integer", json_path = ".status.observers.readyReplicas", description = "Observers that are current", priority = "1"),
     validation = rules::cluster_name(),
+    validation = rules::own_admission_is_free(),
     validation = rules::chain_id_stays(),
     validation = rules::restore_is_embedded()
 )]
@@ -50,13 +53,17 @@ use super::{
 #[x_kube(validation = rules::members_are_not_validators(), validation = rules::federation_size())]
 #[x_kube(validation = rules::fenced_exist(), validation = rules::volumes_only_grow())]
 #[x_kube(validation = rules::restore_has_member_keys())]
+#[x_kube(validation = rules::runs_or_follows_a_chain(), validation = rules::role_stays())]
+#[x_kube(validation = rules::only_members_govern(), validation = rules::names_of_observers_are_free())]
+#[x_kube(validation = rules::observers_have_their_own_key())]
 #[x_kube(validation = rules::volumes_keep_their_class(), validation = rules::volumes_keep_their_access_mode())]
 #[serde(rename_all = "camelCase")]
 pub struct BlockchainClusterSpec {
     /// The validators that this object runs, each with a unique name: 1 to 31. A federation of 4 or
-    /// more tolerates a faulty one; smaller ones tolerate none.
+    /// more tolerates a faulty one; smaller ones tolerate none. An object of observers only has none.
+    #[serde(default)]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
-    #[schemars(length(min = 1, max = 31))]
+    #[schemars(length(max = 31))]
     #[x_kube(validation = rules::member_secrets_differ())]
     #[x_kube(validation = rules::mesh_service_names_are_free())]
     pub validators: Vec<ValidatorSpec>,
@@ -64,6 +71,19 @@ pub struct BlockchainClusterSpec {
     /// The validators of this ledger that other organisations run. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub federation: Option<FederationSpec>,
+
+    /// Nodes that follow and verify the chain without a vote, serve reads, and feed sinks; see
+    /// docs/guides/kubernetes-observers.md. They need protocol 3. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observers: Option<ObserversSpec>,
+
+    /// Observers elsewhere that the validators of this object admit: at most 15. Each can read the whole
+    /// ledger. An entry that is removed is revoked. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[schemars(length(max = 15))]
+    #[x_kube(validation = rules::observer_keys_differ())]
+    pub admitted_observers: Vec<AdmittedObserver>,
 
     /// How the genesis is created. By default the operator collects the public keys of the
     /// validators, and publishes the genesis document. Cannot be changed.
@@ -188,6 +208,18 @@ pub struct BlockchainClusterSpec {
 }
 
 impl BlockchainClusterSpec {
+    /// Whether this object follows a chain whose validators all run elsewhere.
+    #[must_use]
+    pub fn has_only_observers(&self) -> bool {
+        self.validators.is_empty() && self.observers.is_some()
+    }
+
+    /// The number of observers that should run now.
+    #[must_use]
+    pub fn observer_replicas(&self) -> u32 {
+        self.observers.as_ref().filter(|_| !self.suspend).map_or(0, |it| it.replicas)
+    }
+
     /// The protocol of a chain that this object creates.
     #[must_use]
     pub fn protocol(&self) -> u8 {
@@ -261,7 +293,7 @@ pub struct ValidatorSpec {
     pub tolerations: Vec<Toleration>,
 }
 
-fn one() -> u32 {
+pub(super) fn one() -> u32 {
     1
 }
 

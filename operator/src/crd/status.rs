@@ -9,7 +9,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{OrderKind, schemas};
+use super::{ObserversStatus, OrderKind, schemas};
 
 /// The state of the cluster, as the operator observed it.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -67,6 +67,9 @@ pub struct BlockchainClusterStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub members: Vec<MemberStatus>,
+    /// The observers that this object runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observers: Option<ObserversStatus>,
     /// How the voting power is distributed over organisations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trust: Option<TrustStatus>,

@@ -6,7 +6,7 @@ use cairn_ledger::genesis::Genesis;
 use kube::{Resource, ResourceExt};
 
 use crate::{
-    check::{Checked, Membership, OrderChange, PodDefaults, image::resolve},
+    check::{Checked, ExistingObservers, Membership, OrderChange, PodDefaults, image::resolve},
     crd::BlockchainCluster,
     names::ClusterName,
     power::Power,
@@ -36,6 +36,7 @@ impl Checked {
             genesis,
             waiting_for: String::new(),
             membership: Membership::default(),
+            observers: ExistingObservers::default(),
             order_change: OrderChange::default(),
             barred: BTreeMap::new(),
             skipped: vec![],

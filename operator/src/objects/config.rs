@@ -3,10 +3,10 @@
 
 use serde_json::{Value, json};
 
-use super::{federation_members, overrides::merge, pod::mounts};
+use super::{admissions, federation_members, overrides::merge, pod::mounts};
 use crate::{
     check::Checked,
-    crd::{StoreKind, TikvSpec, ValidatorSpec},
+    crd::{BlockchainClusterSpec, StoreKind, TikvSpec, ValidatorSpec},
     names::{GENESIS_KEY, MEMBERS_KEY, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
     power::Power,
 };
@@ -15,6 +15,11 @@ use crate::{
 pub(super) fn cairn_toml(checked: &Checked, validator: &ValidatorSpec) -> String {
     let mut config = checked.spec.config.clone().unwrap_or_default();
     merge(&mut config, &fixed_fields(checked, validator));
+    text_of(config)
+}
+
+/// An object as TOML, without its nulls.
+pub(super) fn text_of(mut config: Value) -> String {
     super::pruned(&mut config);
     match toml_of(&config) {
         Some(toml::Value::Table(table)) => table.to_string(),
@@ -35,23 +40,13 @@ pub(crate) fn member_key_path(validator: &ValidatorSpec) -> String {
 fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
     let spec = &checked.spec;
     let backend = checked.backend_of(validator);
-    // On Linux, `[::]` accepts IPv4 as well.
-    let any = |port: u16| format!("[::]:{port}");
     let mut config = json!({
         "name": validator.name,
-        "data": mounts::DATA,
-        "genesis": format!("{}/{GENESIS_KEY}", mounts::GENESIS),
         "member_key": member_key_path(validator),
         "create_keys": true,
-        "log_format": "json",
         "order": backend.order.in_config(),
         "store": match spec.store.kind { StoreKind::Embedded => "embedded", StoreKind::TiKV => "tikv" },
-        "listen": {
-            "api": any(PORT_API),
-            "api_events": any(PORT_EVENTS),
-            "admin": any(PORT_ADMIN),
-            "mesh": any(PORT_MESH),
-        },
+        "listen": { "mesh": any_address(PORT_MESH) },
         "peers": peers(checked, validator),
         "tikv": backend.tikv.as_ref().map(tikv),
     });
@@ -62,6 +57,26 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
     if checked.restore.is_some() {
         config["federation"]["recover"] = "automatic".into();
     }
+    let writers = admissions::writers(checked);
+    if !writers.is_empty() {
+        config["federation"]["observer_writes"] = writers.into();
+    }
+    merge(&mut config, &common_fields(spec));
+    config
+}
+
+/// Those of the operator's fields that validators and observers share.
+pub(super) fn common_fields(spec: &BlockchainClusterSpec) -> Value {
+    let mut config = json!({
+        "data": mounts::DATA,
+        "genesis": format!("{}/{GENESIS_KEY}", mounts::GENESIS),
+        "log_format": "json",
+        "listen": {
+            "api": any_address(PORT_API),
+            "api_events": any_address(PORT_EVENTS),
+            "admin": any_address(PORT_ADMIN),
+        },
+    });
     if spec.api.tls.is_some() {
         config["api"]["tls"] = json!({
             "certificates": format!("{}/tls.crt", mounts::API_TLS),
@@ -75,6 +90,11 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
             json!({ "file": format!("{}/{}", mounts::API_KEYS, mounts::API_KEYS_FILE) });
     }
     config
+}
+
+/// On Linux, `[::]` accepts IPv4 as well.
+fn any_address(port: u16) -> String {
+    format!("[::]:{port}")
 }
 
 /// The validators of the genesis. Their list never changes, so that an election restarts no pod: the

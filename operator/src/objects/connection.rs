@@ -12,8 +12,10 @@ use crate::{
 /// Keys in upper case are for `envFrom`, the others for a volume.
 pub(super) fn details(checked: &Checked) -> Manifest {
     let genesis = checked.genesis.as_ref();
+    let observers = format!("{}.{}.svc", checked.name.observers(), checked.name.namespace);
     let data = json!({
         "CAIRN_URL": url(checked),
+        "CAIRN_OBSERVERS_URL": checked.spec.observers.as_ref().map(|_| direct_url(checked, &observers)),
         "CAIRN_CHAIN_ID": genesis.map(|genesis| genesis.chain().to_string()),
         GENESIS_KEY: genesis.map(|genesis| genesis.to_json()),
         "ca.crt": checked.spec.api.tls.as_ref().and_then(|tls| tls.ca_bundle.as_ref()),
@@ -27,6 +29,10 @@ fn url(checked: &Checked) -> String {
     if ingress::routed_hosts(checked).any(|routed| *routed == host) {
         return format!("https://{host}");
     }
+    direct_url(checked, &host)
+}
+
+fn direct_url(checked: &Checked, host: &str) -> String {
     let scheme = if checked.spec.api.tls.is_some() { "https" } else { "http" };
     format!("{scheme}://{host}:{PORT_API}")
 }

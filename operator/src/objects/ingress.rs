@@ -91,13 +91,17 @@ pub(super) fn certified_host(checked: &Checked) -> String {
 
 /// cert-manager creates and renews the Secret; validators load changes without a restart.
 fn certificate(checked: &Checked, issuer: &IssuerRef, wanted: &[String]) -> Manifest {
-    let (api, namespace) = (checked.name.api(), &checked.name.namespace);
-    let mut names = vec![
-        api.clone(),
-        format!("{api}.{namespace}"),
-        format!("{api}.{namespace}.svc"),
-        format!("{api}.{namespace}.svc.cluster.local"),
-    ];
+    let namespace = &checked.name.namespace;
+    let of_service = |service: String| {
+        [
+            service.clone(),
+            format!("{service}.{namespace}"),
+            format!("{service}.{namespace}.svc"),
+            format!("{service}.{namespace}.svc.cluster.local"),
+        ]
+    };
+    let mut names = of_service(checked.name.api()).to_vec();
+    names.extend(checked.spec.observers.iter().flat_map(|_| of_service(checked.name.observers())));
     names.extend(routed_hosts(checked).cloned());
     let mut seen = std::collections::BTreeSet::new();
     names.retain(|name| seen.insert(name.clone()));

@@ -5,11 +5,11 @@
 use cairn_ledger::protocol::Protocol;
 use serde_json::json;
 
-use super::owned;
+use super::{admissions, owned};
 use crate::{
     check::{Checked, Joining, NewKeys},
     manifest::{Kind, Manifest},
-    names::{ADDRESSES_KEY, ANNOTATION_AWAITED, MEMBERS_KEY},
+    names::{ADDRESSES_KEY, ANNOTATION_AWAITED, MEMBERS_KEY, OBSERVERS_KEY},
 };
 
 /// Applied at any time: validators read the files without a restart.
@@ -17,6 +17,7 @@ pub(super) fn desired(checked: &Checked) -> Option<Manifest> {
     let (name, awaited) = (checked.name.desired_members(), &checked.membership.awaited);
     let mut rest =
         json!({ "data": { MEMBERS_KEY: text(checked), ADDRESSES_KEY: addresses(checked) } });
+    rest["data"][OBSERVERS_KEY] = admissions::list(checked).into();
     if !awaited.is_empty() {
         rest["metadata"]["annotations"][ANNOTATION_AWAITED] = awaited.join(",").into();
     }
@@ -65,16 +66,21 @@ fn entry(checked: &Checked, name: &String, mut power: Option<u32>) -> Option<tom
 
 /// The addresses that `[peers]` lacks. An empty volume gets its first blocks there when the founders have left.
 fn addresses(checked: &Checked) -> Option<String> {
-    let (founders, membership) = (checked.genesis.as_ref()?.validators(), &checked.membership);
+    let (founders, all) = (checked.genesis.as_ref()?.validators(), mesh_addresses(checked));
+    let later = all.filter(|(name, _)| founders.iter().all(|founder| founder.name != **name));
+    let table: toml::Table = later.map(|(name, address)| (name.clone(), address.into())).collect();
+    (!table.is_empty()).then(|| table.to_string())
+}
+
+/// The known addresses of validators by name. Of two with one name, the later one holds.
+pub(super) fn mesh_addresses(checked: &Checked) -> impl Iterator<Item = (&String, String)> {
+    let membership = &checked.membership;
     let here = checked.spec.validators.iter().map(|it| &it.name).chain(&membership.left_out);
     let members = checked.spec.federation.iter().flat_map(|federation| &federation.members);
     let elsewhere =
         members.map(|it| (&it.name, &it.endpoint)).chain(&membership.unlisted_endpoints);
     let all = elsewhere.map(|(name, endpoint)| (name, endpoint.clone()));
-    let all = all.chain(here.map(|name| (name, checked.name.mesh(name))));
-    let later = all.filter(|(name, _)| founders.iter().all(|founder| founder.name != **name));
-    let table: toml::Table = later.map(|(name, address)| (name.clone(), address.into())).collect();
-    (!table.is_empty()).then(|| table.to_string())
+    all.chain(here.map(|name| (name, checked.name.mesh(name))))
 }
 
 /// The protocol that the validators approve, if it is later than that of the genesis. The file exists only

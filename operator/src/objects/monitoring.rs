@@ -14,18 +14,27 @@ use crate::{
 pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     let monitoring = &checked.spec.monitoring;
     let mut manifests = vec![];
-    if monitoring.pod_monitor {
-        manifests.push(labelled(checked, Kind::PodMonitor, pod_monitor(checked)));
+    let name = &checked.name;
+    if monitoring.pod_monitor && !checked.is_without_validators() {
+        manifests.push(labelled(checked, Kind::PodMonitor, &name.name, pod_monitor(checked)));
+    }
+    if monitoring.pod_monitor && checked.spec.observers.is_some() {
+        manifests.push(labelled(
+            checked,
+            Kind::PodMonitor,
+            &name.observers(),
+            observer_monitor(checked),
+        ));
     }
     if monitoring.rules {
-        manifests.push(labelled(checked, Kind::PrometheusRule, rules(checked)));
+        manifests.push(labelled(checked, Kind::PrometheusRule, &name.name, rules(checked)));
     }
     manifests
 }
 
-fn labelled(checked: &Checked, kind: Kind, spec: Value) -> Manifest {
+fn labelled(checked: &Checked, kind: Kind, name: &str, spec: Value) -> Manifest {
     let rest = json!({ "metadata": { "labels": checked.spec.monitoring.labels }, "spec": spec });
-    owned(checked, kind, checked.name.name.clone(), None, rest)
+    owned(checked, kind, name.to_owned(), None, rest)
 }
 
 fn pod_monitor(checked: &Checked) -> Value {
@@ -37,13 +46,26 @@ fn pod_monitor(checked: &Checked) -> Value {
     })
 }
 
+/// Rules about the quorum leave out series with `cairndb_io_observer`. The others name the pod.
+fn observer_monitor(checked: &Checked) -> Value {
+    let relabelings = json!([
+        { "action": "replace", "targetLabel": "cairndb_io_observer", "replacement": "true" },
+        { "action": "replace", "targetLabel": "cairndb_io_validator", "sourceLabels": ["__meta_kubernetes_pod_name"] },
+    ]);
+    json!({
+        "selector": { "matchLabels": checked.name.observer_selector() },
+        "podTargetLabels": [LABEL_CLUSTER],
+        "podMetricsEndpoints": [{ "port": "admin", "path": "/metrics", "relabelings": relabelings }],
+    })
+}
+
 fn rules(checked: &Checked) -> Value {
     let cluster = &checked.name;
     let scope = Scope::One(&cluster.namespace, &cluster.name);
     let mut rules = rules::value(&rules::validators(), &format!("cairn.{}", cluster.name), scope);
     // Before the genesis is published, or while all validators are stopped, none is expected to
     // run.
-    if checked.spec.suspend || !checked.founded {
+    if checked.spec.suspend || !checked.founded || checked.is_without_validators() {
         let groups = rules["groups"].as_array_mut().into_iter().flatten();
         for rules in groups.filter_map(|group| group["rules"].as_array_mut()) {
             rules.retain(|rule| rule["alert"] != "CairnNoValidators");

@@ -51,8 +51,18 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
         .collect()
 }
 
-/// Connections between validators. If other organisations run some of them, whose addresses are not
-/// known here, the port is open to all: the mesh rejects keys that are not in the genesis.
+/// The one policy of observers: they have the clients of the validators, and connect to these ports.
+pub(super) fn of_observers(checked: &Checked, ports: impl Iterator<Item = u16>) -> Value {
+    json!({
+        "podSelector": { "matchLabels": checked.name.observer_selector() },
+        "policyTypes": ["Ingress", "Egress"],
+        "ingress": [api(checked)["ingress"][0], admin(checked)["ingress"][0]],
+        "egress": [dns_rule(), { "ports": tcp(ports) }],
+    })
+}
+
+/// Connections from validators and observers. If others run some of them, whose addresses are not
+/// known here, the port is open to all: the mesh rejects keys that the chain does not name.
 fn mesh(checked: &Checked) -> Value {
     let ours = json!({ "podSelector": { "matchLabels": checked.name.selector() } });
     let members = checked.spec.federation.as_ref().map_or(&[][..], |f| &f.members);
@@ -61,7 +71,14 @@ fn mesh(checked: &Checked) -> Value {
     let endpoints: Vec<_> = members.iter().map(|member| &member.endpoint).chain(leaving).collect();
     // Validators here reach one that joined with a load balancer at that address, too.
     let is_exposed = checked.spec.validators.iter().any(|it| it.mesh_service.is_some());
-    let from = if endpoints.is_empty() && !is_exposed { json!([ours]) } else { Value::Null };
+    let is_open =
+        !endpoints.is_empty() || is_exposed || !checked.spec.admitted_observers.is_empty();
+    let observers = json!({ "podSelector": { "matchLabels": checked.name.observer_selector() } });
+    let from = match checked.spec.observers {
+        _ if is_open => Value::Null,
+        Some(_) => json!([ours, observers]),
+        None => json!([ours]),
+    };
     let mut egress = vec![json!({ "to": [ours], "ports": tcp([PORT_MESH]) })];
     let elsewhere = endpoints.iter().filter_map(|endpoint| port_of(endpoint));
     let elsewhere = tcp(elsewhere.chain(is_exposed.then_some(PORT_MESH)));
@@ -148,7 +165,7 @@ fn outside(checked: &Checked) -> Value {
     if !signers.is_empty() {
         egress.push(json!({ "ports": signers }));
     }
-    let urls = tcp(ports_of_urls(checked));
+    let urls = tcp(ports_of_urls(checked, checked.spec.config.as_ref()));
     if !urls.is_empty() {
         egress.push(json!({ "ports": urls }));
     }
@@ -161,8 +178,10 @@ fn outside(checked: &Checked) -> Value {
 
 /// The ports of the servers that provide the keys of `api.oidc` and receive traces, and
 /// of the proxy, if configured.
-fn ports_of_urls(checked: &Checked) -> impl Iterator<Item = u16> {
-    let config = checked.spec.config.as_ref();
+pub(super) fn ports_of_urls<'a>(
+    checked: &'a Checked,
+    config: Option<&'a Value>,
+) -> impl Iterator<Item = u16> {
     let urls = ["/api/oidc/issuer", "/api/oidc/jwks_url", "/traces/endpoint"];
     let url = move |pointer| config.and_then(|config| config.pointer(pointer)?.as_str());
     let proxy = checked.spec.proxy.as_ref().map(|proxy| proxy.url.as_str());
@@ -176,12 +195,12 @@ fn tcp(ports: impl IntoIterator<Item = u16>) -> Vec<Value> {
 }
 
 /// The port of `host:port`.
-fn port_of(endpoint: &str) -> Option<u16> {
+pub(super) fn port_of(endpoint: &str) -> Option<u16> {
     endpoint.rsplit_once(':')?.1.parse().ok()
 }
 
 /// The port of a URL, or the default one of its scheme.
-fn port_of_url(url: &str) -> Option<u16> {
+pub(super) fn port_of_url(url: &str) -> Option<u16> {
     let (scheme, rest) = url.split_once("://")?;
     let authority = rest.split(['/', '?', '#']).next()?;
     let usual = if scheme == "http" { 80 } else { 443 };

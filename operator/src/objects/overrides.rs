@@ -1,21 +1,24 @@
 //! Merges `spec.podOverrides`, a PodTemplateSpec of the user, over the operator's template. Fields
 //! that the operator depends on are restored afterwards.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Map, Value};
 
 use crate::{
-    check::Checked,
-    crd::ValidatorSpec,
     manifest::name_of_elements,
     names::{ANNOTATION_CONFIG, CONTAINER},
 };
 
-/// The template, with `spec.podOverrides` merged over it.
-pub(super) fn apply(checked: &Checked, validator: &ValidatorSpec, base: Value) -> Value {
-    let Some(written @ Value::Object(_)) = &checked.spec.pod_overrides else { return base };
+/// The template, with the overrides merged over it. It keeps these labels.
+pub(super) fn apply(
+    overrides: Option<&Value>,
+    labels: BTreeMap<String, String>,
+    base: Value,
+) -> Value {
+    let Some(written @ Value::Object(_)) = overrides else { return base };
     let mut template = base.clone();
     merge(&mut template, written);
-    let labels = checked.name.labels(Some(&validator.name));
     for section in ["metadata", "spec"] {
         if !template[section].is_object() {
             template[section] = base[section].clone();

@@ -1,6 +1,8 @@
 //! The pod template of a validator: it meets the restricted Pod Security Standard, only its volume
 //! is writable, and it has no access to the Kubernetes API.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::core::v1::Toleration;
 use serde_json::{Value, json};
 
@@ -45,18 +47,48 @@ pub(super) const SECRET_MODE: u32 = 0o440;
 pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
     let spec = &checked.spec;
     let volumes = volumes(checked, validator);
+    let (labels, selector) = (checked.name.labels(Some(&validator.name)), checked.name.selector());
+    let config = short_hash(cairn_toml(checked, validator).as_bytes());
+    let mut base = common(checked, validator, &labels, &config);
+    base["spec"]["serviceAccountName"] = checked.name.validator(&validator.name).into();
+    base["spec"]["affinity"] = affinity(checked, spec.availability.anti_affinity, &selector);
+    base["spec"]["topologySpreadConstraints"] = spread(checked, &selector);
+    let overrides = spec.pod_overrides.as_ref();
+    // Not inside `json!`, which would copy them.
+    base["spec"]["containers"] = vec![container(checked, validator, &volumes)].into();
+    if checked.has_default_requests && !sets_resources(checked, validator, overrides) {
+        base["metadata"]["annotations"][ANNOTATION_DEFAULT_REQUESTS] = "true".into();
+        base["spec"]["containers"][0]["resources"] = default_resources();
+    }
+    base["spec"]["volumes"] = volumes.into_iter().map(|it| it.volume).collect();
+    super::restore::add(checked, validator, &mut base);
+    if let Some(spec) = &validator.member_key_signer {
+        signer::add(&mut base["spec"], spec);
+    }
+    let mut template = overrides::apply(overrides, labels, base);
+    super::pruned(&mut template);
+    template
+}
+
+/// The fields that the templates of validators and observers share. `config` changes with `cairn.toml`.
+pub(super) fn common(
+    checked: &Checked,
+    validator: &ValidatorSpec,
+    labels: &BTreeMap<String, String>,
+    config: &str,
+) -> Value {
+    let spec = &checked.spec;
     let mut base = json!({
         "metadata": {
-            "labels": checked.name.labels(Some(&validator.name)),
+            "labels": labels,
             "annotations": {
-                // Validators read the file only when they start, so a change of it must replace the
+                // Nodes read the file only when they start, so a change of it must replace the
                 // pod.
-                ANNOTATION_CONFIG: short_hash(cairn_toml(checked, validator).as_bytes()),
+                ANNOTATION_CONFIG: config,
                 "kubectl.kubernetes.io/default-container": CONTAINER,
             },
         },
         "spec": {
-            "serviceAccountName": checked.name.validator(&validator.name),
             "automountServiceAccountToken": false,
             "enableServiceLinks": false,
             "securityContext": pod_security(&checked.pod_defaults),
@@ -69,35 +101,27 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
             "tolerations": tolerations(
                 if validator.tolerations.is_empty() { &spec.tolerations } else { &validator.tolerations },
             ),
-            "affinity": affinity(checked),
-            "topologySpreadConstraints": spread(checked),
         },
     });
     if let Some(time) = &spec.restarted_at {
         base["metadata"]["annotations"][ANNOTATION_RESTARTED] = time.as_str().into();
     }
     super::add_common_metadata(spec, &mut base["metadata"]);
-    // Not inside `json!`, which would copy them.
-    base["spec"]["containers"] = vec![container(checked, validator, &volumes)].into();
-    if checked.has_default_requests && !sets_resources(checked, validator) {
-        base["metadata"]["annotations"][ANNOTATION_DEFAULT_REQUESTS] = "true".into();
-        // From docs/guides/sizing.md. Other values would restart the validators that have these.
-        let requests = json!({ "cpu": "100m", "memory": "384Mi" });
-        base["spec"]["containers"][0]["resources"] = json!({ "requests": requests });
-    }
-    base["spec"]["volumes"] = volumes.into_iter().map(|it| it.volume).collect();
-    super::restore::add(checked, validator, &mut base);
-    if let Some(spec) = &validator.member_key_signer {
-        signer::add(&mut base["spec"], spec);
-    }
-    let mut template = overrides::apply(checked, validator, base);
-    super::pruned(&mut template);
-    template
+    base
+}
+
+/// From docs/guides/sizing.md. Other values would restart the validators that have these.
+pub(super) fn default_resources() -> Value {
+    json!({ "requests": { "cpu": "100m", "memory": "384Mi" } })
 }
 
 /// Whether the spec says anything about them. A default request could exceed a limit in `podOverrides`.
-fn sets_resources(checked: &Checked, validator: &ValidatorSpec) -> bool {
-    let pod = &checked.spec.pod_overrides.as_ref().unwrap_or(&Value::Null)["spec"];
+pub(super) fn sets_resources(
+    checked: &Checked,
+    validator: &ValidatorSpec,
+    overrides: Option<&Value>,
+) -> bool {
+    let pod = &overrides.unwrap_or(&Value::Null)["spec"];
     let containers = pod["containers"].as_array().into_iter().flatten();
     let mut overrides = containers.filter(|it| it["name"] == CONTAINER).chain([pod]);
     validator.resources.is_some()
@@ -147,7 +171,11 @@ fn tolerations(named: &[Toleration]) -> Vec<Toleration> {
     named.iter().cloned().chain(ours).collect()
 }
 
-fn container(checked: &Checked, validator: &ValidatorSpec, volumes: &[MountedVolume]) -> Value {
+pub(super) fn container(
+    checked: &Checked,
+    validator: &ValidatorSpec,
+    volumes: &[MountedVolume],
+) -> Value {
     let own = validator.image.as_ref();
     let pull_policy = own.and_then(|i| i.pull_policy).or(checked.spec.image.pull_policy);
     let port =
@@ -196,13 +224,22 @@ pub(crate) fn proxy_variables(proxy: &ProxySpec) -> Value {
 }
 
 /// A volume, and where it is mounted.
-struct MountedVolume {
-    volume: Value,
+pub(super) struct MountedVolume {
+    pub(super) volume: Value,
     path: &'static str,
     writable: bool,
 }
 
 impl MountedVolume {
+    pub(super) fn read_only(path: &'static str, volume: Value) -> Self {
+        Self { volume, path, writable: false }
+    }
+
+    pub(super) fn temporary() -> Self {
+        let volume = json!({ "name": "tmp", "emptyDir": { "sizeLimit": "64Mi" } });
+        Self { volume, path: mounts::TEMPORARY, writable: true }
+    }
+
     fn mount(&self) -> Value {
         json!({
             "name": self.volume["name"],
@@ -213,17 +250,9 @@ impl MountedVolume {
 }
 
 fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
-    let spec = &checked.spec;
     let name = &checked.name;
-    let read = |path, volume| MountedVolume { volume, path, writable: false };
+    let read = MountedVolume::read_only;
     let write = |path, volume| MountedVolume { volume, path, writable: true };
-    let secret = |volume: &str, secret: &str, item: Option<(&str, &str)>| {
-        let items = item.map(|(key, path)| json!([{ "key": key, "path": path }]));
-        json!({
-            "name": volume,
-            "secret": { "secretName": secret, "defaultMode": SECRET_MODE, "items": items },
-        })
-    };
     let mut volumes = vec![
         write(
             mounts::DATA,
@@ -232,7 +261,7 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
                 "persistentVolumeClaim": { "claimName": name.claim(&validator.name) },
             }),
         ),
-        write(mounts::TEMPORARY, json!({ "name": "tmp", "emptyDir": { "sizeLimit": "64Mi" } })),
+        MountedVolume::temporary(),
         read(
             mounts::CONFIG,
             json!({ "name": "config", "configMap": { "name": name.validator(&validator.name) } }),
@@ -251,6 +280,17 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
         let item = Some((key.key.as_str(), mounts::MEMBER_KEY_FILE));
         volumes.push(read(mounts::MEMBER_KEY, secret(VOLUME_MEMBER_KEY, &key.name, item)));
     }
+    volumes.extend(api_volumes(checked));
+    if let Some(tls) = checked.backend_of(validator).tikv.and_then(|tikv| tikv.tls) {
+        volumes.push(read(mounts::TIKV_TLS, secret(VOLUME_TIKV_TLS, &tls.secret_name, None)));
+    }
+    volumes
+}
+
+/// The certificate and the keys of the client API.
+pub(super) fn api_volumes(checked: &Checked) -> Vec<MountedVolume> {
+    let (spec, name, read) = (&checked.spec, &checked.name, MountedVolume::read_only);
+    let mut volumes = vec![];
     if let Some(ApiTlsSpec { secret_name, .. }) = &spec.api.tls {
         let made = name.api_certificate();
         let certificate = secret_name.as_ref().unwrap_or(&made);
@@ -260,10 +300,16 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
         let item = Some((keys.key.as_str(), mounts::API_KEYS_FILE));
         volumes.push(read(mounts::API_KEYS, secret("api-keys", &keys.name, item)));
     }
-    if let Some(tls) = checked.backend_of(validator).tikv.and_then(|tikv| tikv.tls) {
-        volumes.push(read(mounts::TIKV_TLS, secret(VOLUME_TIKV_TLS, &tls.secret_name, None)));
-    }
     volumes
+}
+
+/// The volume of a Secret. `item`: the only key that it has, and the name of its file.
+pub(super) fn secret(volume: &str, secret: &str, item: Option<(&str, &str)>) -> Value {
+    let items = item.map(|(key, path)| json!([{ "key": key, "path": path }]));
+    json!({
+        "name": volume,
+        "secret": { "secretName": secret, "defaultMode": SECRET_MODE, "items": items },
+    })
 }
 
 fn pull_secrets(checked: &Checked, validator: &ValidatorSpec) -> Value {
@@ -279,13 +325,17 @@ fn pull_secrets(checked: &Checked, validator: &ValidatorSpec) -> Value {
     unless_empty(found.unwrap_or_else(common))
 }
 
-/// Keeps the validators of this cluster on different nodes.
-fn affinity(checked: &Checked) -> Value {
+/// Keeps these pods on different nodes.
+pub(super) fn affinity(
+    checked: &Checked,
+    apart: AntiAffinity,
+    pods: &BTreeMap<String, String>,
+) -> Value {
     let term = json!({
-        "labelSelector": { "matchLabels": checked.name.selector() },
+        "labelSelector": { "matchLabels": pods },
         "topologyKey": checked.spec.availability.topology_key,
     });
-    match checked.spec.availability.anti_affinity {
+    match apart {
         AntiAffinity::None => Value::Null,
         AntiAffinity::Required => json!({
             "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": [term] }
@@ -299,14 +349,13 @@ fn affinity(checked: &Checked) -> Value {
     }
 }
 
-/// The spec's constraints. Without a selector of their own, they apply to this cluster's
-/// validators.
-fn spread(checked: &Checked) -> Value {
+/// The spec's constraints. Without a selector of their own, they apply to these pods.
+pub(super) fn spread(checked: &Checked, pods: &BTreeMap<String, String>) -> Value {
     let constraints = &checked.spec.availability.topology_spread_constraints;
     let with_selector = |constraint| {
         let mut constraint = json!(constraint);
         if constraint["labelSelector"].is_null() {
-            constraint["labelSelector"] = json!({ "matchLabels": checked.name.selector() });
+            constraint["labelSelector"] = json!({ "matchLabels": pods });
         }
         constraint
     };

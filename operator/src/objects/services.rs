@@ -1,5 +1,7 @@
 //! Services and ServiceAccounts.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::{belonging, owned, unless_empty};
@@ -64,16 +66,31 @@ fn mesh_service(checked: &Checked, validator: &str, spec: &ServiceSpec) -> Manif
 }
 
 /// The client API of the validators that are ready, except those whose label `plan::endpoints` has changed.
+/// Without validators, that of the observers.
 fn client_service(checked: &Checked) -> Manifest {
+    let mut selector = checked.name.selector();
+    selector.insert(LABEL_COMPONENT.into(), COMPONENT_VALIDATOR.into());
+    if checked.is_without_validators() {
+        selector = checked.name.observer_selector();
+    }
+    let rest = of_api(checked, &checked.spec.api.service, &selector);
+    owned(checked, Kind::Service, checked.name.api(), None, rest)
+}
+
+/// The fields of a Service for the client API of these pods.
+pub(super) fn of_api(
+    checked: &Checked,
+    service: &ServiceSpec,
+    selector: &BTreeMap<String, String>,
+) -> Value {
     let protocol = if checked.spec.api.tls.is_some() { "https" } else { "http" };
-    let mut rest = exposed(checked, &checked.spec.api.service);
-    rest["spec"]["selector"] = json!(checked.name.selector());
-    rest["spec"]["selector"][LABEL_COMPONENT] = COMPONENT_VALIDATOR.into();
+    let mut rest = exposed(checked, service);
+    rest["spec"]["selector"] = json!(selector);
     rest["spec"]["ports"] = json!([
         { "name": "http", "port": PORT_API, "targetPort": "api", "protocol": "TCP", "appProtocol": protocol },
         { "name": "events", "port": PORT_EVENTS, "targetPort": "events", "protocol": "TCP", "appProtocol": protocol },
     ]);
-    owned(checked, Kind::Service, checked.name.api(), None, rest)
+    rest
 }
 
 /// The fields of a Service that users choose.

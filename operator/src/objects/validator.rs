@@ -2,7 +2,7 @@
 //! validators read.
 
 use cairn_ledger::genesis::Genesis;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{config as configuration, is_stopped, kept, owned, pod};
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// How many earlier pod templates the API server keeps.
-const REVISIONS: u32 = 3;
+pub(super) const REVISIONS: u32 = 3;
 
 /// A validator's `cairn.toml`. It is applied together with the StatefulSet when the validator is
 /// updated: if its pod is replaced before that, it must start with its previous configuration.
@@ -60,15 +60,10 @@ pub fn template_hash(stateful_set: &Manifest) -> &str {
 /// without a change there. It has the chain id as a label once there is a genesis.
 #[must_use]
 pub fn claim(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
-    let VolumeSpec { size, storage_class_name, access_mode } =
-        validator.storage.as_ref().unwrap_or(&checked.spec.storage.data);
+    let volume = validator.storage.as_ref().unwrap_or(&checked.spec.storage.data);
     let rest = json!({
         "metadata": { "labels": { LABEL_CHAIN: checked.genesis.as_ref().map(chain_label) } },
-        "spec": {
-            "accessModes": [access_mode],
-            "resources": { "requests": { "storage": size } },
-            "storageClassName": storage_class_name,
-        }
+        "spec": claim_spec(volume),
     });
     let name = checked.name.claim(&validator.name);
     let mut claim = kept(checked, Kind::PersistentVolumeClaim, name, Some(&validator.name), rest);
@@ -76,6 +71,16 @@ pub fn claim(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
         claim.value["metadata"]["annotations"][ANNOTATION_HAS_MEMBER_KEY] = "true".into();
     }
     claim
+}
+
+pub(super) fn claim_spec(
+    VolumeSpec { size, storage_class_name, access_mode }: &VolumeSpec,
+) -> Value {
+    json!({
+        "accessModes": [access_mode],
+        "resources": { "requests": { "storage": size } },
+        "storageClassName": storage_class_name,
+    })
 }
 
 /// The genesis document. After it was created, only its labels can change.

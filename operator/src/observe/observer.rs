@@ -15,7 +15,7 @@ use kube::{
 use serde_json::Value;
 
 use super::{
-    NodeReport, Observed, PodDefaults,
+    NodeReport, Observed, ObserverPods, PodDefaults,
     cache::{Cache, WatchedKind, cluster_name},
     probe::Prober,
     refused,
@@ -51,9 +51,9 @@ impl Observer<'_> {
     }
 
     /// A hash of everything that [`Observer::cached`] reads, except for the validators' reports. `None`
-    /// if it would read from the API server.
+    /// if it would read from the API server, or ask observers.
     pub(crate) fn fingerprint(&self, cluster: &BlockchainCluster) -> Option<u64> {
-        if cluster.spec.bootstrap.genesis_ref.is_some() {
+        if cluster.spec.bootstrap.genesis_ref.is_some() || cluster.spec.observers.is_some() {
             return None;
         }
         let mut hasher = DefaultHasher::new();
@@ -115,10 +115,15 @@ impl Observer<'_> {
     ) -> Result<Observed, kube::Error> {
         let mut objects = BTreeMap::new();
         let mut pods: BTreeMap<String, Pod> = BTreeMap::new();
+        let mut of_observers: BTreeMap<u32, Pod> = BTreeMap::new();
         for (watched, name, value) in found {
             match watched {
                 WatchedKind::Owned(kind) => {
                     objects.insert((kind, name), value);
+                }
+                WatchedKind::Pod if value["metadata"]["labels"][LABEL_VALIDATOR].is_null() => {
+                    let ordinal = cluster_name(cluster).observer_ordinal(&name);
+                    of_observers.extend(ordinal.zip(serde_json::from_value(value).ok()));
                 }
                 WatchedKind::Pod => {
                     if let Some((validator, pod)) = validator(value) {
@@ -132,7 +137,11 @@ impl Observer<'_> {
         let name = cluster_name(cluster);
         let queries = refused::queries(&name, cluster, &objects, &pods);
         let refused_pods = refused::reasons(self.client, &name.namespace, queries).await;
+        let set = objects.get(&(Kind::StatefulSet, name.observers()));
+        // Before the validators are asked, so that a slow observer does not make their reports old.
+        let observers = self.observer_pods(cluster, of_observers, set).await;
         Ok(Observed {
+            observers,
             now: clock::now(),
             objects,
             nodes: self.probe(cluster, &pods).await,
@@ -145,6 +154,21 @@ impl Observer<'_> {
             refused_pods,
             mutations: self.mutations.clone(),
         })
+    }
+
+    async fn observer_pods(
+        &self,
+        cluster: &BlockchainCluster,
+        pods: BTreeMap<u32, Pod>,
+        set: Option<&Value>,
+    ) -> ObserverPods {
+        let query = |at| Some((at, refused::query(pods.get(&at), set)?));
+        let queries = (0..cluster.spec.observer_replicas()).filter_map(query).collect();
+        let refused =
+            refused::reasons(self.client, &cluster_name(cluster).namespace, queries).await;
+        let probes = pods.iter().map(async |(at, pod)| (*at, self.prober.probe(pod, false).await));
+        let nodes = join_all(probes).await.into_iter().collect();
+        ObserverPods { pods, nodes, refused }
     }
 
     /// Adds volumes and a genesis that a person restored: they have no label of the operator yet.

@@ -1,7 +1,7 @@
 //! Why a validator has no pod, or why its pod does not start. Quotas, admission policies and missing
 //! accounts refuse pods, and a missing Secret prevents their start. Only events say so.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt::Display};
 
 use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::{Event, Pod};
@@ -18,32 +18,37 @@ pub(super) fn queries(
     objects: &BTreeMap<(Kind, String), Value>,
     pods: &BTreeMap<String, Pod>,
 ) -> Vec<(String, String)> {
-    let query = |validator: &String| {
-        let (uid, reason) = match pods.get(validator) {
-            Some(pod) if is_being_created(pod) => (pod.metadata.uid.as_deref()?, "FailedMount"),
-            Some(_) => return None,
-            None => {
-                let set = objects.get(&(Kind::StatefulSet, name.validator(validator)));
-                let set = set.filter(|set| set["spec"]["replicas"] != 0)?;
-                (set["metadata"]["uid"].as_str()?, "FailedCreate")
-            }
-        };
-        Some((validator.clone(), format!("involvedObject.uid={uid},reason={reason}")))
+    let of = |validator: &String| {
+        let set = objects.get(&(Kind::StatefulSet, name.validator(validator)));
+        Some((validator.clone(), query(pods.get(validator), set)?))
     };
-    cluster.spec.validators.iter().filter_map(|validator| query(&validator.name)).collect()
+    cluster.spec.validators.iter().filter_map(|validator| of(&validator.name)).collect()
 }
 
-/// The last reason of each query, by validator.
-pub(super) async fn reasons(
+/// The field selector for one pod of a StatefulSet. `None` if the pod runs, or is not meant to.
+pub(super) fn query(pod: Option<&Pod>, set: Option<&Value>) -> Option<String> {
+    let (uid, reason) = match pod {
+        Some(pod) if is_being_created(pod) => (pod.metadata.uid.as_deref()?, "FailedMount"),
+        Some(_) => return None,
+        None => {
+            let set = set.filter(|set| set["spec"]["replicas"] != 0)?;
+            (set["metadata"]["uid"].as_str()?, "FailedCreate")
+        }
+    };
+    Some(format!("involvedObject.uid={uid},reason={reason}"))
+}
+
+/// The last reason of each query, by the name of a validator or the ordinal of an observer.
+pub(super) async fn reasons<K: Ord + Display>(
     client: &Client,
     namespace: &str,
-    queries: Vec<(String, String)>,
-) -> BTreeMap<String, String> {
+    queries: Vec<(K, String)>,
+) -> BTreeMap<K, String> {
     let events: Api<Event> = Api::namespaced(client.clone(), namespace);
     let reasons = queries.into_iter().map(async |(validator, fields)| {
         let found = events.list(&ListParams::default().fields(&fields)).await;
         let found = found
-            .inspect_err(|error| warn!(%error, validator, "cannot list the events of its pod"));
+            .inspect_err(|error| warn!(%error, %validator, "cannot list the events of its pod"));
         let lasting = found.ok()?.items.into_iter().filter(needs_a_person).collect();
         Some((validator, reason(lasting)?))
     });

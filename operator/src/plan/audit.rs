@@ -64,6 +64,10 @@ pub fn audit(plan: &Plan, checked: &Checked, observed: &Observed) -> Result<(), 
         is_ours(step, checked, observed)?;
     }
     let stopped = stopped(plan, checked, observed);
+    // Without validators in the spec no voting power is known, so none may be stopped.
+    if let Some(one) = stopped.first().filter(|_| checked.is_without_validators()) {
+        return Err(Violation::NotOnRecord(one.clone()));
+    }
     // Before there is a chain, no validator votes.
     let Some(power) = checked.power.as_ref().filter(|_| checked.founded) else {
         return Ok(());

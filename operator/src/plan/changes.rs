@@ -90,7 +90,7 @@ pub(super) fn holds_this_template(desired: &Manifest, live: &Value) -> bool {
 
 /// Whether a pod's template is older than its StatefulSet's. `None` until the StatefulSet's
 /// controller has processed the latest change.
-pub(super) fn is_outdated(pod: &Pod, live: &Value) -> Option<bool> {
+pub(crate) fn is_outdated(pod: &Pod, live: &Value) -> Option<bool> {
     let generation = live.pointer("/metadata/generation").and_then(Value::as_i64)?;
     let looked_at = live.pointer("/status/observedGeneration").and_then(Value::as_i64)?;
     let revision = live.pointer("/status/updateRevision").and_then(Value::as_str)?;

@@ -11,7 +11,7 @@ use kube::ResourceExt;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-use crate::{crd::BlockchainCluster, observe::cache::cluster_name};
+use crate::crd::BlockchainCluster;
 
 const EDIT_ATTEMPTS: usize = 10;
 
@@ -180,21 +180,8 @@ impl Kubectl {
         evict("").map(drop)
     }
 
-    pub(super) fn logs(
-        &self,
-        cluster: &BlockchainCluster,
-        validator: Option<&str>,
-        follow: bool,
-        tail: u32,
-    ) -> Result<u8, String> {
-        let name = cluster_name(cluster);
-        let labels = match validator {
-            Some(validator) => name.validator_selector(validator),
-            None => name.selector(),
-        };
-        let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let (selector, tail) =
-            (format!("--selector={}", labels.join(",")), format!("--tail={tail}"));
+    pub(super) fn logs(&self, selector: &str, follow: bool, tail: u32) -> Result<u8, String> {
+        let (selector, tail) = (format!("--selector={selector}"), format!("--tail={tail}"));
         let mut line = vec!["logs", &selector, &tail, "--prefix", "--max-log-requests=128"];
         line.extend(follow.then_some("--follow"));
         let ended = self.command(&line).status().map_err(cannot_run)?;

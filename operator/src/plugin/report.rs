@@ -49,8 +49,10 @@ pub(super) fn write(kubectl: &Kubectl, cluster: &BlockchainCluster) -> Result<()
     for (file, line) in FILES {
         save(file, of(line))?;
     }
-    for validator in &cluster.spec.validators {
-        let pod = cluster_name(cluster).pod(&validator.name);
+    let names = cluster_name(cluster);
+    let validators = cluster.spec.validators.iter().map(|it| names.pod(&it.name));
+    let observers = (0..cluster.spec.observer_replicas()).map(|at| names.observer_pod(at));
+    for pod in validators.chain(observers) {
         save(&format!("{pod}.log"), of(&["logs", &pod, LOG_LINES]))?;
         save(&format!("{pod}.previous.log"), of(&["logs", &pod, LOG_LINES, "--previous"]))?;
     }

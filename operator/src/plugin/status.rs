@@ -63,7 +63,15 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
     line("version", status.current_version.as_deref().unwrap_or_default());
     line("protocol", &status.protocol.map(|it| it.to_string()).unwrap_or_default());
     line("members", status.membership.as_deref().unwrap_or_default());
-    line("validators", &format!("{} of {} ready", status.ready_validators, status.validators));
+    if !cluster.spec.has_only_observers() {
+        line("validators", &format!("{} of {} ready", status.ready_validators, status.validators));
+    }
+    if let Some((spec, observers)) = cluster.spec.observers.as_ref().zip(status.observers.as_ref())
+    {
+        line("observers", &format!("{} of {} current", observers.ready_replicas, spec.replicas));
+        line("their key", observers.public_key.as_deref().unwrap_or_default());
+        line("sinks", &spec.sinks.names().join(", "));
+    }
     if let Some((votes, needed)) = status.quorum.as_deref().and_then(|it| it.split_once('/')) {
         line("votes", &format!("{votes}, {needed} are needed"));
     }
@@ -74,6 +82,9 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
             "certificate",
             &format!("{secret}, until {}", expiry.0.strftime("%Y-%m-%d %H:%M UTC")),
         );
+    }
+    if cluster.spec.has_only_observers() {
+        return text + &attention(cluster, details, now);
     }
     line("backup", &last_backup(cluster, details, now));
     line("rehearsal", &last_rehearsal(details, now).unwrap_or_default());

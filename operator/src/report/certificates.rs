@@ -9,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use super::{
     ReportInput,
     conditions::{ConditionStatus, Finding, running, unasked},
+    observers,
 };
 use crate::names::ClusterName;
 
@@ -23,10 +24,11 @@ fn secret(input: &ReportInput<'_>) -> Option<String> {
     Some(tls.secret_name.clone().unwrap_or_else(made))
 }
 
-/// The earliest expiry among the certificates that validators have loaded.
+/// The earliest expiry among the certificates that validators and observers have loaded.
 fn earliest(input: &ReportInput<'_>) -> Option<Timestamp> {
     let running = running(input);
     let reports = running.iter().filter_map(|(_, health)| health.report());
+    let reports = reports.chain(input.observed.observers.nodes.values().flatten());
     let ends = reports.map(|report| report.certificate_expiry).filter(|seconds| *seconds > 0);
     Timestamp::from_second(ends.min()?).ok()
 }
@@ -42,7 +44,11 @@ pub(super) fn valid(input: &ReportInput<'_>) -> Finding {
     let Some(secret) = secret(input) else {
         return Finding::new(name, ConditionStatus::True, "NoTLS", "the API uses plain HTTP");
     };
-    let running = running(input);
+    let (mut running, replicas, node) =
+        (running(input), observers::replicas(input), input.kind_of_node());
+    if input.cluster.spec.has_only_observers() {
+        running.extend(replicas.iter().map(|(pod, health)| (pod.as_str(), *health)));
+    }
     let without: Vec<_> = running
         .iter()
         .filter(|(_, health)| health.is_ready())
@@ -51,15 +57,15 @@ pub(super) fn valid(input: &ReportInput<'_>) -> Finding {
         .collect();
     if !without.is_empty() {
         let message = format!(
-            "these validators have not loaded the certificate of the Secret {secret}: {}",
+            "these {node}s have not loaded the certificate of the Secret {secret}: {}",
             without.join(", ")
         );
         return Finding::new(name, ConditionStatus::False, "CertificateMissing", message);
     }
     let Some(ends) = earliest(input) else {
-        let why = unasked(&running).unwrap_or_else(|| "no validator runs".into());
+        let why = unasked(&running).unwrap_or_else(|| format!("no {node} runs"));
         let message = format!(
-            "no validator has loaded the certificate of the Secret {secret}; pods do not start without that \
+            "no {node} has loaded the certificate of the Secret {secret}; pods do not start without that \
              Secret: {why}"
         );
         return Finding::new(name, ConditionStatus::Unknown, "NotAsked", message);

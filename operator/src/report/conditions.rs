@@ -3,7 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::{
-    ReportInput, availability, certificates, federation, gitops, membership, ready::ready, work,
+    ReportInput, availability, certificates, federation, gitops, membership, observers,
+    ready::ready, work,
 };
 use crate::{
     check::Refusal, health::Health, manifest::Kind, names::ClusterName, observe::NodeReport,
@@ -54,25 +55,31 @@ impl Finding {
 
 /// All conditions, `Ready` first.
 pub(super) fn conditions(input: &ReportInput<'_>) -> Vec<Condition> {
-    let known = vec![
-        availability::available(input),
-        work::progressing(input),
-        work::degraded(input),
-        federation::quorum_at_risk(input),
-        refused(input, "SpecValid").unwrap_or_else(|| {
-            Finding::new("SpecValid", ConditionStatus::True, "Valid", "the spec can be run")
-        }),
-        initialized(input),
-        keys_available(input),
-        certificates::valid(input),
-        storage_healthy(input),
-        monitoring(input),
-        paused(input),
-        suspended(input),
-        federation::trusted(input),
-        membership::condition(input),
+    let has_validators = !input.cluster.spec.has_only_observers();
+    let of_validators =
+        |finding: fn(&ReportInput<'_>) -> Finding| has_validators.then(|| finding(input));
+    let valid = Finding::new("SpecValid", ConditionStatus::True, "Valid", "the spec can be run");
+    let known = [
+        of_validators(availability::available).or_else(|| Some(observers::available(input))),
+        Some(work::progressing(input)),
+        Some(work::degraded(input)),
+        of_validators(federation::quorum_at_risk),
+        refused(input, "SpecValid").or(Some(valid)),
+        Some(initialized(input)),
+        of_validators(keys_available),
+        Some(certificates::valid(input)),
+        of_validators(storage_healthy),
+        Some(monitoring(input)),
+        Some(paused(input)),
+        Some(suspended(input)),
+        of_validators(federation::trusted),
+        of_validators(membership::condition),
     ];
-    let ready = ready(&known);
+    let known: Vec<_> = known.into_iter().flatten().chain(observers::conditions(input)).collect();
+    let mut ready = ready(&known);
+    if !has_validators && ready.status == ConditionStatus::True {
+        ready.message = "the observers are current, as the spec describes".into();
+    }
     let for_gitops = gitops::conditions(input, &ready, &known);
     [ready]
         .into_iter()
@@ -326,10 +333,11 @@ fn paused(input: &ReportInput<'_>) -> Finding {
 
 fn suspended(input: &ReportInput<'_>) -> Finding {
     let name = "Suspended";
+    let node = input.kind_of_node();
     if !input.cluster.spec.suspend {
-        return Finding::new(name, ConditionStatus::False, "Active", "validators run");
+        return Finding::new(name, ConditionStatus::False, "Active", format!("{node}s run"));
     }
-    match input.observed.pods.len() {
+    match input.observed.pods.len() + input.observed.observers.pods.len() {
         1.. if input.cluster.spec.paused => Finding::new(
             name,
             ConditionStatus::False,
@@ -340,13 +348,13 @@ fn suspended(input: &ReportInput<'_>) -> Finding {
             name,
             ConditionStatus::True,
             "Suspended",
-            "spec.suspend: every validator is stopped, the volumes are kept",
+            format!("spec.suspend: every {node} is stopped, the volumes are kept"),
         ),
         _ => Finding::new(
             name,
             ConditionStatus::True,
             "Suspending",
-            "spec.suspend: validators are being stopped",
+            format!("spec.suspend: {node}s are being stopped"),
         ),
     }
 }

@@ -2,6 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
+use super::observers::UNDER_WAY;
 use crate::crd::BlockchainClusterStatus;
 
 /// An Event about a changed condition.
@@ -66,6 +67,11 @@ fn is_problem(condition: &Condition) -> bool {
     match condition.type_.as_str() {
         "Progressing" => ["UpdateHalted", "ApplyRefused"].contains(&condition.reason.as_str()),
         "ReconciliationPaused" | "Suspended" => false,
+        "ObserversReady" | "SinksHealthy" | "Available"
+            if UNDER_WAY.contains(&condition.reason.as_str()) =>
+        {
+            false
+        }
         // An election takes its time.
         "MembershipChangePending" => ["ElectionMissing", "ElectionRefused", "KeyRetired"]
             .contains(&condition.reason.as_str()),

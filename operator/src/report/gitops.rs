@@ -17,6 +17,7 @@ const NEEDS_A_PERSON: &[&str] = &[
     "KeyMismatch",
     "NameConflict",
     "SafetyViolated",
+    "SinkStopped",
     "StoreCorrupt",
     "UpdateHalted",
     "VolumeForeignChain",
@@ -49,7 +50,7 @@ fn obstacle(input: &ReportInput<'_>, findings: &[Finding]) -> Option<Finding> {
         return Some(Finding::new("Stalled", ConditionStatus::True, refusal.reason, message));
     }
     // A corrected spec is being rolled out while the pod still has its fault.
-    if findings.iter().any(|it| it.reason == "Updating") {
+    if findings.iter().any(|it| ["Updating", "ObserversUpdating"].contains(&it.reason)) {
         return None;
     }
     let found = findings.iter().find(|it| NEEDS_A_PERSON.contains(&it.reason))?;

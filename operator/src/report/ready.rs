@@ -16,6 +16,8 @@ const NEEDED: &[(&str, ConditionStatus)] = &[
     ("CertificatesValid", ConditionStatus::True),
     ("Progressing", ConditionStatus::False),
     ("MembershipChangePending", ConditionStatus::False),
+    ("ObserversReady", ConditionStatus::True),
+    ("SinksHealthy", ConditionStatus::True),
 ];
 
 /// Reasons of `Progressing=False` with which nothing is left to do.
@@ -74,6 +76,7 @@ mod tests {
         ("Available", ConditionStatus::True), ("Degraded", ConditionStatus::False), ("KeysAvailable", ConditionStatus::True),
         ("StorageHealthy", ConditionStatus::True), ("CertificatesValid", ConditionStatus::True),
         ("Progressing", ConditionStatus::False), ("MembershipChangePending", ConditionStatus::False),
+        ("ObserversReady", ConditionStatus::True), ("SinksHealthy", ConditionStatus::True),
     ];
 
     /// Each condition alone, with both wrong values, and the pairs whose order matters.

@@ -4,6 +4,7 @@ use super::{
     Outcome, ReportInput,
     availability::not_voting,
     conditions::{ConditionStatus, Finding, refused, running},
+    observers,
 };
 use crate::{
     apply::ApplyError,
@@ -164,6 +165,23 @@ pub(super) fn degraded(input: &ReportInput<'_>) -> Finding {
     if checked.spec.suspend && !checked.spec.paused {
         return Finding::new(name, ConditionStatus::False, "Suspended", "no validator should run");
     }
+    if checked.is_without_validators() {
+        return observers::degraded(input).unwrap_or_else(|| {
+            Finding::new(
+                name,
+                ConditionStatus::False,
+                "AsExpected",
+                "no observer reports a problem",
+            )
+        });
+    }
+    degraded_validators(input, checked, &plan.progress)
+}
+
+/// `Degraded`, from the pods and the reports of the validators.
+fn degraded_validators(input: &ReportInput<'_>, checked: &Checked, progress: &Progress) -> Finding {
+    let name = "Degraded";
+    let says = |reason, message: String| Finding::new(name, ConditionStatus::True, reason, message);
     let mut running = running(input);
     let faults: Vec<_> = running
         .iter()
@@ -180,7 +198,7 @@ pub(super) fn degraded(input: &ReportInput<'_>) -> Finding {
         return says(reason, message);
     }
     // Validators that are starting or being changed are not expected to be ready yet.
-    match &plan.progress {
+    match progress {
         Progress::Founding { .. } | Progress::Starting { .. } => running.clear(),
         Progress::Updating { target, .. } => running.retain(|(validator, _)| validator != target),
         _ => {}
@@ -228,7 +246,13 @@ fn left_out(input: &ReportInput<'_>, checked: &Checked) -> Option<String> {
 /// The reason and the message of a problem that a validator reports while it goes on.
 fn problem_with_keys(running: &[(&str, Health<'_>)]) -> Option<(&'static str, String)> {
     let secret = running.iter().find_map(rejected_secret).map(|why| ("SecretRejected", why));
-    secret.or_else(|| Some(("SignerFailing", running.iter().find_map(failing_signer)?)))
+    secret
+        .or_else(|| Some(("SignerFailing", running.iter().find_map(failing_signer)?)))
+        .or_else(|| Some(("AdmissionRefused", running.iter().find_map(refused_admission)?)))
+}
+
+fn refused_admission((validator, health): &(&str, Health<'_>)) -> Option<String> {
+    Some(format!("{validator}: {}", one_line(health.report()?.observers_problem.as_ref()?)))
 }
 
 fn failing_signer((validator, health): &(&str, Health<'_>)) -> Option<String> {

@@ -150,6 +150,9 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+  - apiGroups: [cairndb.io]
+    resources: [blockchainclusters/scale]
+    verbs: [get, update, patch]
 ---
 # Source: cairn-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -169,6 +172,9 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch]
+  - apiGroups: [cairndb.io]
+    resources: [blockchainclusters/scale]
+    verbs: [get]
 ---
 # Source: cairn-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -405,7 +411,7 @@ spec:
     - name: voting
       expression: "object.spec.validators.map(v, v.name in variables.fenced ? 0 : int(v.power)).sum() + variables.members.map(m, int(m.power)).sum()"
   validations:
-    - expression: variables.count >= 4
+    - expression: variables.count == 0 || variables.count >= 4
       messageExpression: >-
         'NoByzantineTolerance f=0: a federation of ' + string(variables.count) + ' tolerates no validator that lies; 4 or more tolerate one'
     - expression: variables.count < 4 || variables.powers.all(p, p * 3 < variables.total)
@@ -457,7 +463,8 @@ spec:
       expression: "oldObject != null && has(oldObject.metadata.annotations) && 'cairndb.io/approve-update' in oldObject.metadata.annotations ? oldObject.metadata.annotations['cairndb.io/approve-update'] : ''"
     - name: resources
       expression: >-
-        (has(object.spec.resources) ? [object.spec.resources] : []) + object.spec.validators.filter(v, has(v.resources)).map(v, v.resources)
+        (has(object.spec.resources) ? [object.spec.resources] : []) + object.spec.validators.filter(v, has(v.resources)).map(v, v.resources) +
+        (object.spec.?observers.?resources.hasValue() ? [object.spec.observers.resources] : [])
   validations:
     # An object restored from a backup has its old approval, while its generation begins at 1.
     - expression: >-

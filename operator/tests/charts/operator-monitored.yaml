@@ -150,6 +150,9 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+  - apiGroups: [cairndb.io]
+    resources: [blockchainclusters/scale]
+    verbs: [get, update, patch]
 ---
 # Source: cairn-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -169,6 +172,9 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
     verbs: [get, list, watch]
+  - apiGroups: [cairndb.io]
+    resources: [blockchainclusters/scale]
+    verbs: [get]
 ---
 # Source: cairn-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -15,6 +15,7 @@ mod install;
 mod kubelet;
 mod leader;
 mod objects;
+mod observers;
 mod outage;
 mod platforms;
 mod pods;

@@ -87,7 +87,7 @@ async fn cluster(client: &Client, name: &str) -> (String, Vec<Manifest>) {
     written.metadata.uid = None;
     let api: Api<BlockchainCluster> = Api::namespaced(client.clone(), &namespace);
     let made = api.create(&PostParams::default(), &written).await.unwrap();
-    let genesis = (name == "founded").then(founders);
+    let genesis = matches!(name, "founded" | "observers").then(founders);
     let mut manifests = manifests(&Checked::assumed(&made, genesis, "registry.example/cairn:1.0"));
     // The CRDs of optional kinds are not installed.
     manifests.retain(|manifest| !manifest.kind.is_optional());
@@ -108,8 +108,16 @@ fn founders() -> Genesis {
 #[tokio::test]
 async fn an_applied_manifest_does_not_differ() {
     let client = shared().client().await;
-    for name in ["minimal", "everything", "tikv", "federation", "suspended", "founded", "platform"]
-    {
+    for name in [
+        "minimal",
+        "everything",
+        "tikv",
+        "federation",
+        "suspended",
+        "founded",
+        "platform",
+        "observers",
+    ] {
         let (namespace, manifests) = cluster(&client, name).await;
         for manifest in &manifests {
             let applied = apply(&client, &namespace, manifest).await;

@@ -15,7 +15,7 @@ use cairn_operator::{
     crd::BlockchainCluster,
     manifest::{Kind, Manifest},
     names::LABEL_VALIDATOR,
-    observe::{NodeReport, Observed, PodDefaults},
+    observe::{NodeReport, Observed, ObserverPods, PodDefaults},
     plan::{Plan, PlanStep, audit::audit, plan},
     report::{ConditionEvent, Outcome, condition_events, report},
 };
@@ -33,6 +33,8 @@ pub(crate) struct Simulation {
     pub(crate) cluster: BlockchainCluster,
     pub(crate) objects: BTreeMap<(Kind, String), Value>,
     pub(crate) pods: BTreeMap<String, Value>,
+    /// The pods of observers, which tests set themselves.
+    pub(crate) observers: ObserverPods,
     pub(crate) now: Timestamp,
     pub(crate) reference: Option<String>,
     pub(crate) rivals: Vec<String>,
@@ -80,6 +82,7 @@ impl Simulation {
             cluster,
             objects: BTreeMap::new(),
             pods: BTreeMap::new(),
+            observers: ObserverPods::default(),
             now: Timestamp::from_second(BEGINNING).expect("a time"),
             reference: None,
             rivals: vec![],
@@ -106,6 +109,7 @@ impl Simulation {
             objects: self.objects.clone(),
             pods: self.pods.iter().map(|(name, value)| (name.clone(), pod(value))).collect(),
             nodes: self.reports.clone().unwrap_or_else(|| self.nodes()),
+            observers: self.observers.clone(),
             genesis_reference: self.reference.clone(),
             prefix_rivals: self.rivals.clone(),
             installed: self.installed.clone(),
@@ -259,7 +263,7 @@ impl Simulation {
         let revision = format!("{name}-{:x}", hash(&live["spec"]["template"]));
         live["status"]["observedGeneration"] = live["metadata"]["generation"].clone();
         live["status"]["updateRevision"] = revision.as_str().into();
-        let validator = live["metadata"]["labels"][LABEL_VALIDATOR].as_str().expect("a label");
+        let Some(validator) = live["metadata"]["labels"][LABEL_VALIDATOR].as_str() else { return };
         if live["spec"]["replicas"] == 0 {
             self.pods.remove(validator);
             return;

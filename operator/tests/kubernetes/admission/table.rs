@@ -16,7 +16,7 @@ type Row<'a> = (&'a str, &'a str, &'a str, &'a str);
 
 #[rustfmt::skip]
 const VALIDATORS: &[Row<'static>] = &[
-    ("C1: a cluster has validators",            "{}", "validators: []", "should have at least 1 items"),
+    ("C1: a cluster has validators",            "{}", "validators: []", "at least one validator"),
     ("the list is there",                   "{}", "validators: null", "spec.validators: "),
     ("C2: names are unique",                    "validators: [{name: a}, {name: b}]", "validators: [{name: a}, {name: a}]", "uplicate"),
     ("C8: names are labels: no capitals",       "validators: [{name: a-1}]", "validators: [{name: Alice}]", "without - at either end"),
@@ -49,6 +49,55 @@ const VALIDATORS: &[Row<'static>] = &[
     ("unknown fields are rejected",    "{}", "validators: [{name: a, weight: 3}]", "unknown field"),
     ("fenced validators exist",             "fencedValidators: [bob]", "fencedValidators: [bobby]", "must be the name of one of spec.validators"),
     ("fencing twice is a slip",             "fencedValidators: [alice, bob]", "fencedValidators: [bob, bob]", "uplicate"),
+];
+
+#[rustfmt::skip]
+const OBSERVERS: &[Row<'static>] = &[
+    ("observers have a key",
+        "observers: {keySecret: {name: k, key: k}}",
+        "observers: {replicas: 1}", "keySecret: Required"),
+    ("replicas have a limit",
+        "observers: {keySecret: {name: k, key: k}, replicas: 32}",
+        "observers: {keySecret: {name: k, key: k}, replicas: 33}", "less than or equal to 32"),
+    ("observers alone have peers",
+        "validators: null\nbootstrap: {genesisRef: {name: g}}\nobservers: {keySecret: {name: k, key: k}, peers: [{name: a, endpoint: 'a:1'}]}",
+        "validators: null\nbootstrap: {genesisRef: {name: g}}\nobservers: {keySecret: {name: k, key: k}}", "needs observers.peers"),
+    ("and a genesis",
+        "observers: {keySecret: {name: k, key: k}, peers: [{name: a, endpoint: 'a:1'}]}",
+        "validators: []\nobservers: {keySecret: {name: k, key: k}, peers: [{name: a, endpoint: 'a:1'}]}", "bootstrap.genesisRef"),
+    ("only members admit",
+        "admittedObservers: [{name: a, publicKey: 4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajS}]",
+        "validators: null\nbootstrap: {genesisRef: {name: g}}\nobservers: {keySecret: {name: k, key: k}, peers: [{name: a, endpoint: 'a:1'}]}\nadmittedObservers: [{name: a, publicKey: 4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajS}]", "need validators"),
+    ("their name is free",
+        "validators: [{name: observers}]",
+        "validators: [{name: observers}]\nobservers: {keySecret: {name: k, key: k}}", "must not begin with observers"),
+    ("their key is no member key",
+        "{}",
+        "validators: [{name: a, memberKeySecret: {name: k, key: k}}]\nobservers: {keySecret: {name: k, key: k}}", "a validator's member key"),
+    ("a key is admitted once",
+        "{}",
+        "admittedObservers: [{name: a, publicKey: 4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajS}, {name: b, publicKey: 4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajS}]", "duplicate publicKey"),
+    ("an admitted name is free",
+        "{}",
+        "admittedObservers: [{name: row-observers, publicKey: 4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajS}]", "taken by spec.observers"),
+    ("and a label",
+        "{}",
+        "admittedObservers: [{name: A, publicKey: 4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajS}]", "without - at either end"),
+    ("a resolver writes",
+        "observers: {keySecret: {name: k, key: k}, forwardWrites: true, sinks: {postgres: {urlSecret: {name: s, key: s}, resolve: true}}}",
+        "observers: {keySecret: {name: k, key: k}, sinks: {postgres: {urlSecret: {name: s, key: s}, resolve: true}}}", "set forwardWrites"),
+    ("a URL has no credentials",
+        "observers: {keySecret: {name: k, key: k}, sinks: {webhooks: [{name: a, url: 'https://a/b@c', signingSecret: {name: s, key: s}}]}}",
+        "observers: {keySecret: {name: k, key: k}, sinks: {webhooks: [{name: a, url: 'https://u:p@a/', signingSecret: {name: s, key: s}}]}}", "without credentials"),
+    ("a sink begins somewhere",
+        "observers: {keySecret: {name: k, key: k}, sinks: {webhooks: [{name: a, url: 'http://a', signingSecret: {name: s, key: s}, from: '7'}]}}",
+        "observers: {keySecret: {name: k, key: k}, sinks: {webhooks: [{name: a, url: 'http://a', signingSecret: {name: s, key: s}, from: today}]}}", "start, now, or a height"),
+    ("NATS has a port",
+        "observers: {keySecret: {name: k, key: k}, sinks: {nats: [{name: a, servers: ['tls://a:1']}]}}",
+        "observers: {keySecret: {name: k, key: k}, sinks: {nats: [{name: a, servers: ['nats://a']}]}}", "nats://host:port"),
+    ("a user has a password",
+        "observers: {keySecret: {name: k, key: k}, sinks: {nats: [{name: a, servers: ['nats://a:1'], user: u, passwordSecret: {name: s, key: s}}]}}",
+        "observers: {keySecret: {name: k, key: k}, sinks: {nats: [{name: a, servers: ['nats://a:1'], user: u}]}}", "with passwordSecret"),
 ];
 
 #[rustfmt::skip]
@@ -168,7 +217,7 @@ async fn each_rule_accepts_one_object_and_rejects_another() {
     let servers = installed();
     namespace(servers, "admission");
     let api = clusters(servers.client().await, "admission");
-    let rows = [VALIDATORS, BACKENDS, VOLUMES, REST].concat();
+    let rows = [VALIDATORS, OBSERVERS, BACKENDS, VOLUMES, REST].concat();
     hold(&api, &rows).await;
     println!("{} rules, each with a good and a bad object", rows.len());
 }
@@ -285,7 +334,7 @@ const CHANGES: &[Change] = &[
     ("and does not go",             "bootstrap: {genesisRef: {name: a}}", "bootstrap: {genesisRef: {name: a, key: genesis.json}}", "{}", "bootstrap is immutable"),
     ("C3: a pin stays", "chain: {chainId: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef}", "chain: {chainId: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef}", "chain: {chainId: ffff456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef}", "chainId is immutable"),
     ("and does not go", "chain: {chainId: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef}", "chain: {chainId: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef}", "{}", "chainId is immutable"),
-    ("a validator leaves by name",  "{}", "validators: [{name: bob}]", "validators: []", "at least 1 items"),
+    ("a validator leaves by name",  "{}", "validators: [{name: bob}]", "validators: []", "keeps at least one"),
     ("power may be asked for",      "{}", "validators: [{name: alice, power: 2}, {name: bob}]", "validators: [{name: alice, power: 0}, {name: bob}]", "greater than or equal to 1"),
 ];
 

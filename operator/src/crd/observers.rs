@@ -1,0 +1,119 @@
+//! Observers, which follow the chain without a vote: those that an object runs, and those that it admits.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::{ResourceRequirements, Toleration};
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{SecretKeyRef, ServiceSpec, SinksSpec, VolumeSpec, rules, schemas, spec::one};
+
+/// The observers that this object runs.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = rules::resolver_may_write())]
+pub struct ObserversSpec {
+    /// Number of pods: 0 to 32. kubectl scale and a HorizontalPodAutoscaler set it. 1 by default.
+    #[serde(default = "one")]
+    #[schemars(range(min = 0, max = 32))]
+    pub replicas: u32,
+    /// A Secret with the private key that all replicas share, as "cairn key new" writes it. The validators of
+    /// this object admit it by themselves.
+    pub key_secret: SecretKeyRef,
+    /// Validators to fetch blocks from, besides those of spec.validators and spec.federation.members. An
+    /// object without validators needs at least one. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[schemars(length(max = 128))]
+    pub peers: Vec<PeerSpec>,
+    /// Whether the observers pass transactions on to validators. A change restarts the validators of this
+    /// object, one at a time, because they have to allow it. False by default.
+    #[serde(default)]
+    pub forward_writes: bool,
+    /// Where the first replica copies the ledger to. Nowhere by default.
+    #[serde(default)]
+    pub sinks: SinksSpec,
+    /// The Service of the observers that are current.
+    #[serde(default)]
+    pub service: ServiceSpec,
+    /// The volume of each replica. Existing volumes grow, and keep their class and access mode.
+    /// spec.storage.data by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage: Option<VolumeSpec>,
+    /// CPU and memory of each replica. By default spec.resources, or else requests of 100m and 384Mi.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schemas::resources")]
+    pub resources: Option<ResourceRequirements>,
+    /// Labels that an observer's node must have. spec.nodeSelector by default.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schemas::node_labels")]
+    pub node_selector: BTreeMap<String, String>,
+    /// Taints that the observers tolerate. spec.tolerations by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub tolerations: Vec<Toleration>,
+    /// Further TCP ports that the NetworkPolicy lets observers connect to. Open already are the ports of the
+    /// addresses in this spec, 9987, and with a sink for PostgreSQL 5432 and 6432. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(range(min = 1, max = 65_535)))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub egress_ports: Vec<u16>,
+    /// Further fields of the observers' `cairn.toml`, over accounts, api, log and traces of spec.config:
+    /// `{"observer": {"max_staleness_ms": 5000}}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schemas::config")]
+    pub config: Option<serde_json::Value>,
+    /// A PodTemplateSpec that is merged over the operator's. spec.podOverrides by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schemas::pod_overrides")]
+    pub pod_overrides: Option<serde_json::Value>,
+}
+
+/// A validator that observers connect to.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct PeerSpec {
+    /// Its name in the federation.
+    #[schemars(length(max = 63))]
+    #[x_kube(validation = rules::member_name())]
+    pub name: String,
+    /// Address of its mesh port as host:port, such as bob.example:9987.
+    #[schemars(length(max = 261))]
+    #[x_kube(validation = rules::host_port())]
+    pub endpoint: String,
+}
+
+/// An observer that runs elsewhere.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AdmittedObserver {
+    /// Its name on the ledger: a DNS label of at most 63 characters.
+    #[schemars(length(max = 63))]
+    #[x_kube(validation = rules::label("auditor"))]
+    pub name: String,
+    /// Its public key, base58, as status.observers.publicKey of its own object shows it.
+    #[schemars(length(max = 44))]
+    #[x_kube(validation = rules::public_key())]
+    pub public_key: String,
+    /// Whether the validators take the transactions that it forwards, without an API key. A change restarts
+    /// them, one at a time. False by default.
+    #[serde(default)]
+    pub allow_writes: bool,
+}
+
+/// The state of the observers.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ObserversStatus {
+    /// Number of pods.
+    #[serde(default)]
+    pub replicas: u32,
+    /// Number of pods that are current, and so in the Service.
+    #[serde(default)]
+    pub ready_replicas: u32,
+    /// The label selector of the pods, for autoscalers.
+    #[serde(default)]
+    pub selector: String,
+    /// The public key that a member has to admit, base58. Absent until a pod has reported it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_key: Option<String>,
+}

@@ -1,0 +1,121 @@
+//! Turns `spec.observers.sinks` into sections of `cairn.toml`, and lists the files of Secrets that they name.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use crate::{
+    crd::{EventFilter, NatsSink, PostgresSink, SecretKeyRef, SinksSpec, WebhookSink},
+    objects::{network::port_of_url, pod::SECRET_MODE},
+};
+
+/// Where the Secrets are mounted, each key as SECRET/KEY: an error about a file then names both.
+pub(super) const FOLDER: &str = "/etc/cairn-sinks";
+
+/// The usual ports of PostgreSQL and PgBouncer. Only the Secret has the real one.
+const PORTS_POSTGRES: [u16; 2] = [5432, 6432];
+
+/// What a pod needs to run the sinks.
+#[derive(Default)]
+pub(super) struct SinkSetup {
+    /// The table `sinks` of `cairn.toml`; null without sinks.
+    pub(super) sections: Value,
+    /// Environment variables.
+    pub(super) variables: Vec<Value>,
+    /// Names and keys of Secrets.
+    files: BTreeSet<(String, String)>,
+}
+
+impl SinkSetup {
+    pub(super) fn of(sinks: &SinksSpec) -> Self {
+        let mut setup = Self::default();
+        sinks.postgres.iter().for_each(|sink| setup.add_postgres(sink));
+        sinks.webhooks.iter().for_each(|sink| setup.add_webhook(sink));
+        sinks.nats.iter().for_each(|sink| setup.add_nats(sink));
+        setup
+    }
+
+    /// The volume with the files, if there are any.
+    pub(super) fn volume(&self) -> Option<Value> {
+        let source = |(name, key): &(String, String)| json!({ "secret": { "name": name, "items": [{ "key": key, "path": format!("{name}/{key}") }] } });
+        let sources: Vec<_> = self.files.iter().map(source).collect();
+        let projected = json!({ "defaultMode": SECRET_MODE, "sources": sources });
+        (!sources.is_empty()).then(|| json!({ "name": "sinks", "projected": projected }))
+    }
+
+    fn add_postgres(&mut self, sink: &PostgresSink) {
+        let section =
+            json!({ "database_file": self.file(Some(&sink.url_secret)), "schema": sink.schema });
+        if sink.resolve {
+            self.sections["resolve"] = section.clone();
+        }
+        self.sections["postgres"] = section;
+        let [certificate, key] = self.client_certificate(sink.tls_secret_name.as_deref());
+        let variables = [
+            ("PGSSLMODE", sink.ca_secret.as_ref().map(|_| "verify-full".to_owned())),
+            ("PGSSLROOTCERT", self.file(sink.ca_secret.as_ref())),
+            ("PGSSLCERT", certificate),
+            ("PGSSLKEY", key),
+        ];
+        let variable =
+            |(name, value): (&str, Option<String>)| Some(json!({ "name": name, "value": value? }));
+        self.variables.extend(variables.into_iter().filter_map(variable));
+    }
+
+    fn add_webhook(&mut self, sink: &WebhookSink) {
+        self.sections["webhook"][&sink.name] = json!({
+            "endpoint": sink.url,
+            "secret_file": self.file(Some(&sink.signing_secret)),
+            "token_file": self.file(sink.token_secret.as_ref()),
+            "endpoint_ca": self.file(sink.ca_secret.as_ref()),
+            "from": sink.from,
+            "filter": sink.filter.as_ref().map(filter),
+        });
+    }
+
+    fn add_nats(&mut self, sink: &NatsSink) {
+        let [certificate, key] = self.client_certificate(sink.tls_secret_name.as_deref());
+        self.sections["nats"][&sink.name] = json!({
+            "server": sink.servers.join(","),
+            "stream": sink.stream,
+            "subject": sink.subject,
+            "user": sink.user,
+            "password_file": self.file(sink.password_secret.as_ref()),
+            "token_file": self.file(sink.token_secret.as_ref()),
+            "server_ca": self.file(sink.ca_secret.as_ref()),
+            "cert_file": certificate,
+            "key_file": key,
+            "from": sink.from,
+            "filter": sink.filter.as_ref().map(filter),
+        });
+    }
+
+    /// Adds a key of a Secret to the volume, and returns its path.
+    fn file(&mut self, secret: Option<&SecretKeyRef>) -> Option<String> {
+        let SecretKeyRef { name, key } = secret?;
+        self.files.insert((name.clone(), key.clone()));
+        Some(format!("{FOLDER}/{name}/{key}"))
+    }
+
+    fn client_certificate(&mut self, secret: Option<&str>) -> [Option<String>; 2] {
+        ["tls.crt", "tls.key"]
+            .map(|key| self.file(Some(&SecretKeyRef { name: secret?.into(), key: key.into() })))
+    }
+}
+
+/// The ports that the sinks connect to.
+pub(super) fn ports(sinks: &SinksSpec) -> impl Iterator<Item = u16> {
+    let servers = sinks.nats.iter().flat_map(|sink| &sink.servers);
+    let urls = sinks.webhooks.iter().map(|sink| &sink.url).chain(servers);
+    urls.filter_map(|url| port_of_url(url))
+        .chain(sinks.postgres.iter().flat_map(|_| PORTS_POSTGRES))
+}
+
+fn filter(filter: &EventFilter) -> Value {
+    let EventFilter { asset_id, operation, public_key, class, issuer, events, include, refused } =
+        filter;
+    json!({
+        "asset_id": asset_id, "operation": operation, "public_key": public_key, "class": class,
+        "issuer": issuer, "events": events, "include": include, "refused": refused,
+    })
+}
