@@ -61,6 +61,8 @@ pub enum ApiError {
     Group(GroupError),
     #[error("the transaction is not committed, and {0}")]
     NotCertifiable(&'static str),
+    #[error("the read cannot be certified now: {0}")]
+    NotCertified(String),
     #[error("more requests arrive than can be checked; try again in 1 s")]
     Overloaded,
     #[error("this validator is stopping")]
@@ -77,6 +79,10 @@ pub enum ApiError {
          takes no transactions; send this one to a validator"
     )]
     NotAValidator,
+    #[error("this observer takes no transactions: {0}; send this one to a validator")]
+    ObserverReadsOnly(String),
+    #[error("this observer may be behind the validators: {0}")]
+    ObserverBehind(String),
     #[error(
         "block {0} is damaged on this validator, which fetches it from another one; try again in \
          {RETRY_DAMAGED_S} s, or ask another validator"
@@ -242,11 +248,12 @@ impl ApiError {
             Self::Group(GroupError::TooLarge { .. }) => ErrorCode::GroupTooLarge,
             Self::Busy(_) | Self::Group(_) => ErrorCode::PoolFull,
             Self::NotCertifiable(_) => ErrorCode::NotCertifiable,
+            Self::NotCertified(_) => ErrorCode::NotCertified,
             Self::Overloaded | Self::RateLimited { .. } => ErrorCode::RateLimited,
             Self::Stopping => ErrorCode::Stopping,
             Self::Internal(_) => ErrorCode::InternalError,
             Self::StorageFull => ErrorCode::StorageFull,
-            Self::NotAValidator => ErrorCode::NotAValidator,
+            Self::NotAValidator | Self::ObserverReadsOnly(_) => ErrorCode::NotAValidator,
             Self::BlockDamaged(_) => ErrorCode::BlockDamaged,
             Self::StoreUnavailable(_) => ErrorCode::StoreUnavailable,
             Self::InputPending { .. } => ErrorCode::InputPending,
@@ -270,7 +277,7 @@ impl ApiError {
             Self::Cursor => ErrorCode::CursorInvalid,
             Self::HeightNotReached { .. } => ErrorCode::HeightNotReached,
             Self::IndexBehind { .. } => ErrorCode::IndexBehind,
-            Self::NotCurrent(_) => ErrorCode::NotCurrent,
+            Self::NotCurrent(_) | Self::ObserverBehind(_) => ErrorCode::NotCurrent,
             Self::Unauthorized(_) | Self::BadToken(_) => ErrorCode::Unauthorized,
             Self::IssuerAway => ErrorCode::IssuerUnreachable,
             Self::TookTooLong(_) => ErrorCode::RequestTimeout,
@@ -405,7 +412,9 @@ impl ApiError {
         let mut response = (status, axum::Json(body)).into_response();
         let headers = response.headers_mut();
         // Behind a load balancer, only a new connection leads to another validator.
-        if matches!(self, Self::StorageFull | Self::NotAValidator | Self::Undecided { .. }) {
+        if matches!(self, Self::StorageFull | Self::NotAValidator | Self::Undecided { .. })
+            || matches!(self, Self::ObserverBehind(_) | Self::ObserverReadsOnly(_))
+        {
             headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         match self {

@@ -11,6 +11,7 @@
 //! * `v1`: the API of BigchainDB 2.x.
 //! * `v2`: Cairn's own API.
 //! * [`reads`]: reads of assets and transactions, for v2 and the pages.
+//! * [`certified`]: reads with the signatures of validators.
 //! * [`pages`]: the interface for the pages of the crate `cairn-explorer`.
 //! * `websocket`: event streams over WebSockets.
 //! * `event_source`: keeps the event streams of browsers alive during an outage.
@@ -20,7 +21,7 @@
 use std::{
     collections::HashMap,
     convert::Infallible,
-    sync::{Arc, LazyLock},
+    sync::{Arc, LazyLock, OnceLock},
     time::Duration,
 };
 
@@ -51,6 +52,7 @@ mod admission;
 mod blocks;
 mod body;
 mod body_observer;
+pub mod certified;
 mod error;
 mod event_source;
 mod files;
@@ -144,6 +146,11 @@ pub trait QuorumHeight: std::fmt::Debug + Send + Sync {
     /// A height at or above every block that was reported to a client before this call; `None`
     /// if no quorum responds in time.
     async fn highest(&self) -> Option<Height>;
+
+    /// Why an observer must not answer from its blocks now. A validator always answers.
+    async fn stale_because(&self) -> Option<String> {
+        None
+    }
 }
 
 /// The parts of a validator that the API uses.
@@ -193,11 +200,13 @@ pub struct Api {
     highest_stored_height: Height,
     pages: &'static dyn Pages,
     admission: Admission,
+    quorum_height: Arc<dyn QuorumHeight>,
     bodies: BodyBudget,
     streams: Arc<Streams>,
     /// Transactions for whose decision a client of API v1 waits.
     awaited: v1::Awaited,
     certify_limit: v2::certify::CertifyLimit,
+    certifier: OnceLock<Arc<dyn certified::Certify>>,
 }
 
 /// The state as routes receive it.
@@ -235,7 +244,7 @@ impl Api {
             Arc::clone(&query),
             Arc::clone(&mempool),
             Arc::clone(&metrics),
-            quorum_height,
+            Arc::clone(&quorum_height),
             settings.input_timeout,
         );
         let bodies = BodyBudget::of(settings.access.settings().body_bytes);
@@ -252,10 +261,12 @@ impl Api {
             pages,
             settings,
             admission,
+            quorum_height,
             bodies,
             streams,
             awaited: v1::Awaited::default(),
             certify_limit: v2::certify::CertifyLimit::default(),
+            certifier: OnceLock::new(),
         })
     }
 
@@ -420,16 +431,23 @@ async fn answer(
     let answered = async {
         access.settings().origins.check(&request)?;
         let _place = access.admit(&mut request, request_log, api.pages).await?;
-        let stands = api.query.height();
-        if stands < api.highest_stored_height
-            && depends_on_height(request_log.current().route())
+        let (stands, route) = (api.query.height(), request_log.current().route());
+        if depends_on_height(route)
             && !api.pages.is_public(request.uri().path().trim_end_matches('/'))
         {
-            return Err(ApiError::rolled_back(stands, api.highest_stored_height));
+            if stands < api.highest_stored_height {
+                return Err(ApiError::rolled_back(stands, api.highest_stored_height));
+            }
+            // Readers of the feed verify its blocks, and compare several sources.
+            if route != "v2/feed"
+                && let Some(why) = api.quorum_height.stale_because().await
+            {
+                return Err(ApiError::ObserverBehind(why));
+            }
         }
         let request_timeout = access.settings().request_timeout;
-        let answer = timeout(request_timeout, next.run(request)).await;
-        answer.map_err(|_| ApiError::TookTooLong(request_timeout.as_secs()))
+        let answer = timeout(request_timeout, certified::intercept(api, request, next)).await;
+        answer.map_err(|_| ApiError::TookTooLong(request_timeout.as_secs()))?
     };
     answered.await.unwrap_or_else(|failure: ApiError| dialect.respond(api, &failure))
 }

@@ -21,11 +21,12 @@ use self::sheet::Sheet;
 use crate::{
     Context,
     asset::signers,
+    certified::ReadSource,
     client::{Client, failure},
     dates::{self, Moment},
     names::{self, AssetName},
     print::Printed,
-    profile::{Connection, Signer},
+    profile::Signer,
 };
 
 const PAGE_ROWS: u64 = 1000;
@@ -49,7 +50,7 @@ pub(super) struct AssetArguments {
     #[command(flatten)]
     when: When,
     #[command(flatten)]
-    connection: Connection,
+    source: ReadSource,
 }
 
 #[derive(Debug, Args)]
@@ -63,7 +64,7 @@ struct Account {
     #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
-    connection: Connection,
+    source: ReadSource,
 }
 
 #[derive(Debug, Args)]
@@ -157,7 +158,7 @@ pub(super) fn when_indexed<T>(
 
 impl AssetArguments {
     fn supply(&self, context: &Context) -> Result<(Client, SupplyAt), Failure> {
-        let client = Client::reading(&self.connection, context)?;
+        let client = self.source.client(context, Client::reading)?;
         let (asset, query) = (self.asset.resolve(&client)?, self.when.select(Query::new(), "--at"));
         let supply = when_indexed(|| client.library().supply(&asset, query.clone()))?;
         explain(supply.cutoff, self.when.last_ms());
@@ -182,7 +183,7 @@ impl Account {
                 }
             },
         };
-        let client = Client::reading(&self.connection, context)?;
+        let client = self.source.client(context, Client::reading)?;
         let mut query = Query::new().page_size(PAGE_ROWS);
         if let Some(asset) = &self.asset {
             query = query.asset(&asset.resolve(&client)?);

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{
     Context,
     asset::{Annotations, json_text, only_signer, sent_as, signers},
+    certified::ReadSource,
     client::{Client, failure, text},
     names::{self, AssetName},
     pages,
@@ -88,7 +89,7 @@ pub(super) struct List {
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     issuer: Option<PublicKey>,
     #[command(flatten)]
-    connection: Connection,
+    source: ReadSource,
 }
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
@@ -129,10 +130,10 @@ impl Statement {
 }
 
 fn list(
-    List { asset, about_key, issuer, connection }: &List,
+    List { asset, about_key, issuer, source }: &List,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = Client::reading(connection, context)?;
+    let client = source.client(context, Client::reading)?;
     let asset = asset.as_ref().map(|name| name.resolve(&client)).transpose()?;
     asset.iter().try_for_each(|id| client.check_asset(id))?;
     let subject = asset.map(Subject::Asset).or(about_key.map(Subject::Key));

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use ureq::tls::TlsConfig;
 
-pub(super) use self::messages::{failure, repeatable_failure};
+pub(super) use self::messages::{failure, notice, repeatable_failure};
 use super::{
     Context,
     json::Json,
@@ -28,7 +28,7 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Sends requests to one of several validators. The command prints answers as they are, so it reads
 /// them as [`Json`].
-pub(super) struct Client(cairn_client::Client);
+pub(super) struct Client(pub(super) cairn_client::Client);
 
 /// A response with a status of success.
 pub(super) struct ApiResponse(Response);
@@ -66,8 +66,11 @@ impl Client {
         Self::builder(&settings.urls, &settings).build().map(Self).map_err(failure)
     }
 
-    fn builder(urls: &[impl AsRef<str>], Settings { ca, api_key, .. }: &Settings) -> Builder {
-        let mut builder = cairn_client::Client::builder(urls).on_notice(messages::notice);
+    pub(super) fn builder(
+        urls: &[impl AsRef<str>],
+        Settings { ca, api_key, .. }: &Settings,
+    ) -> Builder {
+        let mut builder = cairn_client::Client::builder(urls).on_notice(notice);
         if let Some(path) = ca {
             builder = builder.ca_file(path);
         }

@@ -3,6 +3,7 @@
 use std::{env, fs, path::PathBuf};
 
 use cairn_base::text::bare;
+use cairn_client::Query;
 use cairn_ledger::block::Tip;
 use jiff::{
     Timestamp, civil,
@@ -10,7 +11,7 @@ use jiff::{
     tz::TimeZone,
 };
 
-use super::client::Client;
+use super::client::{Client, failure};
 use cairn_base::exit::Failure;
 
 const FORMS: &str = "must be a date such as 2026-12-31, 2026-12-31T18:00+01:00 or \
@@ -130,6 +131,12 @@ fn system_zone(name: &str) -> Option<TimeZone> {
 
 /// The last block with an earlier time. Times grow from block to block.
 fn last_before(client: &Client, ms: u64) -> Result<u64, Failure> {
+    // Headers cannot be certified. The last block with a committed transaction has the same state.
+    if client.library().is_certified() {
+        let query = Query::new().until_ms(ms.saturating_sub(1)).sort("-height").page_size(1);
+        let last = client.library().transactions(query).items().next().transpose();
+        return Ok(last.map_err(failure)?.map_or(0, |step| step.decided.height.0));
+    }
     let status = client.get("/api/v2/status")?.json()?;
     let (mut low, mut high) = (0, status["height"].as_u64().unwrap_or(0) + 1);
     while high - low > 1 {

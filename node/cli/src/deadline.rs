@@ -19,14 +19,20 @@ fn after(now_ms: u64, text: &str) -> Result<u64, String> {
         moment.note_zone("--until");
         return Ok(moment.deadline_ms());
     }
+    duration(text).map(|ms| now_ms + ms).map_err(|_| FORMS.to_owned())
+}
+
+/// Parses a positive duration into milliseconds.
+pub(super) fn duration(text: &str) -> Result<u64, &'static str> {
+    let wanted = "must be a duration such as 90s, 15m, 1h or 7d";
     // `18:00:00` may be a time of day, `1M` a month, and `1,000s` a thousand seconds.
     if text.contains([':', ',']) || text.ends_with('M') {
-        return Err(FORMS.to_owned());
+        return Err(wanted);
     }
     let span = text.to_ascii_lowercase().parse::<Span>();
     let duration = span.and_then(|it| it.to_duration(SpanRelativeTo::days_are_24_hours()));
     let ms = duration.ok().and_then(|it| u64::try_from(it.as_millis()).ok());
-    ms.filter(|ms| *ms > 0).map(|ms| now_ms + ms).ok_or_else(|| FORMS.to_owned())
+    ms.filter(|ms| *ms > 0).ok_or(wanted)
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use super::{
         Annotations, Delivery, Idempotency, Quantity, Sending, json_text, only_signer,
         send_advising,
     },
+    certified::ReadSource,
     client::{Client, failure, text},
     dates::utc,
     deadline,
@@ -90,7 +91,7 @@ pub(super) struct List {
     #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
-    connection: Connection,
+    source: ReadSource,
 }
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
@@ -155,10 +156,10 @@ fn take(
 }
 
 fn list(
-    List { owner, asset, signer, connection }: &List,
+    List { owner, asset, signer, source }: &List,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = Client::reading(connection, context)?;
+    let client = source.client(context, Client::reading)?;
     let owner = owner.map_or_else(|| only_signer(signer, context).map(|key| key.public()), Ok)?;
     let asset = asset.as_ref().map(|name| name.resolve(&client)).transpose()?;
     asset.iter().try_for_each(|id| client.check_asset(id))?;

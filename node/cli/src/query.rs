@@ -10,6 +10,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use super::{
     Context,
     asset::{cells, history, required_signers},
+    certified::ReadSource,
     client::{Client, failure, json_of, query, text},
     dates::{self, Moment},
     json::Json,
@@ -92,7 +93,7 @@ pub(super) struct Selection {
     #[arg(long)]
     explain: bool,
     #[command(flatten)]
-    connection: Connection,
+    source: ReadSource,
 }
 
 #[derive(Debug, Args)]
@@ -213,10 +214,10 @@ impl Transactions {
         if !count {
             return select(path, pairs, selection, context, format);
         }
-        let client = Client::new(&selection.connection, context)?;
+        let client = selection.source.client(context, Client::new)?;
         pairs.extend(selection.conditions(&client)?);
         pairs.extend(selection.since.map(|time| ("since", dates::utc(time.start_ms()))));
-        if selection.as_of.is_none() {
+        if selection.as_of.is_none() && !client.library().is_certified() {
             // A search index that lags would count fewer.
             let status = client.library().status().map_err(failure)?;
             pairs.push(("min_height", status.height.to_string()));
@@ -233,7 +234,7 @@ impl Selection {
         asset: Option<&AssetName>,
         context: &Context,
     ) -> Result<Option<String>, Failure> {
-        let id = asset.map(|asset| asset.resolve(&Client::new(&self.connection, context)?));
+        let id = asset.map(|asset| asset.resolve(&self.source.client(context, Client::new)?));
         Ok(id.transpose()?.map(|id| id.to_string()))
     }
 
@@ -259,7 +260,7 @@ fn select(
     context: &Context,
     (mut rows, show): (Rows, RowFormat),
 ) -> Result<Printed, Failure> {
-    let client = Client::new(&selection.connection, context)?;
+    let client = selection.source.client(context, Client::new)?;
     let Selection { sort, limit, all, since, cursor, explain, .. } = selection;
     pairs.extend(selection.conditions(&client)?);
     let since = since.map(|since| since.height_before(&client)).transpose()?;

@@ -1,6 +1,7 @@
 //! `cairn verify`: verifies proofs; the only trusted input is a trust file or a genesis.
 
 mod file;
+mod read;
 mod summary;
 
 use std::{
@@ -55,6 +56,8 @@ pub(super) enum Command {
         cairn verify file deed.pdf --trust trust.json                            finds it by its hash"
     )]
     File(Box<file::Arguments>),
+    /// Verify a certified read: did validators sign this answer, and is it recent enough?
+    Read(Box<read::Arguments>),
     /// Verify an exported ledger: every certificate, signature and rule
     #[command(
         after_help = "The ledger must pass through the checkpoint of the trust file, and have no recovery\n\
@@ -76,6 +79,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
     match command {
         Command::Receipt { files, genesis } => receipts(files, genesis, context.output),
         Command::File(arguments) => file::run(arguments, context),
+        Command::Read(arguments) => read::run(arguments),
         Command::Ledger { file, genesis } => ledger::verify(file, genesis),
     }
 }
@@ -209,6 +213,10 @@ fn table(check: &ReceiptCheck, proven: &Proven, named: bool) -> String {
 
 /// Reads a file, or stdin, up to the verifier's limit.
 pub(super) fn read(file: &Path) -> Result<Vec<u8>, String> {
+    read_up_to(FILE_BYTES_MAX, file)
+}
+
+fn read_up_to(bytes_max: usize, file: &Path) -> Result<Vec<u8>, String> {
     let fail = |error: std::io::Error| format!("cannot be read: {error}");
     let source: Box<dyn Read> = match file.to_str() {
         Some("-") => Box::new(std::io::stdin()),
@@ -216,6 +224,6 @@ pub(super) fn read(file: &Path) -> Result<Vec<u8>, String> {
     };
     let mut text = Vec::new();
     // One more byte than allowed, so that the verifier rejects a file that is too large.
-    source.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut text).map_err(fail)?;
+    source.take(bytes_max as u64 + 1).read_to_end(&mut text).map_err(fail)?;
     Ok(without_mark(text))
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 use ureq::Agent;
 
 use crate::{
-    Client, Notice, Result, SettingsError,
+    Client, Notice, Result, SettingsError, Trust,
     client::{Credential, Observer, Shared},
     http::tls::{self, Authorities},
 };
@@ -18,6 +18,7 @@ pub struct Builder {
     authorities: Authorities,
     credential: Option<Credential>,
     observer: Option<Observer>,
+    certified: Option<(Trust, Duration)>,
     pub(crate) limits: Limits,
     connect_timeout: Duration,
     idle_connections: usize,
@@ -47,6 +48,7 @@ impl Builder {
             authorities: Authorities::Public,
             credential: None,
             observer: None,
+            certified: None,
             limits,
             connect_timeout: Duration::from_secs(5),
             idle_connections: 32,
@@ -108,12 +110,18 @@ impl Builder {
         Self { observer: Some(Arc::new(observer)), ..self }
     }
 
+    /// Proves every read and every page as [`Client::certified_read`] does. A read whose route cannot be
+    /// certified fails. The status, streams and the answers to writes stay the word of one validator.
+    pub fn certified(self, trust: Trust, max_age: Duration) -> Self {
+        Self { certified: Some((trust, max_age)), ..self }
+    }
+
     /// Makes the client. It connects at its first request.
     ///
     /// # Errors
     /// [`crate::Error::Settings`] for an invalid URL, API key or CA certificate.
     pub fn build(self) -> Result<Client> {
-        let Self { urls, authorities, credential, observer, limits, .. } = self;
+        let Self { urls, authorities, credential, observer, limits, certified, .. } = self;
         let urls = urls.iter().filter(|url| !url.trim().is_empty());
         let mut urls: Vec<_> = urls.map(|url| root(url)).collect::<Result<_>>()?;
         // A validator that is listed twice would confirm its own word.
@@ -132,7 +140,8 @@ impl Builder {
             .tls_config(tls::config(&authorities)?)
             .build();
         let agent = config.into();
-        let shared = Shared { agent, urls, credential, observer, limits, state: <_>::default() };
+        let shared =
+            Shared { agent, urls, credential, observer, limits, certified, state: <_>::default() };
         let client = Client(Arc::new(shared));
         client.authorization()?;
         Ok(client)

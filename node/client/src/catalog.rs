@@ -111,6 +111,15 @@ impl Client {
         field: &str,
         values: &[String],
     ) -> Result<Vec<Option<TransactionId>>> {
+        if self.is_certified() {
+            let query = Query::new().class(class).parameter("field", field);
+            let one = |value| {
+                let found = self
+                    .read_object("/api/v2/unique-values", query.clone().parameter("value", value));
+                found.map(|mut it: UniqueAssets| it.assets.pop().flatten())
+            };
+            return values.iter().map(one).collect();
+        }
         let longest = values.iter().map(String::len).fold(1, usize::max);
         let mut found = Vec::with_capacity(values.len());
         for some in values.chunks((UNIQUE_BYTES_MAX / longest).clamp(1, UNIQUE_VALUES_MAX)) {

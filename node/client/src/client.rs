@@ -6,11 +6,12 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
+    time::Duration,
 };
 
 use ureq::Agent;
 
-use crate::{Builder, Height, Notice, Result, SettingsError, builder::Limits};
+use crate::{Builder, Height, Notice, Result, SettingsError, Trust, builder::Limits};
 
 /// A client of one federation. Clones share the connections, the current validator and the highest
 /// height that was seen, and any thread may use them.
@@ -28,6 +29,8 @@ pub(crate) struct Shared {
     pub(crate) credential: Option<Credential>,
     pub(crate) observer: Option<Observer>,
     pub(crate) limits: Limits,
+    /// The trust file and the greatest age, if reads are certified.
+    pub(crate) certified: Option<(Trust, Duration)>,
     pub(crate) state: State,
 }
 

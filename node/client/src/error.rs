@@ -193,6 +193,9 @@ pub enum Fault {
     /// The body is not the JSON of this route.
     #[error("returned invalid JSON: {0}")]
     Json(serde_json::Error),
+    /// The body is no certified read of this question that the trust file accepts, or it is too old.
+    #[error("returned no valid certified read: {0}")]
+    Read(crate::VerifyError),
     /// The body is not a page.
     #[error("returned an invalid page: {0}")]
     Page(serde_json::Error),
@@ -297,6 +300,9 @@ pub enum SettingsError {
     /// This is no URL of HTTP or HTTPS.
     #[error("{0:?} is not supported: use a URL such as https://alice.example:9984")]
     Url(String),
+    /// This is no path with a query.
+    #[error("{0:?} must be a path such as /api/v2/outputs?spent=false, with each parameter once")]
+    Target(String),
     /// The server at a URL has no API of Cairn there.
     #[error("{url} is not the root of a Cairn API: try {}", suggestion.as_deref().unwrap_or(OTHER_PORT))]
     NotAnApi {

@@ -36,7 +36,7 @@ impl Client {
     /// # Errors
     /// Without a response, or for any status but 2xx.
     pub fn get(&self, path: &str) -> Result<Response> {
-        self.request(self.current(), &Request { path, body: None })?.success()
+        self.fetch(path)?.success()
     }
 
     /// The same as [`Client::get`], but the status 404 is `None`.
@@ -44,7 +44,7 @@ impl Client {
     /// # Errors
     /// Without a response, or for any other status but 2xx.
     pub fn find(&self, path: &str) -> Result<Option<Response>> {
-        let answer = self.request(self.current(), &Request { path, body: None })?;
+        let answer = self.fetch(path)?;
         if answer.status == 404 { Ok(None) } else { answer.success().map(Some) }
     }
 

@@ -5,6 +5,7 @@ mod attest;
 mod batches;
 mod builder;
 mod catalog;
+mod certified;
 mod classes;
 mod client;
 mod create;
@@ -16,6 +17,8 @@ pub mod http;
 mod idempotency;
 mod names;
 mod notice;
+mod observers;
+pub mod outbox;
 mod pages;
 mod reads;
 mod receipts;
@@ -35,11 +38,12 @@ pub use cairn_ledger::{
     terms::Subject,
     transaction::{Operation, Parsed, build::Share, prepared::Prepared},
 };
-pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError};
+pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError, read};
 
 pub use self::{
     batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
     builder::Builder,
+    certified::CertifiedRead,
     classes::{ClassDefinition, schema},
     client::Client,
     create::Create,
@@ -49,6 +53,7 @@ pub use self::{
     },
     escrow::Escrowed,
     exchange::{Group, GroupState, Party, Review, Split, Swap},
+    groups::signed_unit,
     names::{AssetName, InvalidAssetName, Origin},
     notice::Notice,
     pages::{Pages, Query},

@@ -20,6 +20,8 @@ pub enum Notice<'a> {
     SpendsSharedAmount(u64),
     /// A validator is still building its index of accounts. Its answer has the progress.
     IndexBehind(&'a ErrorAnswer),
+    /// A certified read has passed the verification.
+    Certified(&'a crate::read::ProvenRead),
     /// A stream was interrupted, and connects again.
     Reconnecting {
         /// Why it was interrupted.

@@ -46,10 +46,13 @@ impl Client {
     /// [`NotFound::Transaction`] if it is not committed.
     pub fn transaction(&self, id: &TransactionId) -> Result<Parsed> {
         // Only API v1 has the bytes as they were sent, and only API v2 waits for a height.
-        if let Some(answer) = self.find(&format!("/api/v1/transactions/{id}"))? {
+        let path = format!("/api/v1/transactions/{id}");
+        let answer = self.request(self.current(), &Request { path: &path, body: None })?;
+        if answer.status != 404 {
+            let answer = answer.success()?;
             return with_id(id, &answer.body, &answer);
         }
-        if self.seen_height() > Height(0)
+        if (self.seen_height() > Height(0) || self.is_certified())
             && let Some(answer) =
                 self.read_found(&format!("/api/v2/transactions/{id}"), Height(0))?
             && let Report { status: TransactionStatus::Committed, transaction: Some(text), .. } =
@@ -96,7 +99,7 @@ impl Client {
         read: impl Fn() -> Result<Option<T>>,
     ) -> Result<Option<T>> {
         match read()? {
-            None => self.current_height().and_then(|_| read()),
+            None if !self.is_certified() => self.current_height().and_then(|_| read()),
             found => Ok(found),
         }
     }
@@ -104,7 +107,9 @@ impl Client {
     /// The same for [`Client::transaction`].
     pub(crate) fn current_transaction(&self, id: &TransactionId) -> Result<Parsed> {
         match self.transaction(id) {
-            Err(Error::NotFound(_)) => self.current_height().and_then(|_| self.transaction(id)),
+            Err(Error::NotFound(_)) if !self.is_certified() => {
+                self.current_height().and_then(|_| self.transaction(id))
+            }
             result => result,
         }
     }
@@ -145,8 +150,7 @@ impl Client {
             _ if query.value("cursor").is_some() => query,
             height => query.parameter("min_height", height),
         };
-        let path = format!("{path}{query}");
-        let answer = self.request(self.current(), &Request { path: &path, body: None })?;
+        let answer = self.fetch(&format!("{path}{query}"))?;
         if answer.is_success() || answer.status == 404 {
             self.advance_to(Height(answer.height.unwrap_or(0)));
             return Ok(answer);

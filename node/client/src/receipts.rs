@@ -102,7 +102,7 @@ impl Client {
     }
 }
 
-fn from_checkpoint(trust: &Trust) -> Query {
+pub(crate) fn from_checkpoint(trust: &Trust) -> Query {
     match trust.checkpoint() {
         Some(block) => Query::new().parameter("checkpoint", block.height),
         None => Query::new(),

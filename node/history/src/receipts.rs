@@ -1,6 +1,10 @@
 //! Receipts, with the changes of the validators that lead to their blocks.
 
-use cairn_ledger::{block::Block, ids::Height, receipt::Receipt};
+use cairn_ledger::{
+    block::Block,
+    ids::Height,
+    receipt::{Receipt, SetChange},
+};
 
 use super::History;
 
@@ -13,8 +17,12 @@ impl History {
     /// The same for a verifier that begins with the validators after the block at `checkpoint`.
     pub fn receipt_from(&self, checkpoint: Height, block: &Block, index: u32) -> Option<Receipt> {
         let height = block.header.height;
+        Receipt::after(block, index, self.at(height), self.changes_between(checkpoint, height))
+    }
+
+    /// The changes of the validators after the block at `checkpoint` and before that at `height`.
+    pub fn changes_between(&self, checkpoint: Height, height: Height) -> &[SetChange] {
         let before = &self.changes[..self.changes.partition_point(|it| it.height() < height)];
-        let between = &before[before.partition_point(|it| it.height() <= checkpoint)..];
-        Receipt::after(block, index, self.at(height), between)
+        &before[before.partition_point(|it| it.height() <= checkpoint)..]
     }
 }

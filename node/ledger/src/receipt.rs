@@ -126,7 +126,7 @@ mod file {
     }
 
     #[derive(serde::Serialize)]
-    struct ChangeField<'a> {
+    pub(super) struct ChangeField<'a> {
         header: String,
         certificate: CertificateField<'a>,
         validators: String,

@@ -147,9 +147,8 @@ pub fn take(arrived: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
 }
 
 fn channel_of(byte: u8) -> Option<Channel> {
-    [Channel::Chain, Channel::Order, Channel::Blocks, Channel::Recovery, Channel::Batches]
-        .into_iter()
-        .find(|c| *c as u8 == byte)
+    use Channel::{Batches, Blocks, Chain, Order, Reads, Recovery};
+    [Chain, Order, Blocks, Recovery, Batches, Reads].into_iter().find(|c| *c as u8 == byte)
 }
 
 fn kind_of(byte: u8) -> Option<Kind> {
@@ -222,7 +221,7 @@ mod tests {
 
     #[test]
     fn an_unknown_channel_or_kind_is_rejected() {
-        for (channel, kind) in [(0, 1), (6, 1), (255, 1), (1, 5), (1, 255)] {
+        for (channel, kind) in [(0, 1), (7, 1), (255, 1), (1, 5), (1, 255)] {
             let mut arrived = wire(&frame(b"x"));
             arrived[4] = channel;
             arrived[5] = kind;

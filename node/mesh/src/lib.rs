@@ -9,7 +9,7 @@
 //! Read in this order: `tls` and `credentials` (authentication), `hello` (chain and version), `key_proof` (consensus keys),
 //! `frame` (wire format), `outbox` (send queues), `connection` (one connection), `duplicate` (two processes
 //! as one validator), `guests`, `links` (connections to all peers), `inquiry` (a request without a
-//! connection).
+//! connection), `observers` (connections that only ask).
 //!
 //! # What one liar gains
 //!
@@ -40,6 +40,7 @@ mod hello;
 mod inquiry;
 mod key_proof;
 mod links;
+mod observers;
 mod outbox;
 #[cfg(test)]
 mod tests;
@@ -77,6 +78,9 @@ pub use self::{
     frame::PAYLOAD_BYTES_MAX,
     inquiry::{FORMER_MEMBER, InquiryAnswer},
     key_proof::ConsensusKeys,
+    observers::{
+        DialError, ObserverConnection, ObserverRefusal, ObserverService, SourceConnection,
+    },
 };
 
 pub use cairn_ledger::ids::Peer;
@@ -96,6 +100,8 @@ pub enum Channel {
     /// Batches of transactions on the direct path. Only for chains that have it: earlier programs close a
     /// connection on which it is used.
     Batches = 5,
+    /// Signatures for certified reads, on request. Only from protocol 3 on, for the same reason.
+    Reads = 6,
 }
 
 /// Receives the frames of a channel. The task that reads a connection calls it and waits.
@@ -180,8 +186,9 @@ const EVENTS: usize = 1024;
 /// The receivers of each channel's frames, and of reports that another process runs as this validator.
 #[derive(Default)]
 struct Services {
-    channels: [OnceLock<Arc<dyn Service>>; 5],
+    channels: [OnceLock<Arc<dyn Service>>; 6],
     notices: Notices,
+    observers: OnceLock<Arc<dyn ObserverService>>,
 }
 
 impl Services {
@@ -192,6 +199,7 @@ impl Services {
             Channel::Blocks => &self.channels[2],
             Channel::Recovery => &self.channels[3],
             Channel::Batches => &self.channels[4],
+            Channel::Reads => &self.channels[5],
         }
     }
 
@@ -268,6 +276,11 @@ impl Mesh {
     pub fn serve(&self, channel: Channel, service: Arc<dyn Service>) {
         let free = self.links.services.slot(channel).set(service).is_ok();
         assert!(free, "{channel:?} is served once");
+    }
+
+    /// Passes the connections of observers to a service: before `start`, once.
+    pub fn serve_observers(&self, service: Arc<dyn ObserverService>) {
+        assert!(self.links.services.observers.set(service).is_ok(), "observers are served once");
     }
 
     /// Sets the consensus keys: before `start`, once. Without them no process is preferred to another.

@@ -97,7 +97,7 @@ impl Outbox {
             }
             match frame.channel {
                 Channel::Chain | Channel::Order => queues.urgent.push(frame)?,
-                Channel::Blocks | Channel::Recovery | Channel::Batches => {
+                Channel::Blocks | Channel::Recovery | Channel::Batches | Channel::Reads => {
                     queues.bulk.push(frame)?
                 }
             }

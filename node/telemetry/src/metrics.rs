@@ -28,12 +28,17 @@ const ROUNDS: &[f64] = &[1.0, 2.0, 3.0, 4.0, 6.0, 10.0];
 /// Maximum number of routes of all ports, including "other".
 const ROUTES: usize = 90;
 
+/// Maximum number of sinks in one node.
+pub const SINKS_MAX: usize = 18;
+
 const VALIDATOR: Label = ("validator", Values::UpTo(31, "name of a validator"));
 const CODE: Label = ("code", Values::UpTo(40, "code of the refusal, see docs/reference/errors.md"));
 const ROUTE: Label =
     ("route", Values::UpTo(ROUTES, "route without its parameters, as `v2/transactions`"));
 const STATUS: Label = ("status", Values::UpTo(16, "HTTP status"));
 const AT: Label = ("at", Values::Of(&["door", "log"]));
+const SINK: Label = ("sink", Values::UpTo(SINKS_MAX, "name of a sink"));
+const PENDING: Label = ("kind", Values::Of(&["outbox", "prepared"]));
 const STREAM: Label = ("kind", Values::Of(&["v1", "sse", "websocket"]));
 
 cairn_metrics::metrics! {
@@ -238,6 +243,33 @@ cairn_metrics::metrics! {
         &[("reason", Values::Of(&["busy", "queue_full", "unreachable", "refused"]))]
     );
 
+    // Sinks
+    /// Height of the last block that the target of a sink has.
+    sink_height: Gauges = gauges("cairn_sink_height", "blocks", &[SINK]);
+    /// Certified blocks that the target of a sink lacks.
+    sink_behind_blocks: Gauges = gauges("cairn_sink_behind_blocks", "blocks", &[SINK]);
+    /// Age of the oldest block that the target of a sink lacks; 0 if it has all.
+    sink_behind_seconds: Gauges = gauges("cairn_sink_behind_seconds", "seconds", &[SINK]);
+    /// Failed attempts of a sink.
+    sink_errors: Counters = counters("cairn_sink_errors_total", "errors", &[SINK]);
+    /// 1 while a sink retries after an error, else 0.
+    sink_failing: Gauges = gauges("cairn_sink_failing", "boolean", &[SINK]);
+    /// 1 when a sink has stopped and needs a person, else 0.
+    sink_stopped: Gauges = gauges("cairn_sink_stopped", "boolean", &[SINK]);
+    /// Transactions that a sink has written or settled, or events that it has sent.
+    sink_delivered: Counters = counters("cairn_sink_delivered_total", "items", &[SINK]);
+    /// Events that have failed for good, and are kept.
+    sink_dead_letters: Gauges = gauges("cairn_sink_dead_letters", "events", &[SINK]);
+    /// Rows of the outbox and prepared transactions that are not settled.
+    sink_pending: Gauges = gauges("cairn_sink_pending", "transactions", &[SINK, PENDING]);
+    /// Age of the oldest row of the outbox or prepared transaction that is not settled.
+    sink_pending_oldest: Gauges = gauges("cairn_sink_pending_oldest_seconds", "seconds", &[SINK, PENDING]);
+    /// How often a sink passed over a source of blocks.
+    sink_source_faults: Counters = counters(
+        "cairn_sink_source_faults_total", "faults",
+        &[SINK, ("fault", Values::Of(&["unreachable", "invalid", "lagging", "withholding"]))]
+    );
+
     // The mesh
     /// Validators to which this one is connected.
     peers_connected: Gauge = gauge("cairn_peers_connected", "validators");
@@ -260,6 +292,38 @@ cairn_metrics::metrics! {
         "cairn_frames_dropped_total", "frames",
         &[("reason", Values::Of(&["queue_full", "malformed", "overloaded", "unauthenticated"]))]
     );
+
+    // Observers
+    /// Connections of observers to this validator.
+    observers_connected: Gauge = gauge("cairn_observers_connected", "connections");
+    /// Blocks that this validator sent to observers.
+    observers_sent_blocks: Counter = counter("cairn_observers_sent_blocks_total", "blocks");
+    /// 1 when this process is an observer, else 0. An observer has no series about votes, the log and the mesh.
+    observer: Gauge = gauge("cairn_observer", "boolean");
+    /// At an observer: 0 while the validators refuse its key, else 1.
+    observer_admitted: Gauge = gauge("cairn_observer_admitted", "boolean");
+    /// Time since a quorum last reported no block that this observer lacks, or since its start.
+    observer_staleness: Real = real("cairn_observer_staleness_seconds", "seconds");
+    /// Blocks that this observer got from a validator.
+    source_blocks: Counters = counters("cairn_observer_source_blocks_total", "blocks", &[VALIDATOR]);
+    /// 1 while this observer passes over a validator that lies, lags, is slow or does not answer, else 0.
+    source_passed_over: Gauges = gauges("cairn_observer_source_passed_over", "boolean", &[VALIDATOR]);
+    /// Answers of a validator to this observer with a block that is not of this chain.
+    source_lies: Counters = counters("cairn_observer_source_lies_total", "answers", &[VALIDATOR]);
+
+    // Certified reads
+    /// Certified reads that clients asked for, by whether enough validators signed.
+    certified_reads: Counters = counters(
+        "cairn_certified_reads_total", "reads",
+        &[("outcome", Values::Of(&["certified", "unavailable"]))]
+    );
+    /// Requests of peers to sign the result of a read.
+    read_signatures: Counters = counters(
+        "cairn_read_signatures_total", "requests",
+        &[("outcome", Values::Of(&["signed", "declined"]))]
+    );
+    /// Signatures of validators that were not for the result that was computed here.
+    read_disagreements: Counter = counter("cairn_read_disagreements_total", "signatures");
 
     // The process
     /// Threads that run tasks.
@@ -309,7 +373,7 @@ mod tests {
         cairn_metrics::assert_sound(metrics.described(), "cairn_");
         // With 31 validators, every route with every status, and every kind of failure of TiKV.
         let series: usize = metrics.described().iter().map(Described::series_max).sum();
-        assert!(series < 4300, "{series} series");
+        assert!(series < 4800, "{series} series");
     }
 
     #[test]

@@ -43,14 +43,12 @@ impl Service for Liar {
     }
 }
 
-/// Runs the liar in place of the fourth validator, until the runtime is dropped.
-fn lie(federation: &Federation) -> tokio::runtime::Runtime {
-    let runtime = tokio::runtime::Runtime::new().unwrap();
+pub(crate) fn mesh_of_the_fourth(federation: &Federation) -> MeshConfig {
     let validators = federation.genesis.validators().iter().zip(&federation.nodes);
     let peers =
         validators.map(|(it, node)| Contact::new(it.clone(), format!("127.0.0.1:{}", node.mesh)));
     let own = &federation.nodes[3];
-    let config = MeshConfig {
+    MeshConfig {
         chain: federation.genesis.chain(),
         peers: peers.collect(),
         me: 3,
@@ -58,8 +56,13 @@ fn lie(federation: &Federation) -> tokio::runtime::Runtime {
         has_fixed_indexes: false,
         member_key: cairn_node::keys::read(&own.directory.join("member.key")).unwrap(),
         incarnation: 7,
-    };
-    let port = own.mesh;
+    }
+}
+
+/// Runs the liar in place of the fourth validator, until the runtime is dropped.
+fn lie(federation: &Federation) -> tokio::runtime::Runtime {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let (config, port) = (mesh_of_the_fourth(federation), federation.nodes[3].mesh);
     runtime.spawn(async move {
         let mesh = Mesh::new(config);
         mesh.serve(Channel::Blocks, Arc::new(Liar));

@@ -10,6 +10,8 @@
 
 /** Maximum size of a receipt or trust file, in bytes. */
 export const FILE_BYTES_MAX = 1 << 20
+/** Maximum size of a certified read, in bytes. */
+export const READ_BYTES_MAX = 16 << 20
 
 /**
  * Starts the verifier. `module` is what holds the .wasm file: its bytes, a `Response` or a
@@ -21,18 +23,29 @@ export async function load(module) {
   const compiled = bytes instanceof WebAssembly.Module ? bytes : await WebAssembly.compile(bytes)
   // The module imports nothing, so it has no access to clock, network or page.
   const { exports } = await WebAssembly.instantiate(compiled, {})
-  return { verify: (receipt, trust) => verify(exports, receipt, trust) }
+  return {
+    verify: (receipt, trust) => verdictOn(exports, exports.judge, { receipt, genesis: trust }),
+    verifyRead: (read, trust, expected) => verdictOn(exports, exports.judge_read, { read, genesis: trust, expected: expectedText(expected) }),
+  }
 }
 
-/** Takes both files as text or bytes. Returns `{ valid: true, … }` or `{ valid: false, field, reason }`. */
-function verify({ memory, receipt_room, genesis_room, judge, verdict_at }, receipt, trust) {
-  for (const [name, file, allocate] of [['receipt', receipt, receipt_room], ['genesis', trust, genesis_room]]) {
+function expectedText({ question, minHeight, maxAgeMs, nowMs = Date.now(), allowsPast, ...unknown } = {}) {
+  if (minHeight === undefined && maxAgeMs === undefined) throw new TypeError('a read needs minHeight or maxAgeMs')
+  // A mistyped requirement would go unchecked.
+  if (Object.keys(unknown).length) throw new TypeError(`unknown requirements: ${Object.keys(unknown)}`)
+  return JSON.stringify({ question, min_height: minHeight, max_age_ms: maxAgeMs, now_ms: nowMs, allows_past: allowsPast ? 1 : 0 })
+}
+
+/** Takes the files as text or bytes. Returns `{ valid: true, … }` or `{ valid: false, field, reason }`. */
+function verdictOn(exports, judge, files) {
+  const { memory, verdict_at } = exports
+  for (const [name, file] of Object.entries(files)) {
     const bytes = typeof file === 'string' ? new TextEncoder().encode(file) : file
     if (!(bytes instanceof Uint8Array)) throw new TypeError(`${name}: must be text or a Uint8Array`)
     // One byte above the limit is enough for the module to reject the file for its size.
-    const written = bytes.subarray(0, FILE_BYTES_MAX + 1)
+    const written = bytes.subarray(0, (name === 'read' ? READ_BYTES_MAX : FILE_BYTES_MAX) + 1)
     // Allocating may grow the memory, which replaces `memory.buffer`: so allocate before creating the view.
-    const at = allocate(written.length) >>> 0
+    const at = exports[`${name}_room`](written.length) >>> 0
     new Uint8Array(memory.buffer, at, written.length).set(written)
   }
   const length = judge()

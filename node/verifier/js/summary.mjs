@@ -45,11 +45,12 @@ function createdRows({ id, asset, inputs, outputs }, terms) {
   const allSigned = keys.length === 1 || named || declares || about
   const by = `${allSigned ? '' : 'some or all of '}${joined(keys)}`
   if (declares) {
-    const { name, version, number } = asset.data
+    const { name, version, number, action, public_key } = asset.data
     const what = {
       class: `version ${version} of the class ${name}`,
       policy_vote: `a vote for policy ${number}`,
       policy: `policy ${number}`,
+      observer: `the ${action === 'admit' ? 'admission' : 'revocation'} of the observer ${public_key}`,
     }
     return [['declared', `${what[declares]}, by ${by}`]]
   }

@@ -8,7 +8,7 @@ import { load, FILE_BYTES_MAX } from './index.mjs'
 const vectors = new URL('../../../docs/receipt-vectors/', import.meta.url)
 const vector = (name) => readFileSync(new URL(name, vectors), 'utf8')
 const wasm = readFileSync(process.env.CAIRN_WASM)
-const { verify } = await load(wasm)
+const { verify, verifyRead } = await load(wasm)
 
 /** The changes of one byte: each bit flipped, the byte removed, the byte repeated. */
 function * changesAt(bytes, at) {
@@ -49,6 +49,14 @@ function assertOnlyOriginalVerifies(text, verifyBytes) {
 test('every valid vector has the expected verdict', () => {
   for (const { receipt, genesis, verdict } of JSON.parse(vector('proven.json'))) {
     assert.deepEqual(verify(vector(receipt), vector(genesis)), verdict, receipt)
+  }
+})
+
+test('every certified read has the expected verdict', () => {
+  const { trust, reads } = JSON.parse(vector('reads.json'))
+  for (const { name, expected: it, field, ...files } of reads) {
+    const expected = { question: it.question, minHeight: it.min_height, maxAgeMs: it.max_age_ms, nowMs: it.now_ms, allowsPast: it.allows_past }
+    assert.equal(verifyRead(files.read, trust[files.trust], expected).field ?? null, field, name)
   }
 })
 

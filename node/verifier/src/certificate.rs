@@ -103,7 +103,7 @@ fn sign_bytes(header: &Header, round: u32) -> Vec<u8> {
 /// Verifies an Ed25519 signature (R, s) by key A over message M by the rules of ZIP-215, as
 /// validators do: `s` is canonical, R and A are points in any encoding, and `[8][s]B = [8]R +
 /// [8][k]A` with `k = SHA-512(R ‖ A ‖ M)`.
-fn holds(key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> bool {
+pub(crate) fn holds(key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> bool {
     equation(key, message, signature).unwrap_or(false)
 }
 

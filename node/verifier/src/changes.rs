@@ -30,17 +30,22 @@ pub(crate) struct Change {
     pub(crate) rest: [u8; 32],
 }
 
-/// Reads the headers of the changes, and checks that they lie in order before `last`.
-pub(crate) fn headers(changes: &[Change], last: &Header) -> Result<Vec<Header>, VerifyError> {
+/// Reads the headers of the changes, and checks that they lie in order below the height `end`.
+pub(crate) fn headers(
+    changes: &[Change],
+    path: &str,
+    chain_id: [u8; 32],
+    end: u64,
+) -> Result<Vec<Header>, VerifyError> {
     let mut headers: Vec<Header> = Vec::new();
     for (at, change) in changes.iter().enumerate() {
-        let field = format!("receipt.changes[{at}].header");
+        let field = format!("{path}[{at}].header");
         let made = Header::read(&change.header, &field)?;
-        if made.next_federation.is_none() || made.chain_id != last.chain_id {
+        if made.next_federation.is_none() || made.chain_id != chain_id {
             let wanted = "not a header of this chain that names the next validators";
             return Err(VerifyError::field(&field, wanted));
         }
-        if made.height <= headers.last().map_or(0, |it| it.height) || made.height >= last.height {
+        if made.height <= headers.last().map_or(0, |it| it.height) || made.height >= end {
             let wanted = "changes are in the order of the chain, and before the block";
             return Err(VerifyError::field(&field, wanted));
         }
@@ -49,18 +54,18 @@ pub(crate) fn headers(changes: &[Change], last: &Header) -> Result<Vec<Header>, 
     Ok(headers)
 }
 
-/// Follows the changes after the checkpoint, whose headers are `made`, and checks the certificate of the
-/// receipt's own header.
-pub(crate) fn signers(
-    receipt: &Receipt,
-    (made, header): (&[Header], &Header),
+/// The validators after the last of these changes, whose headers are `made`. Changes up to the checkpoint
+/// are skipped.
+pub(crate) fn follow(
+    (changes, made): (&[Change], &[Header]),
+    path: &str,
     trust: &Trust,
-) -> Result<Signers, VerifyError> {
+) -> Result<Validators, VerifyError> {
     let mut trusted = trust.validators().clone();
     let from = trust.checkpoint().map_or(0, |BlockReference { height, .. }| height);
-    let changes = receipt.changes.iter().zip(made).enumerate();
+    let changes = changes.iter().zip(made).enumerate();
     for (at, (change, made)) in changes.filter(|(_, (_, made))| made.height > from) {
-        let field = |name: &str| format!("receipt.changes[{at}].{name}");
+        let field = |name: &str| format!("{path}[{at}].{name}");
         certificate::check(&change.certificate, made, &trusted, &field("certificate"))?;
         let hash = Sha256::new()
             .chain_update(TAG)
@@ -71,6 +76,17 @@ pub(crate) fn signers(
             VerifyError::field(&field("validators"), "not the validators that the header names")
         })?;
     }
+    Ok(trusted)
+}
+
+/// Follows the changes after the checkpoint, whose headers are `made`, and checks the certificate of the
+/// receipt's own header.
+pub(crate) fn signers(
+    receipt: &Receipt,
+    (made, header): (&[Header], &Header),
+    trust: &Trust,
+) -> Result<Signers, VerifyError> {
+    let trusted = follow((&receipt.changes, made), "receipt.changes", trust)?;
     let check = |voters| certificate::check(&receipt.certificate, header, voters, CERTIFICATE);
     let Some(lineage) = &header.lineage else { return check(&trusted) };
 

@@ -30,8 +30,17 @@ pub(crate) struct Field {
 impl Field {
     /// Parses a file. `name` is the first part of all paths.
     pub(crate) fn read(name: &'static str, text: &[u8]) -> Result<Self, VerifyError> {
-        if text.len() > FILE_BYTES_MAX {
-            let wanted = format!("larger than {FILE_BYTES_MAX} bytes, the most that are read");
+        Self::read_up_to(FILE_BYTES_MAX, name, text)
+    }
+
+    /// The same with another limit.
+    pub(crate) fn read_up_to(
+        bytes_max: usize,
+        name: &'static str,
+        text: &[u8],
+    ) -> Result<Self, VerifyError> {
+        if text.len() > bytes_max {
+            let wanted = format!("larger than {bytes_max} bytes, the most that are read");
             return Err(VerifyError::field(name, wanted));
         }
         // Windows editors write a byte-order mark.

@@ -15,6 +15,7 @@
 //! 6. `genesis` and `trust`: the validators that may sign, and `changes`: those after them.
 //! 7. `recoveries`: blocks that count only if the trust file names them.
 //! 8. `json`: strict JSON parsing, in which every field occurs once and none is unknown.
+//! 9. [`read`]: certified reads, which prove the result of a question instead of a transaction.
 //!
 //! A receipt is untrusted input; the trust file must come from another source than the
 //! receipt. The signatures *inside* the transaction are not verified here. The certificate
@@ -27,6 +28,7 @@ mod header;
 mod json;
 mod merkle;
 mod parts;
+pub mod read;
 mod receipt;
 mod recoveries;
 mod trust;
@@ -110,7 +112,8 @@ impl Trust {
         }
 
         // 4. Trusted validators with more than two thirds of the voting power signed the header.
-        let made = changes::headers(&receipt.changes, &header)?;
+        let made =
+            changes::headers(&receipt.changes, "receipt.changes", header.chain_id, header.height)?;
         let signed = changes::signers(&receipt, (&made, &header), self)
             .map_err(|error| self.explain(error, header.height))?;
 

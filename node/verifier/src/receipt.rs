@@ -116,7 +116,7 @@ impl Receipt {
     }
 }
 
-fn read_change(change: Field) -> Result<Change, VerifyError> {
+pub(crate) fn read_change(change: Field) -> Result<Change, VerifyError> {
     let [header, certificate, validators, rest] =
         change.members(["header", "certificate", "validators", "rest"])?;
     Ok(Change {

@@ -20,6 +20,14 @@ pub enum Plant {
     RecoveryHidden,
     /// A receipt may go past a recovery that the trust file names.
     AbandonedBranchCounts,
+    /// The time of a read needs no quorum.
+    TimeUnconfirmed,
+    /// A confirmation counts for any height and time.
+    AnyConfirmation,
+    /// The recoveries of a read are not checked.
+    ReadOfAnyBranch,
+    /// Question, height and age of a read are not compared with the required ones.
+    AnyRead,
 }
 
 #[cfg(feature = "planted-bugs")]
@@ -27,6 +35,16 @@ impl Trust {
     /// Leaves a check out.
     pub fn plant(&mut self, plant: Plant) {
         self.plant = Some(plant);
+    }
+
+    /// The checks, without the one whose plant is set.
+    pub(crate) fn unplanted<T, const N: usize>(
+        &self,
+        plants: [Plant; N],
+        checks: [T; N],
+    ) -> Vec<T> {
+        let checks = plants.into_iter().zip(checks);
+        checks.filter_map(|(plant, check)| (self.plant != Some(plant)).then_some(check)).collect()
     }
 }
 
@@ -51,10 +69,10 @@ pub(crate) fn confirmed(
     let checks =
         [are_passed(&named, &passed), are_all(&passed, header), are_named(&passed, &named)];
     #[cfg(feature = "planted-bugs")]
-    let checks = [Plant::AbandonedBranchCounts, Plant::RecoveryHidden, Plant::MemberKeysSuffice]
-        .into_iter()
-        .zip(checks)
-        .filter_map(|(plant, check)| (trust.plant != Some(plant)).then_some(check));
+    let checks = trust.unplanted(
+        [Plant::AbandonedBranchCounts, Plant::RecoveryHidden, Plant::MemberKeysSuffice],
+        checks,
+    );
     checks.into_iter().collect::<Result<(), _>>()?;
     Ok(passed)
 }

@@ -6,8 +6,8 @@
 mod common;
 
 use cairn_ledger::protocol::Protocol;
-use cairn_verifier::{Proven, Trust};
-use common::changing::Changing;
+use cairn_verifier::{Proven, Trust, read::Expected};
+use common::{changing::Changing, reads};
 use serde_json::Value;
 
 const SEEDS: u64 = 40;
@@ -106,5 +106,37 @@ fn every_planted_bug_of_the_verifier_is_found() {
             trust.verify(receipt.as_bytes()).ok()
         };
         assert_eq!((0..SEEDS).find_map(|seed| broken_promise(seed, verify)), Some(promise));
+    }
+}
+
+/// The name of the first certified read whose verdict is not that of its vector.
+fn misjudged_read(prepare: impl Fn(&mut Trust)) -> Option<String> {
+    let vectors = reads::vectors();
+    let misjudged = vectors["reads"].as_array().unwrap().iter().find(|case| {
+        let [read, trust, expected] = reads::files(case, &vectors["trust"]);
+        let mut trust = Trust::read(&trust).unwrap();
+        prepare(&mut trust);
+        let error = trust.verify_read(&read, &Expected::read(&expected).unwrap()).err();
+        error.map(|it| it.to_json()).unwrap_or_default()["field"] != case["field"]
+    });
+    misjudged.map(|case| case["name"].as_str().unwrap().to_owned())
+}
+
+#[test]
+fn true_reads_are_valid_and_forged_ones_fail_at_the_named_field() {
+    assert_eq!(misjudged_read(|_| {}), None);
+}
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn every_planted_bug_of_certified_reads_is_found() {
+    use cairn_verifier::Plant;
+    for (plant, forgery) in [
+        (Plant::TimeUnconfirmed, "a cut-off validator and a liar"),
+        (Plant::AnyConfirmation, "an old block with a new time"),
+        (Plant::ReadOfAnyBranch, "a recovery that is not named"),
+        (Plant::AnyRead, "another question"),
+    ] {
+        assert_eq!(misjudged_read(|trust| trust.plant(plant)).as_deref(), Some(forgery));
     }
 }

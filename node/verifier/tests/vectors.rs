@@ -49,6 +49,7 @@ fn vector_files() -> Vec<(&'static str, String)> {
         ("recovered.json", recovered),
         ("proven.json", format!("{proven:#}\n")),
         ("broken.json", format!("{:#}\n", Value::from(broken()))),
+        ("reads.json", format!("{:#}\n", common::reads::vectors())),
     ];
     files.extend(receipts.map(|(file, .., receipt)| (file, receipt)));
     files
@@ -132,6 +133,7 @@ fn broken() -> Vec<Value> {
     broken.extend(of_others());
     broken.extend(spoilt_changes());
     broken.extend(recovered().invalid);
+    broken.extend(forged_data());
     broken
 }
 
@@ -220,6 +222,18 @@ fn spoilt_changes() -> Vec<Value> {
         case(name, CHANGED, field, format!("{receipt:#}\n"))
     };
     table.into_iter().map(spoil).collect()
+}
+
+/// Receipts with `data_hash` that show data, or have the hash of other data.
+fn forged_data() -> [Value; 2] {
+    let text = cairn_verifier::without_data(changed().2.as_bytes()).unwrap();
+    let shown = text.replacen(r#"\"data\":null"#, r#"\"data\":{\"carat\":9}"#, 1);
+    let mut other: Value = serde_json::from_str(&text).unwrap();
+    other["data_hash"] = "00".repeat(32).into();
+    [
+        case("forged data beside its hash", CHANGED, "receipt.transaction", shown),
+        case("the hash of other data", CHANGED, "receipt.path", format!("{other:#}\n")),
+    ]
 }
 
 fn list(value: &mut Value) -> &mut Vec<Value> {

@@ -63,7 +63,8 @@ impl From<AssetTransaction> for Step {
 
 /// The height of the response: the requested one, once it is stored, or that of the last block.
 pub async fn as_of(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, ApiError> {
-    let Some(wanted) = wanted else { return Ok(api.query.height()) };
+    let Some(wanted) = wanted else { return Ok(api.latest()) };
+    crate::certified::select(wanted)?;
     stored(api, wanted).await?;
     Ok(wanted)
 }

@@ -251,10 +251,10 @@ impl AccountRequest {
                 return Err(invalid("until", "excludes `as_of`"));
             }
             (None, Some(until_ms)) => {
-                let tip = api.query.height();
+                let tip = api.latest();
                 let height = last_block(api, until_ms, tip).await?;
                 is_final = height < tip;
-                height
+                as_of(api, Some(height)).await?
             }
             (None, None) => as_of(api, wanted).await?,
         };
@@ -300,7 +300,7 @@ async fn last_block(api: &Arc<Api>, until_ms: u64, height: Height) -> Result<Hei
 
 /// Fails for an id of no asset, so that a typing error is not answered with zero.
 async fn existing(api: &Arc<Api>, id: TransactionId) -> Result<TransactionId, ApiError> {
-    let height = api.query.height();
+    let height = api.latest();
     let place = api.read(move |query| Ok(At { height, found: made(query, &id, height)? })).await?;
     place.found.map(|_| id).ok_or(ApiError::NotFound)
 }

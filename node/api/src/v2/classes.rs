@@ -166,7 +166,7 @@ async fn values_in_body(api: &Arc<Api>, request: Request) -> Result<Response, Ap
 
 /// A wrong class or field is an error, so that it does not look like a value that is free.
 async fn look_up(api: &Arc<Api>, asked: UniqueValues) -> Result<Response, ApiError> {
-    let (UniqueValues { class, field, values }, height) = (asked, api.query.height());
+    let (UniqueValues { class, field, values }, height) = (asked, api.latest());
     let class =
         read_class(api, &class, None, height).await?.ok_or_else(|| unknown_class(&class))?;
     let unique = class.parse().map_err(|why| ApiError::Internal(why.to_string()))?.unique;

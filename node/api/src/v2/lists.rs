@@ -19,7 +19,7 @@ use super::{
     json,
     parameters::{QueryParameters, searchable, stored},
 };
-use crate::{Api, at, error::ApiError, json_text, reads::PAGE_BYTES_MAX};
+use crate::{Api, at, certified, error::ApiError, json_text, reads::PAGE_BYTES_MAX};
 
 /// The rows of a route.
 pub(super) struct List {
@@ -100,6 +100,8 @@ impl List {
     ) -> Result<(Height, T), ApiError> {
         let criteria = Criteria::of(parameters, self.all)?;
         let needs_index = criteria.selection.needs_index();
+        let as_of = as_of.or_else(certified::pinned);
+        as_of.map_or(Ok(()), certified::select)?;
         if let Some(least) = as_of.max(parameters.min_height()?) {
             if needs_index { searchable(api, least).await? } else { stored(api, least).await? }
         }

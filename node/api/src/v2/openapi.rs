@@ -99,10 +99,12 @@ pub(super) enum CommonFailures {
         blocks::header,
         federation::validators,
         federation::elections,
+        federation::observers,
         federation::status,
         receipts::at_place,
         receipts::verify,
         receipts::trust,
+        super::feed::get,
         stream::get,
         openapi,
     ),
@@ -162,6 +164,7 @@ pub(crate) fn document() -> Value {
             }
         }
     }
+    crate::certified::describe(&mut document);
     document["components"]["securitySchemes"]["bearer"] = json!({
         "type": "http",
         "scheme": "bearer",

@@ -158,7 +158,7 @@ pub(super) fn unknown(name: String, known: &[&str]) -> ApiError {
 }
 
 /// Parses a height.
-pub(super) fn height(text: &str) -> Option<Height> {
+pub(crate) fn height(text: &str) -> Option<Height> {
     number(text).filter(|height| *height <= HEIGHT_MAX).map(Height)
 }
 
@@ -170,7 +170,7 @@ pub fn number(text: &str) -> Option<u64> {
 
 /// Decodes form encoding (WHATWG URL §5.1). Invalid encodings are rejected, because programs differ
 /// in how they repair them.
-fn decode(text: &str) -> Result<String, ApiError> {
+pub(crate) fn decode(text: &str) -> Result<String, ApiError> {
     let wrong = || {
         let wanted = "must be percent-encoded UTF-8 without NUL".to_owned();
         ApiError::Value { name: "query", wanted }

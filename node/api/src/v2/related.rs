@@ -42,8 +42,7 @@ pub(super) async fn body(
 
 async fn with_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
-    let (key, height) =
-        (body_key(filters::hash(hash).ok_or(ApiError::NotFound)?), api.query.height());
+    let (key, height) = (body_key(filters::hash(hash).ok_or(ApiError::NotFound)?), api.latest());
     let read = api.read(move |query| {
         let Some(id) = query.entry(key, height)? else { return Ok(At { height, found: None }) };
         let place = query.committed_at(&id, height)?;
@@ -79,7 +78,7 @@ pub(super) async fn group(
 async fn members(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
-    let height = api.query.height();
+    let height = api.latest();
     let read = api.read(move |query| {
         let Some(place) = query.committed_at(&id, height)? else {
             return Ok(At { height, found: None });

@@ -84,6 +84,13 @@ pub async fn status_of(
     api: &Arc<Api>,
     id: TransactionId,
 ) -> Result<(bool, At<Option<Decision>>), ApiError> {
+    // Validators differ in what is pending, and a later commit hides a refusal.
+    if let Some(height) = crate::certified::pinned() {
+        let committed = api.read(move |query| {
+            Ok(At { height, found: query.committed_at(&id, height)?.map(Decision::Committed) })
+        });
+        return Ok((false, committed.await?));
+    }
     let pending = api.mempool.is_pending(&id);
     Ok((pending, api.read(move |query| query.decision(&id)).await?))
 }
@@ -102,7 +109,7 @@ pub async fn status_of(
         ("checkpoint" = Option<u64>, Query, description = "The height of the checkpoint in the trust file that will verify it"),
     ),
     responses(
-        (status = 200, description = "The receipt", body = Object),
+        (status = 200, description = "The receipt", body = schema::Receipt),
         NotFound,
         CommonFailures
     ),

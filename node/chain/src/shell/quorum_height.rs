@@ -88,7 +88,7 @@ impl QuorumHeightReader {
             })
             .collect();
         let mut status = self.status.clone();
-        let own = heard_of(&status.borrow());
+        let own = status.borrow().highest_vote();
         let mut heard: Vec<_> = own.map(|height| (self.me, height)).into_iter().collect();
         loop {
             let found = highest_of_a_quorum(&self.set, &heard);
@@ -108,7 +108,7 @@ impl QuorumHeightReader {
 }
 
 /// The lowest height that no answer of some quorum exceeds.
-fn highest_of_a_quorum(set: &ValidatorSet, answers: &[(Peer, Height)]) -> Option<Height> {
+pub fn highest_of_a_quorum(set: &ValidatorSet, answers: &[(Peer, Height)]) -> Option<Height> {
     let power = |peer: Peer| set.validators().get(usize::from(peer)).map_or(0, |it| it.power);
     let mut answers = answers.to_vec();
     answers.sort_unstable_by_key(|(_, height)| *height);
@@ -119,16 +119,17 @@ fn highest_of_a_quorum(set: &ValidatorSet, answers: &[(Peer, Height)]) -> Option
     })
 }
 
-/// The highest block that this validator may have precommitted; `None` if it does not vote.
-fn heard_of(status: &ChainStatus) -> Option<Height> {
-    let tip = status.tip.height;
-    let highest = if status.round.is_some() { tip.next() } else { tip };
-    status.signing.then_some(highest)
+impl ChainStatus {
+    /// The highest block that this validator may have precommitted; `None` if it does not vote.
+    pub fn highest_vote(&self) -> Option<Height> {
+        let tip = self.tip.height;
+        self.signing.then_some(if self.round.is_some() { tip.next() } else { tip })
+    }
 }
 
 /// The response of a validator.
 pub(super) fn answer(status: &ChainStatus) -> Result<Bytes, String> {
-    let height = heard_of(status).ok_or("this validator does not vote")?;
+    let height = status.highest_vote().ok_or("this validator does not vote")?;
     let mut writer = Writer::default();
     writer.u64(height.0);
     Ok(writer.finish().into())

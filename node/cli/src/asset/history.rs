@@ -8,13 +8,13 @@ use clap::Args;
 use super::cells;
 use crate::{
     Context,
+    certified::ReadSource,
     client::{Client, failure, json_of},
     dates::{self, Moment},
     json::Json,
     names::{self, AssetName},
     pages::{Item, rows_of},
     print::{Printed, Rows, cell},
-    profile::Connection,
 };
 use cairn_base::exit::Failure;
 
@@ -29,11 +29,11 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "DATE", value_parser = dates::moment)]
     until: Option<Moment>,
     #[command(flatten)]
-    connection: Connection,
+    source: ReadSource,
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = Client::reading(&arguments.connection, context)?;
+    let client = arguments.source.client(context, Client::reading)?;
     let id = arguments.asset.resolve(&client)?;
     client.check_asset(&id)?;
     arguments.since.inspect(|time| time.note_zone("--since"));

@@ -13,11 +13,12 @@ use serde_json::json;
 use super::{cells, show::signers_of, signers};
 use crate::{
     Context,
+    certified::ReadSource,
     client::{Client, failure, json_of},
     json::Json,
     names,
     print::{Printed, Row, Rows},
-    profile::{Connection, Signer},
+    profile::Signer,
 };
 use cairn_base::exit::Failure;
 
@@ -35,7 +36,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
-    connection: Connection,
+    source: ReadSource,
 }
 
 /// The sum and the number of some outputs.
@@ -58,7 +59,7 @@ struct Holding {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = Client::reading(&arguments.connection, context)?;
+    let client = arguments.source.client(context, Client::reading)?;
     let owners = match arguments.owner {
         Some(owner) => vec![owner],
         None => signers(&arguments.signer, context)?.iter().map(|key| key.public()).collect(),

@@ -7,12 +7,12 @@ use serde_json::json;
 use super::{cells, relations};
 use crate::{
     Context, Output,
+    certified::ReadSource,
     client::{Client, failure, json_of, text},
     json::Json,
     names::{self, AssetName},
     pages::Item,
     print::{Printed, cell, table},
-    profile::Connection,
 };
 use cairn_base::exit::Failure;
 
@@ -24,11 +24,11 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
     statements_by: Option<PublicKey>,
     #[command(flatten)]
-    connection: Connection,
+    source: ReadSource,
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = &Client::reading(&arguments.connection, context)?;
+    let client = &arguments.source.client(context, Client::reading)?;
     let id = &arguments.asset.resolve(client)?;
     let path = format!("/api/v2/assets/{id}");
     let answer = match client.find(&path)? {

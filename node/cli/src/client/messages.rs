@@ -164,7 +164,7 @@ fn spend_flags(outputs: &[Unspent]) -> String {
 }
 
 /// Prints a notice, or keeps it for the case that a signal ends the command.
-pub(super) fn notice(notice: &Notice<'_>) {
+pub(crate) fn notice(notice: &Notice<'_>) {
     match notice {
         Notice::Sending(id) => interrupt::explain(Some(may_be_committed(id))),
         Notice::SendingEnded(_) => interrupt::explain(None),

@@ -77,6 +77,15 @@ impl SetChange {
     pub fn height(&self) -> Height {
         self.step.header.height
     }
+
+    /// The proof of the validators after this block, as the `changes` of a receipt: those of the changes
+    /// `before` it that a verifier needs, then the block itself. The block need not change anything.
+    pub fn proof(&self, before: &[Self]) -> serde_json::Value {
+        let (mut steps, trusted) = needed(before, &self.step.signatures);
+        let signatures = self.step.signatures.known_to(trusted.unwrap_or(&self.voters));
+        steps.push(Step { signatures, ..Step::clone(&self.step) });
+        steps.iter().map(|step| serde_json::json!(super::file::ChangeField::from(step))).collect()
+    }
 }
 
 /// The steps that lead to a block with these signatures, and the validators that a verifier trusts

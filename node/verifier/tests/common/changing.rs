@@ -28,8 +28,8 @@ pub(crate) struct Changing {
     pub(crate) rules: Protocol,
     pub(crate) validators: Vec<Validator>,
     /// The consensus keys, in the order of the validators.
-    keys: Vec<Arc<SigningKey>>,
-    last: BlockReference,
+    pub(crate) keys: Vec<Arc<SigningKey>>,
+    pub(crate) last: BlockReference,
     pub(crate) changes: Vec<SetChange>,
     pub(crate) recoveries: Vec<BlockReference>,
     /// The validator that is first asked for its signature. Certificates have as few as suffice.
@@ -88,6 +88,17 @@ impl Changing {
         let block = self.decide();
         let from = self.changes.partition_point(|change| change.height() <= checkpoint);
         Receipt::after(&block, 0, &self.set(), &self.changes[from..]).unwrap().to_json()
+    }
+
+    /// The proof of the validators after the last block, which is a new one unless it changed them.
+    pub(crate) fn proof(&mut self) -> serde_json::Value {
+        if let Some((last, before)) =
+            self.changes.split_last().filter(|it| it.0.height() == self.height())
+        {
+            return last.proof(before);
+        }
+        SetChange::of(&self.decide(), &self.set(), &self.record(self.validators.clone()))
+            .proof(&self.changes)
     }
 
     /// The trust file that names all recoveries so far.

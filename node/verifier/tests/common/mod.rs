@@ -3,6 +3,7 @@
 #![allow(dead_code, reason = "each test file uses some of it")]
 
 pub(crate) mod changing;
+pub(crate) mod reads;
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The verifier as a WebAssembly module that exports four functions.
+//! The verifier as a WebAssembly module.
 //!
 //! The host allocates a buffer for each file, writes the file into it, calls the verifier, and
 //! reads the verdict, which is the JSON of [`cairn_verifier::verdict`]:
@@ -10,21 +10,28 @@
 //! const verdict = new Uint8Array(memory.buffer, verdict_at(), length);
 //! ```
 //!
-//! The module imports nothing, so its result depends on the two files alone.
+//! A certified read takes `read_room`, `genesis_room`, `expected_room` and `judge_read`.
+//!
+//! The module imports nothing, so its result depends on the files alone.
 
 #![expect(
     unsafe_code,
-    reason = "an exported name must be unique, and these four are: nothing else here is unsafe"
+    reason = "an exported name must be unique, and these are: nothing else here is unsafe"
 )]
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use cairn_verifier::FILE_BYTES_MAX;
+use cairn_verifier::{
+    FILE_BYTES_MAX,
+    read::{READ_BYTES_MAX, read_verdict},
+};
 
 /// The buffers that host and module share. The address of a buffer is valid until it is allocated
 /// again.
 static RECEIPT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static GENESIS: Mutex<Vec<u8>> = Mutex::new(Vec::new());
+static READ: Mutex<Vec<u8>> = Mutex::new(Vec::new());
+static EXPECTED: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static VERDICT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 
 /// Allocates the buffer for a receipt of `bytes` bytes and returns its address. For more than
@@ -32,19 +39,40 @@ static VERDICT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 /// rejects the file for its size.
 #[unsafe(no_mangle)]
 pub extern "C" fn receipt_room(bytes: usize) -> usize {
-    allocate(&RECEIPT, bytes)
+    allocate(&RECEIPT, bytes, FILE_BYTES_MAX)
 }
 
 /// Allocates the buffer for a trust file or a genesis, as [`receipt_room`] does for a receipt.
 #[unsafe(no_mangle)]
 pub extern "C" fn genesis_room(bytes: usize) -> usize {
-    allocate(&GENESIS, bytes)
+    allocate(&GENESIS, bytes, FILE_BYTES_MAX)
 }
 
 /// Verifies the receipt against the trust file and returns the length of the verdict, in bytes.
 #[unsafe(no_mangle)]
 pub extern "C" fn judge() -> usize {
-    let verdict = cairn_verifier::verdict(&lock(&RECEIPT), &lock(&GENESIS));
+    keep(cairn_verifier::verdict(&lock(&RECEIPT), &lock(&GENESIS)))
+}
+
+/// Allocates the buffer for a certified read, whose limit is [`READ_BYTES_MAX`].
+#[unsafe(no_mangle)]
+pub extern "C" fn read_room(bytes: usize) -> usize {
+    allocate(&READ, bytes, READ_BYTES_MAX)
+}
+
+/// Allocates the buffer for the requirements on a certified read.
+#[unsafe(no_mangle)]
+pub extern "C" fn expected_room(bytes: usize) -> usize {
+    allocate(&EXPECTED, bytes, FILE_BYTES_MAX)
+}
+
+/// As [`judge`], for the certified read.
+#[unsafe(no_mangle)]
+pub extern "C" fn judge_read() -> usize {
+    keep(read_verdict(&lock(&READ), &lock(&GENESIS), &lock(&EXPECTED)))
+}
+
+fn keep(verdict: String) -> usize {
     let length = verdict.len();
     *lock(&VERDICT) = verdict.into_bytes();
     length
@@ -56,10 +84,10 @@ pub extern "C" fn verdict_at() -> usize {
     lock(&VERDICT).as_ptr().addr()
 }
 
-fn allocate(buffer: &Mutex<Vec<u8>>, bytes: usize) -> usize {
+fn allocate(buffer: &Mutex<Vec<u8>>, bytes: usize, bytes_max: usize) -> usize {
     let mut buffer = lock(buffer);
     buffer.clear();
-    buffer.resize(bytes.min(FILE_BYTES_MAX + 1), 0);
+    buffer.resize(bytes.min(bytes_max + 1), 0);
     buffer.as_ptr().addr()
 }
 

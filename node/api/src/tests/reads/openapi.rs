@@ -81,10 +81,14 @@ async fn each_route_knows_the_parameters_that_the_document_names() {
     let story = Story::tell().await;
     for ((path, method), operation) in operations(&story.json("/openapi.json").await) {
         let parameters = operation["parameters"].as_array().unwrap().iter();
-        let named: BTreeSet<_> = parameters
+        let mut named: BTreeSet<_> = parameters
             .filter(|parameter| parameter["in"] == "query")
             .map(|parameter| parameter["name"].as_str().unwrap().to_owned())
             .collect();
+        // These never reach the route.
+        if named.remove("certified") {
+            named.remove("checkpoint");
+        }
         let path = format!("{}?colour=red", filled(&path, &story));
         let reply = story.world.send(&method, &path, "application/json", "{}").await;
         let problem = reply.json();
@@ -114,6 +118,7 @@ async fn invalid_values_are_reported_by_every_route() {
         ("order",      &["", "up"]),
         ("spent",      &["", "1"]),
         ("explain",    &["yes"]),
+        ("certified",  &["", "1", "yes"]),
         ("public_key", &["", "x", "O0Il", "%F0%9F%9A%B2"]),
         ("asset_id",   &["", "x", "zz"]),
         ("id_prefix",  &["", "abcdef0", "abcdefgh"]),

@@ -1,0 +1,113 @@
+//! The requests of a collector, and their answers.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use cairn_api::certified::QUESTION_BYTES_MAX;
+use cairn_ledger::{
+    encoding::{DecodeError, Reader, Writer},
+    ids::Height,
+    limits::VALIDATORS_MAX,
+    signature::{Claim, holds},
+    validator_set::ValidatorSet,
+};
+use cairn_mesh::Peer;
+use cairn_verifier::read::{Confirmation, Question};
+
+pub(super) enum ReadRequest {
+    /// The answer is a [`SignedConfirmation`].
+    Confirm,
+    /// The answer is a signature.
+    Sign(ConfirmedRead),
+}
+
+/// A question, and the proof that a block was the latest.
+#[derive(Clone)]
+pub(super) struct ConfirmedRead {
+    pub(super) latest: Height,
+    pub(super) question: Question,
+    pub(super) confirmations: Confirmations,
+}
+
+/// Confirmations by the indexes of their validators.
+pub(super) type Confirmations = BTreeMap<Peer, SignedConfirmation>;
+
+#[derive(Clone, Copy)]
+pub(super) struct SignedConfirmation {
+    pub(super) statement: Confirmation,
+    pub(super) signature: [u8; 64],
+}
+
+impl ReadRequest {
+    pub(super) fn encode(&self) -> Bytes {
+        let Self::Sign(read) = self else { return Bytes::from_static(&[0]) };
+        let mut writer = Writer::default();
+        writer.u8(1).u64(read.latest.0).bytes(read.question.to_string().as_bytes());
+        writer.u32(u32::try_from(read.confirmations.len()).expect("there is one for a validator"));
+        for (validator, confirmation) in &read.confirmations {
+            writer.u16(*validator).raw(&confirmation.encode());
+        }
+        writer.finish().into()
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("read request", bytes);
+        let request = match reader.u8()? {
+            0 => Self::Confirm,
+            1 => Self::Sign(ConfirmedRead::read(&mut reader)?),
+            _ => return Err(reader.malformed()),
+        };
+        reader.finish().map(|()| request)
+    }
+}
+
+impl ConfirmedRead {
+    /// The earliest time of a confirmation.
+    pub(super) fn time_ms(&self) -> u64 {
+        self.confirmations.values().map(|it| it.statement.time_ms).min().unwrap_or(0)
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let latest = Height(reader.u64()?);
+        let text = str::from_utf8(reader.bytes(QUESTION_BYTES_MAX)?).ok();
+        let question = text.and_then(Question::parse).ok_or_else(|| reader.malformed())?;
+        let mut confirmations = Confirmations::new();
+        for _ in 0..reader.count(VALIDATORS_MAX)? {
+            confirmations.insert(reader.u16()?, SignedConfirmation::read(reader)?);
+        }
+        Ok(Self { latest, question, confirmations })
+    }
+}
+
+impl SignedConfirmation {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        writer.u64(self.statement.height).u64(self.statement.time_ms).raw(&self.signature);
+        writer.finish()
+    }
+
+    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let statement = Confirmation { height: reader.u64()?, time_ms: reader.u64()? };
+        Ok(Self { statement, signature: reader.array()? })
+    }
+
+    pub(super) fn is_by(&self, set: &ValidatorSet, validator: Peer) -> bool {
+        has_signed(set, validator, &self.statement.sign_bytes(&set.chain().0), self.signature)
+    }
+}
+
+pub(super) fn has_signed(
+    set: &ValidatorSet,
+    validator: Peer,
+    message: &[u8],
+    signature: [u8; 64],
+) -> bool {
+    let validator = set.validators().get(usize::from(validator));
+    validator.is_some_and(|it| holds(&Claim { key: it.consensus_key, message, signature }))
+}
+
+/// Whether the validators with an entry have more than so many thirds of the power.
+pub(super) fn exceed<T>(set: &ValidatorSet, entries: &BTreeMap<Peer, T>, thirds: u128) -> bool {
+    let known = entries.keys().filter_map(|it| set.validators().get(usize::from(*it)));
+    cairn_ledger::quorum::exceeds_thirds(known.map(|it| it.power).sum(), set.total_power(), thirds)
+}

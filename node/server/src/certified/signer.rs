@@ -1,0 +1,160 @@
+//! Confirms this validator's height, and signs the results that it has computed.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_api::certified::{ReadResults, Uncertified};
+use cairn_base::clock::unix_ms;
+use cairn_chain::shell::ChainStatus;
+use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, signature::SigningKey};
+use cairn_mesh::{Peer, Service};
+use cairn_query::{At, Query, StoreError};
+use cairn_telemetry::metrics::Metrics;
+use cairn_verifier::{
+    BlockReference,
+    read::{Confirmation, ReadClaim},
+};
+use parking_lot::RwLock;
+use tokio::{
+    sync::{Semaphore, watch},
+    task::spawn_blocking,
+};
+
+use super::{
+    BLOCK_WITHIN,
+    messages::{ConfirmedRead, ReadRequest, SignedConfirmation, exceed},
+};
+
+/// The requests of one share that are open at a time. It is half of what a connection of the mesh allows,
+/// so that batches and blocks keep their room.
+const OPEN_MAX: usize = 64;
+
+/// The results of one share that are computed at a time.
+const COMPUTING_MAX: usize = 4;
+
+pub(super) struct ReadSigner {
+    query: Arc<Query>,
+    metrics: Arc<Metrics>,
+    pub(super) results: RwLock<Option<Arc<ReadResults>>>,
+    pub(super) voter: RwLock<Option<Arc<Voter>>>,
+    /// Each validator has the one at its index, and all other peers have the next one together.
+    shares: Vec<PeerShare>,
+}
+
+/// The consensus key of an epoch, and the chain that votes with it.
+pub(super) struct Voter {
+    pub(super) key: SigningKey,
+    pub(super) status: watch::Receiver<ChainStatus>,
+}
+
+struct PeerShare {
+    open: Semaphore,
+    computing: Semaphore,
+}
+
+impl ReadSigner {
+    pub(super) fn new(query: Arc<Query>, metrics: Arc<Metrics>) -> Self {
+        let share = |_| PeerShare {
+            open: Semaphore::new(OPEN_MAX),
+            computing: Semaphore::new(COMPUTING_MAX),
+        };
+        let shares = (0..=VALIDATORS_MAX).map(share).collect();
+        Self { query, metrics, results: RwLock::default(), voter: RwLock::default(), shares }
+    }
+
+    /// The voter, and the highest block that it may have precommitted. A key that does not vote now may
+    /// have signed more than this process knows.
+    pub(super) fn voting(&self) -> Result<(Arc<Voter>, Height), String> {
+        let voting = self.voter.read().clone().and_then(|voter| {
+            let height = voter.status.borrow().highest_vote()?;
+            // The status of an epoch that has ended says nothing about the next.
+            voter.status.has_changed().is_ok().then_some((voter, height))
+        });
+        voting.ok_or_else(|| "it does not vote".to_owned())
+    }
+
+    pub(super) fn confirm(&self) -> Result<SignedConfirmation, String> {
+        // The clock is read first, so that a pause of this task cannot make the statement false.
+        let time_ms = unix_ms();
+        let (voter, height) = self.voting()?;
+        let statement = Confirmation { height: height.max(self.query.height()).0, time_ms };
+        let signature = voter.key.sign(&statement.sign_bytes(&self.query.genesis().chain().0));
+        Ok(SignedConfirmation { statement, signature })
+    }
+
+    /// The claim that follows from the blocks here, which include the latest one of the read.
+    pub(super) async fn claim(&self, read: &ConfirmedRead) -> Result<ReadClaim, Uncertified> {
+        let (latest, chain_id) = (read.latest, self.query.genesis().chain().0);
+        let block_id = match latest {
+            Height(0) => chain_id,
+            _ => self.stored(move |query| query.header(latest)).await?.id().0,
+        };
+        let results = self.results.read().clone();
+        let results =
+            results.ok_or_else(|| Uncertified::Unavailable("it does not serve".to_owned()))?;
+        let At { height, found } =
+            results.of(&read.question, latest).await.map_err(Uncertified::Failed)?;
+        Ok(ReadClaim {
+            chain_id,
+            latest: BlockReference { height: latest.0, block_id },
+            time_ms: read.time_ms(),
+            question: read.question.clone(),
+            height: height.0,
+            result: found,
+        })
+    }
+
+    /// Reads a part of the latest block, on a thread that may block.
+    pub(super) async fn stored<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Query) -> Result<Option<T>, StoreError> + Send + 'static,
+    ) -> Result<T, Uncertified> {
+        let query = Arc::clone(&self.query);
+        let found = spawn_blocking(move || read(&query).ok()?).await.ok().flatten();
+        found.ok_or_else(|| Uncertified::Unavailable("the latest block cannot be read".to_owned()))
+    }
+
+    async fn sign(&self, from: Peer, read: &ConfirmedRead) -> Result<[u8; 64], String> {
+        let validators = self.query.history().epoch().set.validators().len();
+        let share = &self.shares[usize::from(from).min(validators)];
+        let _open = share.open.try_acquire().map_err(|_| "it has too many open requests")?;
+        if !self.query.reaches(read.latest, BLOCK_WITHIN).await {
+            return Err(format!("it lacks block {}", read.latest));
+        }
+        let _computing = share.computing.acquire().await.expect("it is never closed");
+        let ((voter, _), set) = (self.voting()?, self.query.validators_at(read.latest.next()));
+        let is_valid = |(validator, it): (&Peer, &SignedConfirmation)| {
+            it.statement.height <= read.latest.0 && it.is_by(&set, *validator)
+        };
+        if !exceed(&set, &read.confirmations, 2) || !read.confirmations.iter().all(is_valid) {
+            return Err(format!("no quorum has confirmed block {}", read.latest));
+        }
+        match self.claim(read).await {
+            Ok(claim) => Ok(voter.key.sign(&claim.sign_bytes())),
+            Err(Uncertified::Unavailable(why)) => Err(why),
+            Err(Uncertified::Failed(response)) => {
+                let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
+                let problem: serde_json::Value =
+                    serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
+                Err(problem["detail"].as_str().unwrap_or("its route has failed").to_owned())
+            }
+        }
+    }
+}
+
+#[async_trait::async_trait]
+impl Service for ReadSigner {
+    fn notify(&self, _from: Peer, _message: Bytes) {}
+
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
+        match ReadRequest::decode(&request).map_err(|error| error.to_string())? {
+            ReadRequest::Confirm => Ok(self.confirm()?.encode().into()),
+            ReadRequest::Sign(read) => {
+                let signature = self.sign(from, &read).await;
+                let outcome = if signature.is_ok() { "signed" } else { "declined" };
+                self.metrics.read_signatures.with_label_values(&[outcome]).inc();
+                Ok(signature?.to_vec().into())
+            }
+        }
+    }
+}

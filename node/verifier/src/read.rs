@@ -1,0 +1,209 @@
+//! Certified reads: offline proofs that a question to the API had a result after a block, and that this
+//! block was the latest at a time. `docs/reference/certified-reads.md` describes the checks in words.
+//!
+//! The result needs more than a third of the power, because one correct signer suffices for it. The time
+//! needs a quorum: a correct validator may be cut off, and former validators keep their keys. A quorum
+//! shares a correct validator with the one that decides the next block.
+
+mod expected;
+mod file;
+mod question;
+mod signed;
+
+use serde_json::{Value, json};
+
+use self::file::ReadFile;
+pub use self::{
+    expected::{Expected, MaxAge},
+    file::SignedBy,
+    question::Question,
+    signed::{Confirmation, ReadClaim},
+};
+use crate::{Trust, VerifyError, certificate, changes, genesis::Validators, recoveries};
+
+/// Maximum size of a certified read, in bytes.
+pub const READ_BYTES_MAX: usize = 16 << 20;
+
+/// What a verified read proves.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProvenRead {
+    /// The human-readable name of the chain.
+    pub chain: String,
+    /// The question, its result, the height and the time.
+    pub claim: ReadClaim,
+    /// The cursor of the next page, if the result is a page and not the last.
+    pub next_cursor: Option<String>,
+    /// The names of the validators that signed the result.
+    pub signers: Vec<String>,
+    /// Their voting power.
+    pub signed_power: u64,
+    /// The total voting power.
+    pub total_power: u64,
+}
+
+impl Trust {
+    /// Verifies the file of a certified read.
+    ///
+    /// # Errors
+    /// The first check that fails. The file proves nothing then.
+    pub fn verify_read(&self, file: &[u8], expected: &Expected) -> Result<ProvenRead, VerifyError> {
+        // 1. The file has every field once, in the right form, and no other field.
+        let file = ReadFile::read(file)?;
+        let ReadFile { claim, signatures, confirmations, .. } = &file;
+
+        // 2. The blocks lead from the trust file to the validators after the latest block.
+        self.check_latest(claim)?;
+        let validators = changes::follow((&file.blocks, &file.headers), "read.blocks", self)?;
+
+        // 3. More than a third of their power signed the claim.
+        let message = claim.sign_bytes();
+        let signed_power =
+            check_signed(("read.signatures", signatures), &validators, 1, |()| message.clone())?;
+
+        // 4. More than two thirds had no later block at the time.
+        let sign_bytes = |it: &Confirmation| it.sign_bytes(&claim.chain_id);
+        let checks = [
+            check_signed(("read.confirmations", confirmations), &validators, 2, sign_bytes)
+                .map(drop),
+            check_covered(&file),
+            // 5. The trust file names the recoveries on the way.
+            self.check_recoveries(&file),
+            // 6. The question, the height and the age are as required.
+            expected.check(claim),
+        ];
+        #[cfg(feature = "planted-bugs")]
+        let checks = {
+            use crate::Plant::*;
+            self.unplanted([TimeUnconfirmed, AnyConfirmation, ReadOfAnyBranch, AnyRead], checks)
+        };
+        checks.into_iter().collect::<Result<(), _>>()?;
+        Ok(ProvenRead {
+            chain: self.genesis.name().to_owned(),
+            next_cursor: claim.result.as_deref().map_or(Ok(None), next_cursor)?,
+            signers: signatures.iter().map(|it| it.validator.clone()).collect(),
+            signed_power,
+            total_power: validators.total_power(),
+            claim: file.claim,
+        })
+    }
+
+    /// Validators that the trust file knows to be replaced must not sign.
+    fn check_latest(
+        &self,
+        ReadClaim { chain_id, latest, .. }: &ReadClaim,
+    ) -> Result<(), VerifyError> {
+        if *chain_id != self.genesis.chain_id() {
+            let wanted = "of another chain than the genesis: take the genesis of that chain";
+            return Err(VerifyError::field("read.chain_id", wanted));
+        }
+        let recovery = self.recoveries.last().copied();
+        for (field, named) in
+            [("trust.checkpoint", self.checkpoint()), ("trust.recoveries", recovery)]
+        {
+            if let Some(named) = named.filter(|it| it.height >= latest.height && it != latest) {
+                let wanted =
+                    format!("the read is of block {latest}, which does not follow {named}");
+                return Err(VerifyError::field(field, wanted));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_recoveries(&self, file: &ReadFile) -> Result<(), VerifyError> {
+        let Some((last, before)) = file.headers.split_last() else { return Ok(()) };
+        recoveries::confirmed((before, last), self).map(drop).map_err(|error| match error {
+            VerifyError::Field { field, wanted } => VerifyError::field(
+                &field.replace("receipt.changes", "read.blocks"),
+                wanted.replace("receipt", "read"),
+            ),
+            other => other,
+        })
+    }
+}
+
+impl ProvenRead {
+    /// Whether the result is no later page of a list.
+    pub fn is_first_page(&self) -> bool {
+        self.claim.question.parameter("cursor").is_none()
+    }
+
+    /// Whether this is the page after another one of the same list.
+    pub fn continues(&self, before: &Self) -> bool {
+        let list = |it: &Self| (it.claim.question.without(&["cursor", "limit"]), it.claim.height);
+        !self.is_first_page()
+            && self.claim.question.parameter("cursor") == before.next_cursor.as_deref()
+            && list(self) == list(before)
+    }
+
+    /// The result as JSON, with `"valid": true`.
+    pub fn to_json(&self) -> Value {
+        let Self { chain, claim, next_cursor, signers, signed_power, total_power } = self;
+        json!({
+            "valid": true,
+            "chain": chain,
+            "chain_id": hex::encode(claim.chain_id),
+            "question": claim.question.to_string(),
+            "result": claim.result,
+            "height": claim.height,
+            "latest_height": claim.latest.height,
+            "block_id": hex::encode(claim.latest.block_id),
+            "time_ms": claim.time_ms,
+            "next_cursor": next_cursor,
+            "signers": signers,
+            "signed_power": signed_power,
+            "total_power": total_power,
+        })
+    }
+}
+
+/// As [`crate::verdict`], for a certified read and the JSON of [`Expected::read`].
+pub fn read_verdict(read: &[u8], trust: &[u8], expected: &[u8]) -> String {
+    let answer = Trust::read(trust).and_then(|it| it.verify_read(read, &Expected::read(expected)?));
+    answer.map_or_else(|invalid| invalid.to_json(), |proven| proven.to_json()).to_string()
+}
+
+/// Checks that validators with more than so many thirds of the power signed. Returns their power.
+fn check_signed<T>(
+    (path, list): (&str, &[SignedBy<T>]),
+    validators: &Validators,
+    thirds: u128,
+    sign_bytes: impl Fn(&T) -> Vec<u8>,
+) -> Result<u64, VerifyError> {
+    let (mut remaining, mut have) = (validators.list.iter(), 0_u64);
+    for (at, SignedBy { validator, statement, signature }) in list.iter().enumerate() {
+        // The search consumes the iterator, so no signer counts twice.
+        let Some(known) = remaining.find(|it| it.name == *validator) else {
+            let wanted = "signers must be validators after the block, in their order and each once";
+            return Err(VerifyError::field(&format!("{path}[{at}].validator"), wanted));
+        };
+        if !certificate::holds(&known.consensus_key, &sign_bytes(statement), signature) {
+            let wanted = format!("{validator} has not signed this");
+            return Err(VerifyError::field(&format!("{path}[{at}].signature"), wanted));
+        }
+        have = have.saturating_add(known.power);
+    }
+    let total = validators.total_power();
+    if u128::from(have) * 3 <= u128::from(total) * thirds {
+        let wanted =
+            format!("signers hold {have} of {total} voting power, more than {thirds}/3 is needed");
+        return Err(VerifyError::field(path, wanted));
+    }
+    Ok(have)
+}
+
+fn check_covered(ReadFile { claim, confirmations, .. }: &ReadFile) -> Result<(), VerifyError> {
+    let covers = |it: Confirmation| it.covers(claim.latest.height, claim.time_ms);
+    confirmations.iter().position(|it| !covers(it.statement)).map_or(Ok(()), |at| {
+        let wanted = "it has a later block or an earlier time than the read";
+        Err(VerifyError::field(&format!("read.confirmations[{at}]"), wanted))
+    })
+}
+
+fn next_cursor(result: &str) -> Result<Option<String>, VerifyError> {
+    #[derive(serde::Deserialize)]
+    struct Page {
+        next_cursor: Option<String>,
+    }
+    let page = serde_json::from_str::<Page>(result);
+    page.map(|it| it.next_cursor).map_err(|_| VerifyError::field("read.result", "must be JSON"))
+}
