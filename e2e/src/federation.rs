@@ -62,6 +62,16 @@ impl Federation {
         base_port: u16,
         kinds: &Kinds,
     ) -> anyhow::Result<Self> {
+        Self::start_observed(cairn, data, base_port, (kinds, 0)).await
+    }
+
+    /// The same with so many observers.
+    pub(crate) async fn start_observed(
+        cairn: &Path,
+        data: &Path,
+        base_port: u16,
+        (kinds, observers): (&Kinds, u16),
+    ) -> anyhow::Result<Self> {
         let Kinds { validators, order, store, pd } = kinds;
         let validators = *validators;
         let start = now();
@@ -69,6 +79,7 @@ impl Federation {
         let mut child = Command::new(cairn)
             .args(["dev", "--validators", &validators.to_string()])
             .args(["--order", order, "--store", store])
+            .args((observers > 0).then(|| format!("--observers={observers}")))
             .args(pd.iter().flat_map(|pd| ["--pd", pd]))
             .args(["--base-port", &base_port.to_string()])
             .arg("--data")

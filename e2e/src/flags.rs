@@ -37,6 +37,7 @@ Examples:
   cairn-bench --grow validators,payload --workload ''
   cairn-bench --links sites,rtt:30,slow,cut,dead,drop --workload W1 --per-request 100
   cairn-bench --links sites --order direct --workload ''    only the lone clients
+  cairn-bench --observers 3 --workload W1 --rounds 3
   cairn-bench --output json | jq '.windows[] | [.workload, .per_request, .rate, .latency.p99_ms]'
 
 What is reported: a transaction counts when its answer is committed; latency is measured from the
@@ -108,6 +109,10 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "CASE,...")]
     #[arg(conflicts_with_all = ["against", "smoke", "full", "loads", "grow", "faults", "join", "peers"])]
     links: Option<String>,
+    /// Measures nothing but what so many observers cost, and who sends their blocks.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
+    #[arg(conflicts_with_all = ["against", "smoke", "full", "loads", "grow", "faults", "join", "peers", "links", "report"])]
+    pub(crate) observers: Option<u16>,
     /// Number of validators.
     #[arg(long, default_value_t = 4)]
     pub(crate) validators: u16,

@@ -97,7 +97,7 @@ async fn join(
     }
 }
 
-async fn status(address: &str) -> Option<NodeStatus> {
+pub(crate) async fn status(address: &str) -> Option<NodeStatus> {
     let answer = Connection::open(address).await.ok()?.get("/status").await.ok()?;
     serde_json::from_slice(&answer.body).ok()
 }

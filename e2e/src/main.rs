@@ -26,6 +26,7 @@ mod latency;
 mod links;
 mod load;
 mod machine;
+mod observers;
 mod pairing;
 mod peers;
 mod plot;
@@ -81,6 +82,9 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let result = runtime.block_on(async {
         interrupt::watch(data.clone())?;
+        if let Some(count) = flags.observers {
+            return observers::measure(flags, &plan, &data, count).await.map(|()| None);
+        }
         match flags.join {
             Some(outputs) => joining::measure(flags, plan, &data, outputs).await.map(|()| None),
             None => bench(flags, plan, &data).await.map(Some),

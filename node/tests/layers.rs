@@ -16,7 +16,7 @@ const LAYERS: &[&[&str]] = &[
     &["client", "direct", "monitor", "order", "signer", "store"],
     &["history", "mempool"],
     &["archive", "chain", "feed", "query"],
-    &["accounts", "events", "search", "sql"],
+    &["accounts", "events", "observer", "search", "sql"],
     &["api", "outbox"],
     &["explorer", "sink"],
     &["server"],

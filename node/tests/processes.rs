@@ -19,6 +19,8 @@ mod backup_claims;
 mod backups;
 #[path = "processes/bigchaindb.rs"]
 mod bigchaindb;
+#[path = "processes/certified.rs"]
+mod certified;
 #[path = "processes/claims.rs"]
 mod claims;
 #[path = "processes/class_imports.rs"]
@@ -71,10 +73,16 @@ mod member_files;
 mod members;
 #[path = "processes/mock.rs"]
 mod mock;
+#[path = "processes/observer_admissions.rs"]
+mod observer_admissions;
+#[path = "processes/observers.rs"]
+mod observers;
 #[path = "processes/old_machines.rs"]
 mod old_machines;
 #[path = "processes/orders.rs"]
 mod orders;
+#[path = "processes/outbox.rs"]
+mod outbox;
 #[path = "processes/partial_copies.rs"]
 mod partial_copies;
 #[path = "processes/payments.rs"]

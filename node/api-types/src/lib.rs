@@ -15,11 +15,15 @@ mod catalog;
 pub mod codes;
 mod events;
 mod federation;
+pub mod feed;
+mod observer_status;
+pub mod observers;
 mod operation;
 mod page;
 mod problem;
 mod receipts;
 pub mod schema;
+mod sinks;
 pub mod status;
 mod transactions;
 
@@ -46,9 +50,11 @@ pub use events::{
     TransactionEvent,
 };
 pub use federation::{ElectionFields, Elections, Links, ValidatorFields, Validators};
+pub use observer_status::{ObserverState, ObserverStatus, SourceState, SourceStatus};
 pub use operation::{OperationName, operation_named};
 pub use page::{Explain, Page};
 pub use problem::Problem;
 pub use receipts::{Fault, Proof, Recovery, Refusal, Verdict};
+pub use sinks::{SinkState, SinkStatus};
 pub use status::{Link, MemberEntry, NodeStatus, OpenElection, Phase, Status, Versions};
 pub use transactions::{Reason, Report, TransactionStatus};

@@ -180,6 +180,9 @@ pub struct NodeStatus {
     /// Why no election leads to the validators or the protocol that this organisation wants; `None`
     /// if one does, or if the federation has them.
     pub no_election_because: Option<String>,
+    /// Why the admissions of its member cannot become those of its file of observers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observers_problem: Option<String>,
     /// The blocks with which the chain continued after the loss of a quorum.
     #[serde(default)]
     pub recoveries: Vec<u64>,
@@ -212,6 +215,9 @@ pub struct NodeStatus {
     /// Why replaced files, of API keys or of TLS, are not in force as they are.
     #[serde(default)]
     pub rejected_files: Vec<String>,
+    /// The sinks that run in this node; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sinks: Vec<crate::SinkStatus>,
     /// Why the last request to the signer of the member key failed; `None` if it did not, or with a key
     /// file.
     pub signer_problem: Option<String>,
@@ -224,6 +230,9 @@ pub struct NodeStatus {
     /// How many of them were replaced.
     #[serde(default)]
     pub repaired: u64,
+    /// Present if this process is an observer. `validator` is its name then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observer: Option<crate::ObserverStatus>,
     /// The version of this program.
     pub version: String,
 }
@@ -247,6 +256,12 @@ pub struct Status {
     /// Why a change of the validators or of the protocol that this validator's member wants cannot go
     /// on.
     pub no_election_because: Option<String>,
+    /// Why the admissions of its member cannot become those of its file of observers; otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observers_problem: Option<String>,
+    /// The sinks that run in this node; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sinks: Vec<crate::SinkStatus>,
     /// Why the signer of the member key fails; absent while it works, and with a key file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer_problem: Option<String>,
@@ -323,6 +338,9 @@ pub struct Status {
     pub search_height: Height,
     /// Number of transactions that are pending here.
     pub pending: usize,
+    /// Present if this process is an observer. `validator` is its name then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observer: Option<crate::ObserverStatus>,
     /// Versions of the validator and its APIs.
     pub versions: Versions,
 }

@@ -67,6 +67,11 @@ pub(super) async fn submit(
 
 /// Checks that this validator takes transactions.
 pub(super) fn check_open(api: &Api) -> Result<(), ApiError> {
+    if let NodeStatus { observer: Some(_), reads_only_because: Some(why), .. } =
+        &*api.status.borrow()
+    {
+        return Err(ApiError::ObserverReadsOnly(why.clone()));
+    }
     if is_excluded(&api.status.borrow()) {
         return Err(ApiError::NotAValidator);
     }
@@ -137,8 +142,8 @@ fn lacks_quorum(status: &NodeStatus) -> bool {
 /// Whether it is no validator, as after it was voted out. The log takes nothing from it.
 fn is_excluded(status: &NodeStatus) -> bool {
     let NodeStatus { voting_power, validator, .. } = status;
-    status.member_key_unelected
-        || (!voting_power.is_empty() && !voting_power.contains_key(validator))
+    let is_unlisted = !voting_power.is_empty() && !voting_power.contains_key(validator);
+    status.observer.is_none() && (status.member_key_unelected || is_unlisted)
 }
 
 /// Returns once a condition has held for this time.

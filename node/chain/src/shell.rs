@@ -78,7 +78,7 @@ pub use direct::DirectEvent;
 pub use host::{Clock, Host};
 pub use peer_reports::PeerReports;
 pub use peers::ProposedBodies;
-pub use quorum_height::QuorumHeightReader;
+pub use quorum_height::{QuorumHeightReader, highest_of_a_quorum};
 
 use self::{
     block_sync::{BlockSync, PendingCommit},

@@ -2,6 +2,7 @@
 
 mod children;
 mod layout;
+mod observers;
 mod servers;
 mod stop;
 
@@ -26,6 +27,7 @@ use super::{
 };
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_server::config::{OrderKind, StoreKind};
+use cairn_sink::DevSql;
 
 /// Run a federation on this machine, to try it out.
 #[derive(Debug, Args)]
@@ -40,6 +42,7 @@ Examples:
   cairn dev
   cairn dev --validators 7 --data ./seven --base-port 20000
   cairn dev stop                                             ends it, from another terminal
+  cairn dev --observers 2                                    two more that follow without a vote
   cairn dev --order direct                                   no log: proposers order the batches
   cairn dev --order tikv --store tikv                        log and state in TiKV
   CAIRN_TRACES_ENDPOINT=http://127.0.0.1:4318 cairn dev      sends traces to OpenTelemetry
@@ -52,6 +55,9 @@ pub(super) struct Arguments {
     /// Number of validators [default: 4, or as many as DIR was created with]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=100))]
     validators: Option<u16>,
+    /// Number of observers, on the ports after the validators [default: as many as DIR has]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(0..=32))]
+    observers: Option<u16>,
     /// 1 or 2 for the rules of earlier programs; validators never change in 1 [default: 3, or the one
     /// that DIR was created with]
     #[arg(long, value_parser = super::genesis::protocol_number())]
@@ -71,6 +77,9 @@ pub(super) struct Arguments {
     /// PD of a running TiKV cluster; without it, tikv starts PD and three stores
     #[arg(long, env = "CAIRN_DEV_PD", value_name = "HOST:PORT")]
     pd: Option<String>,
+    /// Also start a PostgreSQL that has the ledger as tables, on port base+5
+    #[arg(long)]
+    sql: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -95,6 +104,7 @@ pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Fail
     let (order, store) = kinds(arguments, &directory)?;
     let mut plan = DevOptions {
         validators: arguments.validators,
+        observers: arguments.observers.unwrap_or_else(|| observers::count(&directory)),
         protocol: arguments.protocol,
         base_port: arguments
             .base_port
@@ -106,6 +116,7 @@ pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Fail
     };
     let validators = layout::count(&directory, &plan)?;
     layout::check(validators, &plan)?;
+    observers::check(&directory, &plan)?;
     std::fs::create_dir_all(&directory).map_err(|error| {
         Failure::new(
             ExitCode::DataDirectory,
@@ -113,7 +124,8 @@ pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Fail
         )
     })?;
     let _alone = lock(&directory)?;
-    check_ports(&layout::homes(&directory, validators, plan.base_port))?;
+    check_ports(&layout::all_homes(&directory, validators, &plan))?;
+    let mut sql = arguments.sql.then(|| DevSql::start(&directory, plan.base_port)).transpose()?;
     let in_tikv = order == OrderKind::Tikv || store == StoreKind::Tikv;
     // Dropped last: the validators must exit before their store does.
     let servers = if in_tikv && plan.pd.is_none() {
@@ -125,19 +137,28 @@ pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Fail
         plan.pd = Some(&servers.pd);
     }
     let homes = layout::create_files(&directory, &plan)?;
-    let urls = match output {
-        Output::Table => urls_table(&homes),
-        Output::Json => format!("{:#}\n", urls_json(&homes)),
-    };
     children::supervise(&homes, || {
-        if output == Output::Table {
-            let explorer = format!("explorer: http://127.0.0.1:{}\n\n", plan.base_port);
-            let _ = print::out(&explorer);
+        if let Some(sql) = &mut sql {
+            sql.follow(homes.iter().take(validators.into()).map(|home| home.ports()[0].1))?;
         }
-        let _ = print::out(&urls);
+        let _ = print::out(&addresses(&homes, sql.as_ref(), output));
         let _ = print::out("ready\n");
+        Ok(())
     })?;
     Ok(Printed::nothing())
+}
+
+fn addresses(homes: &[ValidatorHome], sql: Option<&DevSql>, output: Output) -> String {
+    if output == Output::Table {
+        let (port, sql) =
+            (homes[0].ports()[0].1, sql.map(DevSql::instructions).unwrap_or_default());
+        return format!("explorer: http://127.0.0.1:{port}\n\n{sql}{}", urls_table(homes));
+    }
+    let mut json = urls_json(homes);
+    if let Some(sql) = sql {
+        json["database"] = sql.url().into();
+    }
+    format!("{json:#}\n")
 }
 
 /// The log and the store to use. If the chain exists, options that differ from it are an error.
@@ -232,10 +253,13 @@ fn urls_json(homes: &[ValidatorHome]) -> serde_json::Value {
             "name": home.name, "api": format!("http://127.0.0.1:{api}"),
             "api_events": format!("ws://127.0.0.1:{events}"),
             "admin": format!("http://127.0.0.1:{admin}"),
-            "mesh": format!("127.0.0.1:{mesh}"), "directory": home.directory,
+            "mesh": (!home.is_observer).then(|| format!("127.0.0.1:{mesh}")),
+            "directory": home.directory,
         })
     };
-    json!({ "validators": homes.iter().map(of).collect::<Vec<_>>() })
+    let all =
+        |observers| Vec::from_iter(homes.iter().filter(|it| it.is_observer == observers).map(of));
+    json!({ "validators": all(false), "observers": all(true) })
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! `cairn status`: shows height and readiness of validators.
 
+use cairn_api_types::SinkStatus;
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -119,12 +120,20 @@ fn cells(status: &Json) -> Vec<String> {
             cells.push(format!("({note}: {})", names.join(", ")));
         }
     }
+    if let Json::Array(sources) = &status["observer"]["sources"] {
+        let note = |it: &Json| {
+            Some(format!("(passes over {}: {})", cell(&it["name"]), it["why"].as_str()?))
+        };
+        cells.extend(sources.iter().filter_map(note));
+    }
     if let Some(why) = status["signer_problem"].as_str() {
         cells.push(format!("({why})"));
     }
-    if let Some(why) = status["no_election_because"].as_str() {
-        cells.push(format!("(a change waits: {why})"));
+    for field in ["no_election_because", "observers_problem"] {
+        cells.extend(status[field].as_str().map(|why| format!("(a change waits: {why})")));
     }
+    let sinks = serde_json::from_str::<Vec<SinkStatus>>(&status["sinks"].to_string());
+    cells.extend(sinks.iter().flatten().map(|sink| format!("({sink})")));
     cells
 }
 

@@ -14,6 +14,7 @@ use cairn_verifier::FILE_BYTES_MAX;
 use clap::Subcommand;
 
 use self::validators::Validators;
+pub(super) use self::validators::fetch;
 use super::{Context, number, pasted::pasted, print::Printed, profile::Connection};
 use cairn_base::exit::{ExitCode, Failure};
 

@@ -112,7 +112,12 @@ fn round_trip(status: &NodeStatus, name: &String) -> Markup {
 /// How transactions reach the blocks.
 fn order(status: &NodeStatus) -> Markup {
     html! {
-        @if status.without_log {
+        @if let Some(observer) = &status.observer {
+            p { "This is an observer: it verifies every block, and does not vote." }
+            @for source in &observer.sources {
+                @if let Some(why) = &source.why { p { "It passes over " (source.name) ": " (why) "." } }
+            }
+        } @else if status.without_log {
             p { "This validator sends transactions directly to the others, without a log." }
         } @else if let Some(why) = status.no_leader_because.as_ref().filter(|_| status.quorum) {
             p { "Blocks are decided without the log: " (why) "." }

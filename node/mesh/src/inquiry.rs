@@ -86,7 +86,7 @@ pub(super) async fn answer(
 }
 
 /// Compares chain and version. The sides may count different validators.
-async fn exchange_hello(
+pub(super) async fn exchange_hello(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     hello: Hello,
 ) -> io::Result<()> {

@@ -31,6 +31,7 @@ use super::{
     hello::{self, HelloError},
     inquiry,
     key_proof::{Rank, Session},
+    observers::ObserverConnection,
     tls,
 };
 use cairn_base::clock::{self, Stopwatch};
@@ -416,12 +417,20 @@ async fn accept(links: Arc<Links>, tasks: Tasks, listener: TcpListener) {
 /// longer counts as an unfinished handshake.
 async fn finish_handshake(links: Arc<Links>, tasks: Tasks, stream: TcpStream, from: SocketAddr) {
     let began = Stopwatch::start();
-    let keys = links.expected().into_iter().map(|(_, key)| key).collect();
+    let observers = links.services.observers.get();
+    let mut keys: Vec<_> = links.expected().into_iter().map(|(_, key)| key).collect();
+    keys.extend(observers.into_iter().flat_map(|service| service.keys()));
     let acceptor = TlsAcceptor::from(links.identity.server(keys));
     let shake = async {
         stream.set_nodelay(true)?;
         let mut stream = acceptor.accept(stream).await?;
         let session = stream.get_ref().1;
+        if tls::is_observer(session) {
+            if let Some((service, key)) = observers.zip(tls::key_of(session)) {
+                Arc::clone(service).accept(key, ObserverConnection { stream, hello: links.hello });
+            }
+            return Ok(None);
+        }
         // Looked up again, because the index of a guest may be another guest's by now.
         let known = links.expected().into_iter().find(|it| Some(it.1) == tls::key_of(session));
         let (peer, member_key) =

@@ -41,6 +41,9 @@ pub(super) const KEY_PROOF: &[u8] = b"cairn-mesh/2";
 /// A connection for one request.
 pub(super) const INQUIRY: &[u8] = b"cairn-inquiry/1";
 
+/// The connection of an observer.
+pub(super) const OBSERVER: &[u8] = b"cairn-observer/1";
+
 /// The label of [`secret`].
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-cairn-key-proof";
 
@@ -67,7 +70,7 @@ impl Identity {
         // A connection lasts for days, so resumption would save nothing, and each handshake proves the key.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
-        config.alpn_protocols = vec![KEY_PROOF.to_vec(), INQUIRY.to_vec()];
+        config.alpn_protocols = vec![KEY_PROOF.to_vec(), INQUIRY.to_vec(), OBSERVER.to_vec()];
         Arc::new(config)
     }
 
@@ -112,6 +115,10 @@ pub(super) fn key_of(connection: &rustls::CommonState) -> Option<PublicKey> {
 
 pub(super) fn is_inquiry(connection: &rustls::CommonState) -> bool {
     connection.alpn_protocol() == Some(INQUIRY)
+}
+
+pub(super) fn is_observer(connection: &rustls::CommonState) -> bool {
+    connection.alpn_protocol() == Some(OBSERVER)
 }
 
 /// A value that only the two ends of this session know (RFC 8446, 7.5); `None` unless they have

@@ -69,6 +69,11 @@ macro_rules! metrics {
                 self.list.page(format)
             }
 
+            /// Leaves the metrics whose names have these prefixes out of the page. The first call counts.
+            pub fn omit(&self, prefixes: &'static [&'static str]) {
+                self.list.omit(prefixes);
+            }
+
             /// The descriptions of all metrics, including those without values.
             #[must_use]
             pub fn described(&self) -> &[$crate::Described] {
@@ -210,6 +215,7 @@ pub struct MetricList {
     registry: Registry,
     described: Vec<Described>,
     exemplified: Vec<Exemplified>,
+    omitted: std::sync::OnceLock<&'static [&'static str]>,
 }
 
 impl MetricList {
@@ -344,13 +350,20 @@ impl MetricList {
     /// The page that Prometheus scrapes.
     #[must_use]
     pub fn page(&self, format: Format) -> String {
-        let families = self.registry.gather();
+        let (mut families, omitted) = (self.registry.gather(), self.omitted.get().copied());
+        let omitted = omitted.unwrap_or_default();
+        families.retain(|it| !omitted.iter().any(|prefix| it.name().starts_with(prefix)));
         match format {
             Format::Text => TextEncoder::new()
                 .encode_to_string(&families)
                 .expect("gathered metrics have names and values"),
             Format::OpenMetrics => open_metrics::page(&families, &self.exemplified),
         }
+    }
+
+    /// Leaves the metrics whose names have these prefixes out of the page. The first call counts.
+    pub fn omit(&self, prefixes: &'static [&'static str]) {
+        self.omitted.get_or_init(|| prefixes);
     }
 
     /// Registers a metric. Names and labels are constants, so every test that creates the registry

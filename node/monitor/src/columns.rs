@@ -50,7 +50,7 @@ impl ValidatorState {
     /// The severity of the state.
     pub(super) fn severity(self) -> Severity {
         match self {
-            Self::Voting | Self::Following => Severity::Normal,
+            Self::Voting | Self::Following | Self::Observing => Severity::Normal,
             Self::CatchingUp | Self::Behind | Self::NotReady | Self::Founding => Severity::Warning,
             Self::OtherChain | Self::NotAnswering => Severity::Error,
         }

@@ -112,7 +112,7 @@ fn read_status(text: &[u8]) -> Result<NodeStatus, String> {
 }
 
 /// Text from a validator, shortened and without control characters.
-fn sanitized(text: &str) -> String {
+pub(super) fn sanitized(text: &str) -> String {
     let mut text = harmless(text);
     if let Some((end, _)) = text.char_indices().nth(TEXT_CHARS_MAX) {
         text.truncate(end);

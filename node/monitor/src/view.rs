@@ -15,7 +15,7 @@ use super::{
     },
     metrics::{ValidatorMetrics, increase},
     peers::{PeerRow, peer_rows},
-    poll::{Admin, Members, Timestamp},
+    poll::{Admin, Members, Timestamp, sanitized},
 };
 
 /// The state of a validator.
@@ -26,6 +26,8 @@ pub(super) enum ValidatorState {
     Voting,
     /// It stores blocks and does not sign.
     Following,
+    /// It is an observer, and current.
+    Observing,
     /// It has fewer blocks than others and receives more.
     CatchingUp,
     /// It has fewer blocks than others and receives none.
@@ -46,6 +48,7 @@ impl ValidatorState {
         match self {
             Self::Voting => "voting",
             Self::Following => "following",
+            Self::Observing => "observing",
             Self::CatchingUp => "catching up",
             Self::Behind => "behind",
             Self::NotReady => "not ready",
@@ -343,6 +346,11 @@ fn state(
     }
     if !status.ready {
         (ValidatorState::NotReady, not_ready)
+    } else if let Some(observer) = &status.observer {
+        let sources = observer.sources.iter();
+        let faults = sources.filter_map(|it| Some(format!("{} ({})", it.name, it.why.as_ref()?)));
+        let faults = faults.reduce(|all, next| format!("{all}, {next}"));
+        (ValidatorState::Observing, faults.map(|it| sanitized(&format!("passes over {it}"))))
     } else if status.voting {
         (ValidatorState::Voting, None)
     } else {
@@ -394,8 +402,9 @@ fn federation(history: &History, rows: &[ValidatorRow], chain: Option<&str>) -> 
     let ours: Vec<&Sample> = samples(history, chain).collect();
     let members = chain.and_then(|chain| history.members(chain));
     // A validator that was polled at two addresses counts once.
+    let validators = ours.iter().filter(|sample| sample.status.observer.is_none());
     let answering: BTreeSet<&str> =
-        ours.iter().map(|sample| sample.status.validator.as_str()).collect();
+        validators.map(|sample| sample.status.validator.as_str()).collect();
     let voting = ours.iter().filter(|sample| sample.status.voting);
     let voting: BTreeSet<&str> = voting.map(|sample| sample.status.validator.as_str()).collect();
     let power = |members: &Members, some: &BTreeSet<&str>| {
@@ -447,7 +456,8 @@ fn federation(history: &History, rows: &[ValidatorRow], chain: Option<&str>) -> 
 /// Adds to the rates and latencies how batches are ordered, as the validators that are up to date see it.
 fn order(history: &History, chain: Option<&str>) -> Federation {
     let current = up_to_date(history, chain).filter_map(PolledValidator::latest);
-    let all: Vec<&NodeStatus> = current.map(|sample| &sample.status).collect();
+    let current = current.map(|sample| &sample.status);
+    let all: Vec<&NodeStatus> = current.filter(|status| status.observer.is_none()).collect();
     let with_log = || all.iter().filter(|status| !status.without_log);
     let reasons: Option<Vec<_>> = with_log().map(|it| it.no_leader_because.clone()).collect();
     let percents = with_log().filter_map(|status| status.direct_batches_percent);

@@ -20,10 +20,12 @@ use cairn_query::streams::StreamLimits;
 use cairn_telemetry::traces::TraceSettings;
 
 mod api;
+mod observer;
 mod tikv;
 mod traces;
 
 pub use api::ApiConfig;
+pub use observer::ObserverConfig;
 pub use tikv::{TikvConfig, TikvTls};
 
 /// The implementation of the ordered log.
@@ -98,6 +100,10 @@ pub struct Listen {
 pub struct Config {
     /// This validator's name in the genesis record.
     pub name: String,
+    /// Set if this process is an observer. `member_key` is the file with its admitted key then.
+    pub observer: Option<ObserverConfig>,
+    /// The observers whose transactions this validator takes.
+    pub observer_writes: Vec<cairn_observer::Writer>,
     /// The directory of the configuration file. The running process writes its process id there, to
     /// the file `pid`.
     pub home: PathBuf,
@@ -115,6 +121,8 @@ pub struct Config {
     pub peers: BTreeMap<String, String>,
     /// The file with the validators that this organisation wants; `None` if it votes by hand.
     pub desired_members: Option<PathBuf>,
+    /// The file with the observers that this member admits.
+    pub desired_observers: Option<PathBuf>,
     /// Whether this validator votes by itself for what that file has.
     pub approves: bool,
     /// Whether this validator approves the recovery of its chain by itself.
@@ -137,6 +145,8 @@ pub struct Config {
     pub snapshot_min_outputs: Option<u64>,
     /// The trust file, through whose blocks the chain must pass.
     pub trust: Option<PathBuf>,
+    /// The sinks that run in this node.
+    pub sinks: cairn_sink::SinksConfig,
     /// Export of traces; `None` when it is off.
     pub traces: Option<TraceSettings>,
     /// The log filter: a level, or directives of `tracing`.
@@ -212,7 +222,10 @@ struct ConfigFile {
     name: String,
     data: PathBuf,
     genesis: PathBuf,
+    #[serde(alias = "key")]
     member_key: PathBuf,
+    role: Option<String>,
+    observer: Option<observer::ObserverSection>,
     #[serde(default)]
     listen: WrittenListen,
     #[serde(default)]
@@ -239,6 +252,8 @@ struct ConfigFile {
     #[serde(default)]
     join: WrittenJoin,
     #[serde(default)]
+    sinks: cairn_sink::SinkSections,
+    #[serde(default)]
     traces: traces::TracesSection,
     #[serde(default)]
     log: Option<String>,
@@ -248,12 +263,15 @@ struct ConfigFile {
     create_keys: bool,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FederationSection {
     members: Option<PathBuf>,
+    observers: Option<PathBuf>,
     approve: Option<Approval>,
     recover: Option<Approval>,
+    #[serde(default)]
+    observer_writes: Vec<String>,
 }
 
 /// Who approves a change of the federation.
@@ -329,35 +347,21 @@ impl Config {
         Self::parse(&text, base, overrides).map_err(fail)
     }
 
-    fn parse(text: &str, base: &Path, overrides: &Overrides) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str, base: &Path, overrides: &Overrides) -> Result<Self, String> {
         let written: ConfigFile = parse_toml(text)?;
-        let ConfigFile {
-            name,
-            data,
-            genesis,
-            member_key,
-            listen,
-            api,
-            peers,
-            federation,
-            order,
-            store,
-            tikv,
-            mempool,
-            streams,
-            scrub,
-            accounts,
-            join,
-            traces,
-            log,
-            log_format,
-            create_keys,
-        } = written;
+        let ConfigFile { name, data, genesis, member_key, listen, api, .. } = written;
+        let ConfigFile { peers, federation, order, store, tikv, mempool, .. } = written;
+        let ConfigFile { streams, scrub, accounts, join, traces, log, .. } = written;
+        let ConfigFile { log_format, create_keys, role, observer, .. } = written;
         check_name("name", &name)?;
         let peers = checked_peers(peers)?;
         let listen = listen.checked(overrides)?;
         let log = log_filter(overrides.log.clone().or(log))?;
-        let order = overrides.order.or(order).unwrap_or(OrderKind::Raft);
+        let observer = observer::checked(role, observer, federation != Default::default())?;
+        let writers = federation.observer_writes.iter().map(|text| observer::writer(text));
+        // An observer has no log.
+        let order = observer.map(|_| OrderKind::Direct).or(overrides.order).or(order);
+        let order = order.unwrap_or(OrderKind::Raft);
         let store = overrides.store.or(store).unwrap_or(StoreKind::Embedded);
         let tikv = tikv.map(|tikv| tikv.checked(base)).transpose()?;
         if tikv.is_none() && (order == OrderKind::Tikv || store == StoreKind::Tikv) {
@@ -371,6 +375,8 @@ impl Config {
         };
         Ok(Self {
             name,
+            observer,
+            observer_writes: writers.collect::<Result<_, _>>()?,
             home: base.to_owned(),
             data: file(&overrides.data, data),
             genesis: file(&overrides.genesis, genesis),
@@ -380,6 +386,7 @@ impl Config {
             peers,
             recovers: federation.recover == Some(Approval::Automatic),
             approves: federation.approve != Some(Approval::Manual),
+            desired_observers: federation.observers.map(|file| base.join(file)),
             desired_members: federation.members.map(|file| base.join(file)),
             order,
             store,
@@ -390,6 +397,7 @@ impl Config {
             accounts_always_current: accounts.always_current,
             snapshot_min_outputs: join.min_outputs(),
             trust: join.trust.map(|file| base.join(file)),
+            sinks: written.sinks.checked(base)?,
             traces: traces.checked(base, overrides)?,
             log,
             log_format: overrides.log_format.or(log_format).unwrap_or(LogFormat::Text),
@@ -557,7 +565,8 @@ fn checked_peers(
 ) -> Result<BTreeMap<String, String>, String> {
     let mut peers = BTreeMap::new();
     for (peer, address) in written {
-        let is_setting = |text: &&str| ["order", "store"].contains(&&*peer) && !text.contains(':');
+        let is_setting =
+            |text: &&str| ["order", "store", "role"].contains(&&*peer) && !text.contains(':');
         let Some(address) = address.as_str().filter(|it| !is_setting(it)).map(str::to_owned) else {
             return Err(format!(
                 "peers.{peer}: must be an address. Lines below [peers] belong to that table: move other settings to the top of the file"

@@ -32,6 +32,7 @@ use cairn_ledger::{
 };
 use cairn_mempool::Mempool;
 use cairn_mesh::{Channel, Mesh, Peer, Service, SharedCredential};
+use cairn_observer::{LocalLedger, ObserverPort};
 use cairn_order::Order;
 use cairn_query::Query;
 use cairn_signer::MemberKey;
@@ -57,6 +58,7 @@ pub(crate) use self::{
 };
 use crate::{
     LOG_TARGET,
+    certified::Certifier,
     config::Config,
     governance::ConsentSigner,
     recovery::{ChainRecovery, RecoveryEpoch, adopt_spare_key},
@@ -78,9 +80,19 @@ pub(crate) struct Node {
     pub(crate) query: Arc<Query>,
     pub(crate) mempool: Arc<Mempool>,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) certifier: Arc<Certifier>,
 }
 
 impl Node {
+    pub(crate) fn ledger(&self) -> LocalLedger {
+        LocalLedger {
+            store: Arc::clone(&self.store),
+            query: Arc::clone(&self.query),
+            mempool: Arc::clone(&self.mempool),
+            metrics: Arc::clone(&self.metrics),
+        }
+    }
+
     fn consent_signer(&self) -> ConsentSigner {
         ConsentSigner { member: self.member_key.clone(), query: Arc::clone(&self.query) }
     }
@@ -88,10 +100,11 @@ impl Node {
 
 /// Begins epochs, with the parts that outlive them.
 pub(crate) struct EpochOpener {
-    pub(crate) node: Node,
+    pub(crate) node: Arc<Node>,
     pub(crate) recovery: Arc<ChainRecovery>,
     pub(crate) quorum_height: Arc<CurrentQuorumHeight>,
     mesh: MeshOpener,
+    observers: Arc<ObserverPort>,
     status: StatusPublisher,
     join_attempts: Arc<JoinAttempts>,
     /// See [`EpochRuntime::fork`].
@@ -130,7 +143,7 @@ pub(crate) struct EpochRuntime {
 impl EpochOpener {
     /// `listener` is the port of the mesh.
     pub(crate) fn new(
-        node: Node,
+        node: Arc<Node>,
         listener: TcpListener,
         status: watch::Sender<NodeStatus>,
     ) -> Self {
@@ -138,7 +151,9 @@ impl EpochOpener {
             (node.config.data.clone(), (Arc::clone(&node.query), Arc::clone(&node.store)));
         let recovery =
             Arc::new(ChainRecovery::new(data, node.member_key.clone(), ledger, status.subscribe()));
+        let (key, writers) = (node.member_key.public(), node.config.observer_writes.clone());
         Self {
+            observers: ObserverPort::new(node.ledger(), key, writers, &node.config.peers),
             node,
             quorum_height: Arc::default(),
             mesh: MeshOpener::new(listener),
@@ -155,7 +170,7 @@ impl EpochOpener {
         history: Arc<History>,
         signing: Option<Signing>,
     ) -> Result<EpochRuntime, Failure> {
-        let node @ Node { config, store, .. } = &self.node;
+        let node @ Node { config, store, .. } = &*self.node;
         require_protocol(&history, &**store)?;
         let peers = Peers::of(config, &node.genesis, &history, &node.member_key)?;
         let (me, tip) = (peers.me, store.tip().0);
@@ -189,6 +204,9 @@ impl EpochOpener {
         node.query.set_history(Arc::clone(&epoch.history));
         let (allow_fetching, may_fetch) = watch::channel(false);
         let shell = self.start_chain(&epoch, role, may_fetch);
+        node.certifier.begin(config, &epoch, &shell)?;
+        self.observers.attach(shell.status(), node.certifier.service());
+        epoch.mesh.serve_observers(Arc::clone(&self.observers) as _);
         self.mesh.start(&epoch.mesh)?;
         self.attach(&epoch, &shell, signs_from);
 
@@ -309,7 +327,7 @@ impl EpochRuntime {
 }
 
 /// Fails unless this program supports the protocol of the next block, and records it in the store.
-fn require_protocol(history: &History, store: &dyn Store) -> Result<(), Failure> {
+pub(crate) fn require_protocol(history: &History, store: &dyn Store) -> Result<(), Failure> {
     let protocol = history.rules();
     if !protocol.is_supported() {
         let (from, newest) = (history.epoch().made.next(), Protocol::NEWEST);

@@ -12,6 +12,7 @@ use cairn_store::{Finding, Findings, Snapshots, StoreError};
 use crate::{
     config::{Config, OrderKind},
     epoch::raft_of,
+    observer::NO_VOTE,
     start::{OpenedNode, founding},
     store_failure,
 };
@@ -125,7 +126,8 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     let store = &opened.store;
     store.scrub()?;
     let (height, damaged) = (store.tip().0.height, store.damaged());
-    if opened.history.epoch().set.validators().len() == 1 && !damaged.is_empty() {
+    let is_alone = config.observer.is_none() && opened.history.epoch().set.validators().len() == 1;
+    if is_alone && !damaged.is_empty() {
         let blocks: Vec<_> = damaged.iter().take(10).map(ToString::to_string).collect();
         let why = format!(
             "blocks {} are damaged, and no other validator has them: put the files back from a backup",
@@ -155,10 +157,11 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
             found.others.add(Problem::DamagedOrderedLog, directory, why);
         }
     }
-    let not_voting_because = opened.signing(config, &found.others)?.not_because;
-    if let Some(why) = &not_voting_because {
+    let signing = opened.signing(config, &found.others)?;
+    if let Some(why) = signing.as_ref().and_then(|it| it.not_because.as_ref()) {
         found.others.add(Problem::CannotSign, &config.data, why);
     }
+    let not_voting_because = signing.map_or(Some(NO_VOTE.to_owned()), |it| it.not_because);
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because })

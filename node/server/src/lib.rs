@@ -6,18 +6,22 @@
 //! | `start` | founds a chain, opens store and ports, starts and stops the process |
 //! | `delegate` | renews the key that signs handshakes and batches for a member key in a KMS or HSM |
 //! | `epoch` | begins and ends signing, mesh, log and chain for one validator set |
+//! | `observer` | follows the chain without a vote, in place of the epochs |
 //! | `governance` | registers a new key, votes in elections, upgrades the protocol |
 //! | `recovery` | continues a chain that cannot decide, and detects an abandoned branch |
+//! | `certified` | collects and gives the signatures of certified reads |
 //! | `status` | reports readiness, quorum, votes and free space |
 //! | `examination` | checks and repairs the files of a stopped validator |
 //! | `failures` | gives each error its exit code |
 
+mod certified;
 pub mod config;
 mod delegate;
 mod epoch;
 mod examination;
 mod failures;
 mod governance;
+mod observer;
 mod recovery;
 mod start;
 mod status;
@@ -30,6 +34,7 @@ pub use cairn_store::{Finding, Problem as StoreProblem};
 pub use examination::{CannotStart, Examination, Examined, Problem, examine};
 pub use failures::store_failure;
 pub use governance::{RunningMembers, power_advice};
+pub use observer::{ObserverSetup, ObserverSetupReport};
 pub use recovery::signed_by_earlier_version;
 pub use start::{genesis_of, open_store, run};
 

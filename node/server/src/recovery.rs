@@ -32,7 +32,9 @@ use tokio::{sync::watch, task::block_in_place};
 
 pub use self::record::signed_by_earlier_version;
 pub(super) use self::{
-    automatic::recover_when_due, branch_check::BranchCheck, spare_key::adopt_spare_key,
+    automatic::recover_when_due,
+    branch_check::{BranchCheck, first_difference},
+    spare_key::adopt_spare_key,
 };
 use self::{
     peers::Report,

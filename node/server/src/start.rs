@@ -6,6 +6,7 @@ mod genesis;
 mod http;
 pub(crate) mod listeners;
 mod opened;
+mod participation;
 mod pid_file;
 mod running;
 mod shutdown;

@@ -21,8 +21,11 @@ use cairn_chain::shell::Shell;
 use cairn_telemetry::metrics::Metrics;
 use tokio::{sync::watch, task::AbortHandle};
 
-pub(crate) use self::reporter::LOOK;
 use self::{known_height::KnownHeight, reporter::StatusReporter, traffic::Traffic};
+pub(crate) use self::{
+    quorum::QuorumView,
+    reporter::{LOOK, count_damage},
+};
 use crate::{
     epoch::{Node, OpenedEpoch},
     governance::ElectionProblem,
@@ -34,14 +37,21 @@ pub(crate) struct StatusPublisher {
     sender: Arc<watch::Sender<NodeStatus>>,
     recovery: Arc<ChainRecovery>,
     pub(crate) election_problem: ElectionProblem,
+    pub(crate) observers_problem: ElectionProblem,
     /// Why the validator cannot follow the chain through connections.
     pub(crate) unconnected_because: watch::Sender<Option<&'static str>>,
 }
 
 impl StatusPublisher {
     pub(crate) fn new(sender: watch::Sender<NodeStatus>, recovery: Arc<ChainRecovery>) -> Self {
-        let (election_problem, unconnected_because) = Default::default();
-        Self { sender: Arc::new(sender), recovery, election_problem, unconnected_because }
+        let (election_problem, observers_problem, unconnected_because) = Default::default();
+        Self {
+            sender: Arc::new(sender),
+            recovery,
+            election_problem,
+            observers_problem,
+            unconnected_because,
+        }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<NodeStatus> {
@@ -62,6 +72,7 @@ impl StatusPublisher {
             set,
             history: Arc::clone(&epoch.history),
             election_problem: Arc::clone(&self.election_problem),
+            observers_problem: Arc::clone(&self.observers_problem),
             name: node.config.name.clone(),
             signer: node.member_key.signer().cloned(),
             me: epoch.me,

@@ -9,6 +9,7 @@ use super::{
     commands::Shell,
     federation::{Federation, Node, copy_directory, until},
     members::{validators, votes},
+    observers,
     recovery::all_see_no_quorum,
 };
 
@@ -74,10 +75,10 @@ fn recover(federation: &Federation, running: &[usize]) {
 }
 
 /// Validator 0 is stopped, and the others decide more blocks. Then they are stopped, and validator 0 runs.
-fn leave_the_first_behind(federation: &mut Federation, blocks: usize) {
+fn leave_the_first_behind(federation: &mut Federation, blocks: usize, observer: Option<&Node>) {
     federation.nodes[0].kill();
     let written: Vec<_> = (0..blocks).map(|_| federation.nodes[1].commits()).collect();
-    for node in &federation.nodes[1..] {
+    for node in federation.nodes[1..].iter().chain(observer) {
         until("it has the last block", || node.has(&written[blocks - 1]).then_some(()));
     }
     federation.nodes[1..].iter_mut().for_each(Node::kill);
@@ -94,13 +95,19 @@ fn ends_as_abandoned(node: &mut Node, height: u64) {
 #[test]
 fn a_validator_with_later_blocks_than_a_recovery_stops_for_good() {
     let mut federation = running("abandoned");
+    let mut ahead = observers::set_up(&federation, "ahead", 0);
+    observers::admit(&federation, &ahead);
+    ahead.start_and_serve();
+    observers::gets(&ahead, &federation.nodes[0].commits());
     let recovery = federation.nodes[0].end().unwrap() + 1;
-    leave_the_first_behind(&mut federation, 6);
+    leave_the_first_behind(&mut federation, 6, Some(&ahead));
     for at in [2, 3] {
         replace(&mut federation, at);
     }
     recover(&federation, &[0, 2, 3]);
     let mut acknowledged = vec![federation.nodes[0].commits()];
+    let mut later = observers::replica(&federation, &ahead, "later", 0);
+    later.start();
 
     let abandoned = &mut federation.nodes[1];
     abandoned.start();
@@ -108,6 +115,8 @@ fn a_validator_with_later_blocks_than_a_recovery_stops_for_good() {
     let again = abandoned.fails();
     assert_eq!(again.code, Some(20));
     assert!(again.said.contains("cairn export") && !again.said.contains("serving"), "{again:?}");
+    ends_as_abandoned(&mut ahead, recovery);
+    observers::gets(&later, &acknowledged[0]);
 
     // The remedy that it names.
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
@@ -123,7 +132,7 @@ fn a_validator_with_later_blocks_than_a_recovery_stops_for_good() {
 fn an_old_quorum_stops_although_replacements_have_its_connections() {
     let mut federation = running("old-quorum");
     let recovery = federation.nodes[0].end().unwrap() + 1;
-    leave_the_first_behind(&mut federation, 2);
+    leave_the_first_behind(&mut federation, 2, None);
     let mut old = [1, 2, 3].map(|at| replace(&mut federation, at));
     recover(&federation, &[0, 1, 2, 3]);
     // The recovered chain is the higher one.
@@ -215,7 +224,7 @@ fn empty_replacements_take_nothing_from_validators_that_are_only_away() {
 }
 
 /// The change that gives a validator the keys in its files.
-fn addition(node: &Node) -> String {
+pub(crate) fn addition(node: &Node) -> String {
     let public = |path: PathBuf| keys::read(&path).unwrap().public();
     let consensus = public(node.data().join("consensus.key"));
     let (name, member, port) = (&node.name, public(node.directory.join("member.key")), node.mesh);
@@ -225,7 +234,7 @@ fn addition(node: &Node) -> String {
 }
 
 /// Returns the election.
-fn propose(federation: &Federation, change: &str, proposer: usize) -> String {
+pub(crate) fn propose(federation: &Federation, change: &str, proposer: usize) -> String {
     let shell = Shell::at(&federation.scratch.0, federation.nodes[proposer].api);
     let line = format!("federation propose {change} --key validator-{proposer}/member.key");
     shell.value(&line.split(' ').collect::<Vec<_>>())["election"].as_str().unwrap().to_owned()

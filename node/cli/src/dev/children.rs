@@ -27,6 +27,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Timeout of a readiness request.
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How long the start waits for observers.
+const OBSERVERS_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Time that processes have to exit after SIGTERM, before SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -42,7 +45,10 @@ struct RunningValidator<'a> {
 ///
 /// # Errors
 /// If a process cannot be started, too few start for a quorum, or all of them have exited.
-pub(super) fn supervise(homes: &[ValidatorHome], ready: impl FnOnce()) -> Result<(), Failure> {
+pub(super) fn supervise(
+    homes: &[ValidatorHome],
+    ready: impl FnOnce() -> Result<(), Failure>,
+) -> Result<(), Failure> {
     // A single thread: the children get a signal when the thread that started them ends.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -120,12 +126,12 @@ fn start(home: &ValidatorHome) -> Result<RunningValidator<'_>, Failure> {
 async fn watch(
     children: &mut [RunningValidator<'_>],
     stop: &mut StopSignals,
-    ready: impl FnOnce(),
+    ready: impl FnOnce() -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let mut ready = Some(ready);
+    let (mut ready, started) = (Some(ready), Stopwatch::start());
     loop {
         report_ended(children);
-        if children.iter().all(|running| running.ended) {
+        if children.iter().all(|running| running.ended || running.home.is_observer) {
             return Err(Failure::general(
                 "no validator runs any more; DIR/NAME/node.log has the reason",
             ));
@@ -138,22 +144,30 @@ async fn watch(
                         note!("{} is ready", running.home.name);
                     }
                 }
-                children.iter().all(|running| running.ready || running.ended)
+                // An observer is never ready without a quorum, or after its revocation.
+                let is_late = |it: &RunningValidator<'_>| {
+                    it.home.is_observer && started.elapsed() > OBSERVERS_TIMEOUT
+                };
+                children.iter().all(|running| running.ready || running.ended || is_late(running))
             };
             let settled = tokio::select! {
                 settled = settled => settled,
                 () = stop.received() => return Ok(()),
             };
             if settled && let Some(ready) = ready.take() {
+                for late in children.iter().filter(|it| !it.ready && !it.ended) {
+                    note!("{} is not ready; its node.log has the reason", late.home.name);
+                }
+                let validators = children.iter().filter(|it| !it.home.is_observer);
                 let (running, all) =
-                    (children.iter().filter(|it| !it.ended).count(), children.len());
+                    (validators.clone().filter(|it| !it.ended).count(), validators.count());
                 if !is_quorum(running as u64, all as u64) {
                     return Err(Failure::general(format!(
                         "only {running} of {all} validators have started, which is no quorum; \
                          DIR/NAME/node.log has the reason"
                     )));
                 }
-                ready();
+                ready()?;
             }
         }
         tokio::select! {

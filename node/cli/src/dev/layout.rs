@@ -4,6 +4,7 @@
 //! DIR/genesis.json              the genesis; written last, so it exists only if all keys do
 //! DIR/prometheus.json           targets for file_sd_configs of Prometheus; rewritten at each start
 //! DIR/members/NAME.key          the member keys, which are not on the validators' volumes
+//! DIR/observer.key              the key of all observers; observers.toml admits it
 //! DIR/NAME/cairn.toml           configuration; rewritten at each start
 //! DIR/NAME/pid, node.log        pid and log of the running process
 //! DIR/NAME/data/                the validator's volume: consensus key, journal, blocks, log
@@ -23,6 +24,7 @@ use cairn_ledger::{
     protocol::Protocol,
 };
 
+use super::observers;
 use crate::genesis;
 use cairn_base::clock;
 use cairn_base::exit::{ExitCode, Failure};
@@ -33,6 +35,7 @@ use cairn_server::config::{Config, OrderKind, Overrides, StoreKind};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DevOptions<'p> {
     pub(super) validators: Option<u16>,
+    pub(super) observers: u16,
     pub(super) protocol: Option<u16>,
     pub(super) base_port: u16,
     pub(super) order: OrderKind,
@@ -41,11 +44,12 @@ pub(super) struct DevOptions<'p> {
     pub(super) pd: Option<&'p str>,
 }
 
-/// Directory and ports of one validator.
+/// Directory and ports of one validator or observer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ValidatorHome {
     pub(super) name: String,
     pub(super) directory: PathBuf,
+    pub(super) is_observer: bool,
     first_port: u16,
 }
 
@@ -63,7 +67,7 @@ impl ValidatorHome {
     fn new(directory: &Path, index: u16, base_port: u16) -> Self {
         let name = format!("validator-{index}");
         let directory = directory.join(&name);
-        Self { name, directory, first_port: base_port + PORT_STEP * index }
+        Self { name, directory, is_observer: false, first_port: base_port + PORT_STEP * index }
     }
 
     /// Each port with its purpose.
@@ -84,6 +88,26 @@ impl ValidatorHome {
 /// The validators' directories and ports, in order. Call [`check`] first.
 pub(super) fn homes(directory: &Path, validators: u16, base_port: u16) -> Vec<ValidatorHome> {
     (0..validators).map(|index| ValidatorHome::new(directory, index, base_port)).collect()
+}
+
+/// The same, followed by those of the observers.
+pub(super) fn all_homes(
+    directory: &Path,
+    validators: u16,
+    plan: &DevOptions<'_>,
+) -> Vec<ValidatorHome> {
+    let observers = (0..plan.observers).map(|index| {
+        let name = format!("observer-{index}");
+        let first_port = plan.base_port + PORT_STEP * (observers_at(validators, plan) + index);
+        ValidatorHome { directory: directory.join(&name), name, is_observer: true, first_port }
+    });
+    homes(directory, validators, plan.base_port).into_iter().chain(observers).collect()
+}
+
+/// The place of the first observer's ports. Those of TiKV's servers come before.
+fn observers_at(validators: u16, plan: &DevOptions<'_>) -> u16 {
+    let in_tikv = plan.order == OrderKind::Tikv || plan.store == StoreKind::Tikv;
+    validators + if in_tikv && plan.observers > 0 { 10 } else { 0 }
 }
 
 /// The admin ports of a federation with default options.
@@ -159,7 +183,8 @@ pub(super) fn check(validators: u16, plan: &DevOptions<'_>) -> Result<(), Failur
         let why = format!("--order direct needs protocol 3, and --protocol is {protocol}");
         return Err(Failure::new(ExitCode::Usage, why));
     }
-    let last = u32::from(plan.base_port) + u32::from(PORT_STEP) * (u32::from(validators) - 1) + 3;
+    let places = u32::from(observers_at(validators, plan) + plan.observers);
+    let last = u32::from(plan.base_port) + u32::from(PORT_STEP) * (places - 1) + 3;
     if last > u32::from(u16::MAX) {
         return Err(Failure::new(
             ExitCode::Usage,
@@ -195,10 +220,12 @@ pub(super) fn create_files(
         }
         None => String::new(),
     };
+    let homes = all_homes(directory, validators, plan);
+    let observer = (plan.observers > 0).then(|| observers::create_key(directory)).transpose()?;
     for home in &homes {
         make_directory(&home.directory)?;
         let key = member_key_file(directory, &home.name);
-        if !key.exists() {
+        if !home.is_observer && !key.exists() {
             return Err(Failure::new(
                 ExitCode::Key,
                 format!(
@@ -207,7 +234,9 @@ pub(super) fn create_files(
                 ),
             ));
         }
-        write(&home.config_file(), &config_text(home, &homes, plan, &tikv))?;
+        let sections =
+            observer.map(|key| observers::section(home, key)).unwrap_or_default() + &tikv;
+        write(&home.config_file(), &config_text(home, &homes, plan, &sections))?;
     }
     write(&targets_file(directory), &format!("{:#}\n", targets(&homes)))?;
     Ok(homes)
@@ -273,7 +302,7 @@ pub(super) fn base_port(directory: &Path) -> Option<u16> {
     first_config(directory).map(|config| config.listen.api.port())
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
+pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
     fs::write(path, text)
         .map_err(|error| Failure::general(format!("cannot write {}: {error}", path.display())))
 }
@@ -287,12 +316,16 @@ fn targets_file(directory: &Path) -> PathBuf {
 fn targets(homes: &[ValidatorHome]) -> serde_json::Value {
     let targets = homes.iter().map(|home| {
         let [_, _, (_, admin), _] = home.ports();
-        serde_json::json!({
+        let mut target = serde_json::json!({
             "targets": [format!("127.0.0.1:{admin}")],
             "labels": {
                 "namespace": "dev", "cairndb_io_cluster": "dev", "cairndb_io_validator": home.name,
             },
-        })
+        });
+        if home.is_observer {
+            target["labels"]["cairndb_io_observer"] = "true".into();
+        }
+        target
     });
     targets.collect()
 }
@@ -301,22 +334,26 @@ fn config_text(
     home: &ValidatorHome,
     homes: &[ValidatorHome],
     plan: &DevOptions<'_>,
-    tikv: &str,
+    sections: &str,
 ) -> String {
     let DevOptions { order, store, .. } = plan;
     let name = &home.name;
     let [(_, api), (_, events), (_, admin), (_, mesh)] = home.ports();
     let peers: String = homes
         .iter()
-        .filter(|other| other.name != *name)
+        .filter(|other| other.name != *name && !other.is_observer)
         .map(|other| format!("{} = \"127.0.0.1:{}\"\n", other.name, other.ports()[3].1))
         .collect();
+    let key = match home.is_observer {
+        true => "role = \"observer\"\nkey = \"../observer.key\"".to_owned(),
+        false => format!("member_key = \"../members/{name}.key\""),
+    };
     format!(
         "# Made by `cairn dev`, anew at each start. Paths are relative to this file.\n\
          name = \"{name}\"\n\
          data = \"data\"\n\
          genesis = \"../genesis.json\"\n\
-         member_key = \"../members/{name}.key\"\n\
+         {key}\n\
          order = \"{order}\"\n\
          store = \"{store}\"\n\
          log = \"info\"\n\
@@ -329,7 +366,7 @@ fn config_text(
          \n\
          [peers]\n\
          {peers}\
-         {tikv}"
+         {sections}"
     )
 }
 
@@ -341,6 +378,7 @@ mod tests {
 
     const PLAN: DevOptions<'static> = DevOptions {
         validators: None,
+        observers: 0,
         protocol: None,
         base_port: 9984,
         order: OrderKind::Raft,

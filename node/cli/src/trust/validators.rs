@@ -72,7 +72,7 @@ impl Validators {
     }
 }
 
-fn fetch(client: &Client, checkpoint: Option<u64>) -> Result<Trust, Failure> {
+pub(crate) fn fetch(client: &Client, checkpoint: Option<u64>) -> Result<Trust, Failure> {
     let query = checkpoint.map(|height| format!("?checkpoint={height}")).unwrap_or_default();
     let answer = client.get(&format!("/api/v2/trust{query}"))?;
     Trust::from_json(&String::from_utf8_lossy(&answer.body))

@@ -106,7 +106,7 @@ impl UnconnectedCatchUp {
 
     fn listed(&self) -> Vec<String> {
         let Some(members) = &self.desired_members else { return Vec::new() };
-        listed_addresses(members).unwrap_or_else(|why| {
+        listed_addresses(members).map(|it| it.into_values().collect()).unwrap_or_else(|why| {
             tracing::warn!(target: LOG_TARGET, why, "the file of addresses is ignored");
             Vec::new()
         })

@@ -25,14 +25,14 @@ const ADDRESSES_FILE: &str = "addresses.toml";
 ///
 /// # Errors
 /// A sentence that names the file and what is wrong. A missing file has no addresses.
-pub(crate) fn listed_addresses(members: &Path) -> Result<Vec<String>, String> {
+pub(crate) fn listed_addresses(members: &Path) -> Result<BTreeMap<String, String>, String> {
     let path = members.with_file_name(ADDRESSES_FILE);
     if !path.exists() {
-        return Ok(Vec::new());
+        return Ok(BTreeMap::new());
     }
     let text = text::read(&path).map_err(|error| error.to_string());
     let table = text.and_then(|text| parse_toml::<BTreeMap<String, String>>(&text));
-    Ok(table.map_err(|why| format!("{}: {why}", path.display()))?.into_values().collect())
+    table.map_err(|why| format!("{}: {why}", path.display()))
 }
 
 /// Whether the file of members lists validators, and not this one.

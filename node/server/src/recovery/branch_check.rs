@@ -20,7 +20,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::fork::{self, Fork};
+use super::fork::{self, Fork, Stopped};
 use cairn_base::exit::Failure;
 use cairn_chain::shell::{CertifiedHeader, PeerReports, Request, ask_blocks};
 use cairn_history::History;
@@ -66,10 +66,11 @@ impl BranchCheck {
             pause = RETRY_AFTER;
             let Some(last) = self.certified(peer, tip).await else { continue };
             pause = COMPARE_EVERY;
-            let Some((own, other)) = self.first_difference(peer, last).await else { continue };
+            let found = first_difference(&self.store, last, |height| self.certified(peer, height));
+            let Some((own, other)) = found.await else { continue };
             let (then, now) = (self.history.at(own.height), &self.history.epoch().set);
             let Some(fork) = Fork::between(&own, &other, then, now) else { continue };
-            if let Some(why) = fork.reason_to_stop(&own, &other.header) {
+            if let Some(why) = fork.reason_to_stop(&own, &other.header, Stopped::Validator) {
                 return (why, other);
             }
             if !std::mem::replace(&mut is_logged, true) {
@@ -80,36 +81,6 @@ impl BranchCheck {
                 tracing::warn!(target: "cairn_node::node", peer = self.mesh.name(peer), height = own.height.0, why, "a peer is on another branch");
             }
         }
-    }
-
-    /// The lowest headers in which the two chains differ, by bisection; `None` if they agree in `last`.
-    /// A height that one side cannot read counts as agreement.
-    async fn first_difference(
-        &self,
-        peer: Peer,
-        last: CertifiedHeader,
-    ) -> Option<(Header, CertifiedHeader)> {
-        let (mut agreed, mut first) = (0, self.difference(last).await?);
-        while first.0.parent != first.1.header.parent && agreed + 1 < first.0.height.0 {
-            let middle = Height(agreed.midpoint(first.0.height.0));
-            let theirs = self.certified(peer, middle).await.filter(|it| it.header.height == middle);
-            let lower = match theirs {
-                Some(theirs) => self.difference(theirs).await,
-                None => None,
-            };
-            match lower {
-                Some(lower) => first = lower,
-                None => agreed = middle.0,
-            }
-        }
-        Some(first)
-    }
-
-    /// Both headers, if this validator has another one at that height.
-    async fn difference(&self, theirs: CertifiedHeader) -> Option<(Header, CertifiedHeader)> {
-        let (store, height) = (Arc::clone(&self.store), theirs.header.height);
-        let own = spawn_blocking(move || store.header(height)).await.ok()?.ok()??;
-        (own != theirs.header).then_some((own, theirs))
     }
 
     /// The header of a peer at a height, or its last one if that is lower.
@@ -134,4 +105,37 @@ impl BranchCheck {
         };
         theirs.filter(|it| (Height(1)..=at_most).contains(&it.header.height))
     }
+}
+
+/// The lowest headers in which the two chains differ, by bisection; `None` if they agree in `last`.
+/// A height that one side cannot read counts as agreement.
+pub(crate) async fn first_difference<F: Future<Output = Option<CertifiedHeader>>>(
+    store: &Arc<dyn Store>,
+    last: CertifiedHeader,
+    ask: impl Fn(Height) -> F,
+) -> Option<(Header, CertifiedHeader)> {
+    let (mut agreed, mut first) = (0, difference(store, last).await?);
+    while first.0.parent != first.1.header.parent && agreed + 1 < first.0.height.0 {
+        let middle = Height(agreed.midpoint(first.0.height.0));
+        let theirs = ask(middle).await.filter(|it| it.header.height == middle);
+        let lower = match theirs {
+            Some(theirs) => difference(store, theirs).await,
+            None => None,
+        };
+        match lower {
+            Some(lower) => first = lower,
+            None => agreed = middle.0,
+        }
+    }
+    Some(first)
+}
+
+/// Both headers, if the store has another one at that height.
+async fn difference(
+    store: &Arc<dyn Store>,
+    theirs: CertifiedHeader,
+) -> Option<(Header, CertifiedHeader)> {
+    let (store, height) = (Arc::clone(store), theirs.header.height);
+    let own = spawn_blocking(move || store.header(height)).await.ok()?.ok()??;
+    (own != theirs.header).then_some((own, theirs))
 }

@@ -17,7 +17,7 @@ const FILE: &str = "fork";
 
 /// What the first block in which another chain differs means for this validator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fork {
+pub(crate) enum Fork {
     /// Members have recovered the chain there, without this validator's block.
     Abandoned,
     /// Two blocks of the same kind are certified: more than a third of the power signed twice.
@@ -29,10 +29,17 @@ pub(super) enum Fork {
     OfOldKeys,
 }
 
+/// The kind of process that a fork stops.
+#[derive(Clone, Copy)]
+pub(crate) enum Stopped {
+    Validator,
+    Observer,
+}
+
 impl Fork {
     /// Compares two headers. `then` are the validators at their height, `now` those of the next block.
     /// `None` if the other header proves nothing.
-    pub(super) fn between(
+    pub(crate) fn between(
         own: &Header,
         other: &CertifiedHeader,
         then: &ValidatorSet,
@@ -55,14 +62,25 @@ impl Fork {
     }
 
     /// Why this validator stops, and what to do; `None` if it goes on.
-    pub(super) fn reason_to_stop(self, own: &Header, other: &Header) -> Option<String> {
+    pub(crate) fn reason_to_stop(
+        self,
+        own: &Header,
+        other: &Header,
+        stopped: Stopped,
+    ) -> Option<String> {
+        let (kind, key) = match stopped {
+            Stopped::Validator => {
+                ("validator", "member key, unless another process has replaced it")
+            }
+            Stopped::Observer => ("observer", "key"),
+        };
         let (height, own, other) = (own.height, own.id(), other.id());
         match self {
             Self::Abandoned => Some(format!(
-                "this validator is on an abandoned branch: the members have recovered the chain with block {other} at height {height}, so the blocks here from height {height} on do not count; save them with `cairn export`, and start it on an empty data directory with its member key, unless another process has replaced it"
+                "this {kind} is on an abandoned branch: the members have recovered the chain with block {other} at height {height}, so the blocks here from height {height} on do not count; save them with `cairn export`, and start it on an empty data directory with its {key}"
             )),
             Self::DecidedTwice => Some(format!(
-                "height {height} is decided twice: block {own} here, block {other} at a peer; keep this validator stopped, and follow the runbook CairnDoubleSign"
+                "height {height} is decided twice: block {own} here, block {other} at a peer; keep this {kind} stopped, and follow the runbook CairnDoubleSign"
             )),
             Self::PeerIsAbandoned | Self::OfOldKeys => None,
         }
@@ -70,7 +88,7 @@ impl Fork {
 }
 
 /// Records the reason and the evidence durably. Returns the failure that ends the process.
-pub(super) fn record(data: &Path, why: &str, evidence: &CertifiedHeader) -> Failure {
+pub(crate) fn record(data: &Path, why: &str, evidence: &CertifiedHeader) -> Failure {
     let text = format!("{why}\n{}\n", hex::encode(evidence.encode()));
     let failure = Failure::new(ExitCode::SafetyViolated, why);
     match replace(&data.join(FILE), |file| file.write_all(text.as_bytes())) {

@@ -149,6 +149,14 @@ pub(super) async fn wait(config: &Config) -> Result<Option<FoundedNode>, Failure
 }
 
 fn make_keys(config: &Config) -> Result<Identity, Failure> {
+    if config.observer.is_some() {
+        let key = MemberKey::read_or_make(&config.member_key)?.public();
+        return Ok(Identity {
+            validator: config.name.clone(),
+            consensus_key: key,
+            member_key: key,
+        });
+    }
     // A start that ended between the two finds the first again.
     let consensus = keys::read_or_make(&config.data.join("consensus.key"))?;
     let member = MemberKey::read_or_make(&config.member_key)?;
@@ -251,7 +259,7 @@ pub(super) fn genesis(config: &Config) -> Result<Genesis, Failure> {
 /// on an empty volume, beside a member key that is kept elsewhere. The chain knows its owner, who may
 /// follow.
 pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
-    if is_new(config, genesis) || returns_without_key(config) {
+    if config.observer.is_some() || is_new(config, genesis) || returns_without_key(config) {
         keys::make_directory(&config.data)
             .map_err(|error| create_dir_failure(&config.data, error))?;
         let _directory = Directory::hold(&config.data).map_err(store_failure)?;
@@ -295,6 +303,7 @@ fn returns_without_key(config: &Config) -> bool {
 /// whether its chain was upgraded, so a file of desired members stands for that on an empty volume.
 pub(crate) fn may_have_changed(config: &Config, genesis: &Genesis) -> bool {
     genesis.rules().changes_validators()
+        || config.observer.is_some()
         || config.desired_members.is_some()
         || History::was_changed(&config.data)
 }

@@ -28,6 +28,9 @@ impl HttpServices {
     pub(super) fn open(config: &Config) -> Result<Self, Failure> {
         let failed = |why: String| Failure::new(ExitCode::Config, format!("[api]: {why}"));
         let metrics = Arc::new(Metrics::new());
+        if config.observer.is_some() {
+            crate::observer::mark_metrics(&metrics);
+        }
         let access = Access::open(config.api.access.clone()).map_err(failed)?;
         let mut limits = config.api.limits;
         limits.connections = descriptors::make_room(limits.connections);

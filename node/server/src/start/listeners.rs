@@ -9,7 +9,8 @@ use cairn_base::exit::{ExitCode, Failure};
 
 /// The sockets on which the validator listens.
 pub(super) struct Listeners {
-    pub(super) mesh: TcpListener,
+    /// An observer has none.
+    pub(super) mesh: Option<TcpListener>,
     pub(super) api: TcpListener,
     pub(super) api_events: TcpListener,
     pub(super) admin: TcpListener,
@@ -19,7 +20,11 @@ impl Listeners {
     /// The admin port may be open already.
     pub(super) fn take(config: &Config, admin: Option<TcpListener>) -> Result<Self, Failure> {
         Ok(Self {
-            mesh: listen(config.listen.mesh, "mesh")?,
+            mesh: config
+                .observer
+                .is_none()
+                .then(|| listen(config.listen.mesh, "mesh"))
+                .transpose()?,
             api: listen(config.listen.api, "API")?,
             api_events: listen(config.listen.api_events, "events")?,
             admin: match admin {

@@ -54,7 +54,11 @@ impl OpenedNode {
                 founding::check_named(config, &genesis, me)?;
             }
         }
-        if !config.data.join("store.json").exists() && !History::was_changed(&config.data) {
+        let is_validator = config.observer.is_none();
+        if is_validator
+            && !config.data.join("store.json").exists()
+            && !History::was_changed(&config.data)
+        {
             check_order(config, genesis.rules(), genesis.set())?;
         }
         let http = http.map_or_else(|| HttpServices::open(config), Ok)?;
@@ -68,7 +72,7 @@ impl OpenedNode {
         // A peer has every decided block. The founder of a chain may have got peers later.
         let was_changed = History::was_changed(&config.data);
         let damaged = match genesis.validators().len() {
-            1 if !was_changed => DamagedBlocks::Refuse,
+            1 if is_validator && !was_changed => DamagedBlocks::Refuse,
             _ => DamagedBlocks::Fetch,
         };
         let store = store(config, &genesis, tikv.as_ref(), &http.api.metrics, damaged, findings)?;
@@ -76,7 +80,9 @@ impl OpenedNode {
             founding::pin(config, &genesis)?;
         }
         let history = read_history(config, &genesis, &*store)?;
-        check_order(config, history.rules(), &history.epoch().set)?;
+        if is_validator {
+            check_order(config, history.rules(), &history.epoch().set)?;
+        }
         match &tikv {
             Some(tikv) if history.rules().has_direct_path() => tikv.try_claim()?,
             Some(tikv) => drop(tikv.claim()?),
@@ -86,14 +92,19 @@ impl OpenedNode {
         Ok(Self { genesis, history, role, member_key, store, tikv, http })
     }
 
+    /// `None` for an observer.
     pub(crate) fn signing(
         &self,
         config: &Config,
         findings: &Findings<Problem>,
-    ) -> Result<Signing, Failure> {
+    ) -> Result<Option<Signing>, Failure> {
+        if config.observer.is_some() {
+            return Ok(None);
+        }
         check_not_misplaced(config)?;
         adopt_spare_key(&config.data, &self.history, self.role)?;
         set_aside_replaced_key(&config.data, self.history.tip().record(), findings)?;
         open_signing(&config.data, &self.history, self.role, self.store.tip().0.height, findings)
+            .map(Some)
     }
 }

@@ -1,20 +1,15 @@
-//! Starts the parts of an opened validator, runs one epoch after the other, and stops the parts.
+//! Starts the parts of an opened validator or observer, and stops them.
 
-use std::{
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use cairn_accounts::Accounts;
-use cairn_api::{
-    self as api, Admin, Api, ApiParts, Identity, NodeStatus, access::authorities_of, serve,
-};
+use cairn_api::{Admin, Api, ApiParts, Identity, NodeStatus, access::authorities_of, serve};
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_chain::shell::End;
 use cairn_ledger::genesis::Genesis;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
 use cairn_search::Search;
+use cairn_sink::SinkHost;
 use cairn_store::{Located, Store};
 use cairn_telemetry::{metrics::Metrics, traces::Traces};
 use tokio::sync::watch;
@@ -22,21 +17,23 @@ use tokio::sync::watch;
 use super::{
     Listeners, OpenedNode, ShutdownSignal,
     http::settings,
+    participation::Participation,
     store::{open_accounts, open_search},
 };
 use crate::{
     LOG_TARGET,
+    certified::Certifier,
     config::Config,
     delegate::Delegator,
-    epoch::{EpochOpener, EpochRuntime, LogEnd, Node, signing::Signing},
-    failures::{fatal_failure, store_failure},
-    status::{LOOK, volume},
+    epoch::{Node, signing::Signing},
+    failures::store_failure,
+    status::volume,
 };
 
 /// A running validator.
 pub(super) struct Running {
-    epoch: EpochRuntime,
-    epochs: EpochOpener,
+    node: Arc<Node>,
+    participation: Participation,
     search: Arc<Search>,
     accounts: Arc<Accounts>,
     traces: Arc<Traces>,
@@ -49,7 +46,7 @@ impl Running {
     pub(super) async fn start(
         config: Config,
         opened: OpenedNode,
-        signing: Signing,
+        signing: Option<Signing>,
         listeners: Listeners,
     ) -> Result<Self, Failure> {
         let OpenedNode { genesis, history, member_key, store, tikv, http, .. } = opened;
@@ -63,19 +60,32 @@ impl Running {
         let credential = tokio::task::block_in_place(|| delegator.start())?;
         let identity = Identity {
             validator: config.name.clone(),
-            consensus_key: signing.consensus_key,
+            consensus_key: signing.as_ref().map_or(member_key.public(), |it| it.consensus_key),
             member_key: member_key.public(),
         };
-        let highest_stored_height = signing.highest_stored_height;
+        let highest_stored_height =
+            signing.as_ref().map(|it| it.highest_stored_height).unwrap_or_default();
         let traces = open_traces(&config, &genesis, &metrics)?;
         let mempool = open_mempool(&config, &store, &metrics);
         let (status_sender, status) = watch::channel(NodeStatus::default());
+        let sinks_status = status_sender.clone();
         let query = Arc::new(Query::new(Arc::clone(&store) as _, Arc::clone(&genesis)));
-        let node =
-            Node { config, genesis, member_key, credential, store, tikv, query, mempool, metrics };
-        let epochs = EpochOpener::new(node, listeners.mesh, status_sender);
-        let epoch = epochs.begin(history, Some(signing)).await?;
-        let Node { config, genesis, store, tikv, query, mempool, metrics, .. } = &epochs.node;
+        let certifier = Certifier::new(Arc::clone(&query), Arc::clone(&metrics));
+        let node = Node {
+            config,
+            genesis,
+            member_key,
+            credential,
+            store,
+            tikv,
+            query,
+            mempool,
+            metrics,
+            certifier,
+        };
+        let (node, voting) = (Arc::new(node), signing.zip(listeners.mesh));
+        let participation = Participation::start(&node, history, voting, status_sender).await?;
+        let Node { config, genesis, store, tikv, query, mempool, metrics, .. } = &*node;
         let admin = Admin {
             identity,
             genesis: Some(Arc::clone(genesis)),
@@ -83,7 +93,7 @@ impl Running {
             metrics: Arc::clone(metrics),
             mempool: Some(Arc::clone(mempool)),
             query: Some(Arc::clone(query)),
-            recovery: Some(Arc::clone(&epochs.recovery) as Arc<dyn api::Recovery>),
+            recovery: participation.recovery(),
         };
         let search = open_search(config, store, metrics)?;
         let accounts = open_accounts(config, store, metrics)?;
@@ -100,20 +110,29 @@ impl Running {
             metrics: Arc::clone(metrics),
             traces: Arc::clone(&traces),
             status,
-            quorum_height: Arc::clone(&epochs.quorum_height) as Arc<dyn api::QuorumHeight>,
+            quorum_height: participation.quorum_height(),
             highest_stored_height,
             pages: &cairn_explorer::Explorer,
             settings: settings(config, http.access),
         });
+        node.certifier.attach(&api);
         let (stop_serving, stop) = watch::channel(false);
         let http = [
             (listeners.api, api.router(), http.api.clone()),
             (listeners.api_events, api.events_router(), http.api),
             (listeners.admin, admin.router(), http.admin),
         ];
-        let servers = Vec::from(http.map(|(listener, router, serving)| {
+        let mut servers = Vec::from(http.map(|(listener, router, serving)| {
             tokio::spawn(serve(listener, router, serving, stop.clone()))
         }));
+        let sinks = SinkHost {
+            api: api.router(),
+            genesis: Arc::clone(genesis),
+            data: config.data.clone(),
+            metrics: Arc::clone(metrics),
+            status: sinks_status,
+        };
+        servers.extend(sinks.start(&config.sinks, stop)?);
         tokio::spawn(volume::keep_measuring(config.data.clone(), Arc::clone(metrics)));
         tokio::spawn(volume::keep_room(
             config.data.clone(),
@@ -133,7 +152,7 @@ impl Running {
             api = %config.listen.api,
             "serving"
         );
-        Ok(Self { epoch, epochs, search, accounts, traces, stop_serving, servers })
+        Ok(Self { node, participation, search, accounts, traces, stop_serving, servers })
     }
 
     /// Waits for a reason to end, then ends in order.
@@ -141,47 +160,20 @@ impl Running {
         self,
         mut shutdown: ShutdownSignal,
     ) -> Result<(), Failure> {
-        let Self { mut epoch, epochs, search, accounts, traces, stop_serving, servers } = self;
-        let (reason, last) = loop {
-            if let Some(reason) = reason_to_end(&epoch, &mut shutdown).await {
-                break (reason, Some(epoch));
-            }
-            epochs.node.mempool.set_order(None);
-            let wants_snapshot = epoch.wants_snapshot.load(Ordering::Relaxed);
-            let next = match epoch.end().await {
-                Ok(_) if wants_snapshot => {
-                    let joined = tokio::select! {
-                        () = shutdown.requested() => break (Ok(()), None),
-                        joined = epochs.join() => joined,
-                    };
-                    match joined {
-                        Ok(history) => epochs.begin(history, None).await,
-                        Err(failure) => Err(failure),
-                    }
-                }
-                Ok(End::ValidatorsChanged) => epochs.next().await,
-                Ok(End::DuplicateGone) => epochs.without_duplicate().await,
-                Ok(End::Stopped) => epochs.again().await,
-                Err(fatal) => break (Err(fatal_failure(fatal)), None),
-            };
-            match next {
-                Ok(next) => epoch = next,
-                Err(failure) => break (Err(failure), None),
-            }
-        };
+        let Self { node, mut participation, search, accounts, traces, stop_serving, servers } =
+            self;
+        let reason = participation.run(&mut shutdown).await;
         stop_serving.send_replace(true);
-        epochs.node.mempool.stop().await;
+        node.mempool.stop().await;
         for server in servers {
             let _ = tokio::time::timeout(Duration::from_secs(6), server).await;
         }
-        let ended = match last {
-            Some(epoch) => epoch.end().await.map(|_| ()).map_err(fatal_failure),
-            None => Ok(()),
-        };
+        let ended = participation.stop().await;
         tokio::task::block_in_place(|| {
+            node.certifier.stop();
             search.stop();
             accounts.stop();
-            epochs.node.store.stop();
+            node.store.stop();
             traces.stop();
         });
         let ended = reason.and(ended);
@@ -190,39 +182,6 @@ impl Running {
             Err(why) => tracing::error!(target: LOG_TARGET, %why, "ended by a failure"),
         }
         ended
-    }
-}
-
-/// Why the validator has to end; nothing when only the epoch has ended.
-async fn reason_to_end(
-    epoch: &EpochRuntime,
-    shutdown: &mut ShutdownSignal,
-) -> Option<Result<(), Failure>> {
-    let mut look = tokio::time::interval(LOOK);
-    loop {
-        tokio::select! {
-            () = shutdown.requested() => return Some(Ok(())),
-            () = epoch.shell.ended() => return None,
-            _ = look.tick() => {
-                if let Some(failure) = epoch.fork.get() {
-                    return Some(Err(failure.clone()));
-                }
-                if epoch.wants_snapshot.load(Ordering::Relaxed) {
-                    return None;
-                }
-                match &*epoch.log_ended.borrow() {
-                    None => {}
-                    Some(LogEnd::Failed(failure)) => return Some(Err(failure.clone())),
-                    Some(LogEnd::Damaged(why)) => {
-                        tracing::warn!(
-                            target: LOG_TARGET, why,
-                            "the ordered log is damaged: it is opened again"
-                        );
-                        return None;
-                    }
-                }
-            }
-        }
     }
 }
 

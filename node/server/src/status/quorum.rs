@@ -28,16 +28,16 @@ pub(super) fn complete(set: &ValidatorSet, voting: &mut Vec<Peer>, relayed: &[Pe
 }
 
 /// What a validator sees.
-pub(super) struct QuorumView<'s> {
-    pub(super) set: &'s ValidatorSet,
+pub(crate) struct QuorumView<'s> {
+    pub(crate) set: &'s ValidatorSet,
     /// Whom it can reach, itself included.
-    pub(super) reachable: &'s [Peer],
+    pub(crate) reachable: &'s [Peer],
     /// Those of them that vote, and those whose votes are relayed.
-    pub(super) voting: &'s [Peer],
+    pub(crate) voting: &'s [Peer],
     /// Why the log has no leader, if the chain's protocol needs the log for progress.
-    pub(super) no_leader_because: Option<&'s str>,
+    pub(crate) no_leader_because: Option<&'s str>,
     /// Why it cannot read and write blocks.
-    pub(super) unavailable_because: Option<&'s str>,
+    pub(crate) unavailable_because: Option<&'s str>,
 }
 
 impl QuorumView<'_> {
@@ -58,7 +58,7 @@ impl QuorumView<'_> {
 
     /// How many of those that vote may be lost, the strongest first, before no quorum is left; -1 when
     /// there is none.
-    pub(super) fn margin(&self) -> i64 {
+    pub(crate) fn margin(&self) -> i64 {
         let voting = self.validators().filter(|(peer, _)| self.voting.contains(peer));
         let mut powers: Vec<_> = voting.map(|(_, validator)| validator.power).collect();
         powers.sort_unstable_by(|a, b| b.cmp(a));

@@ -64,6 +64,7 @@ pub(super) struct StatusReporter {
     pub(super) set: Arc<ValidatorSet>,
     pub(super) history: Arc<History>,
     pub(super) election_problem: ElectionProblem,
+    pub(super) observers_problem: ElectionProblem,
     /// The name of this validator.
     pub(super) name: String,
     pub(super) signer: Option<Arc<Signer>>,
@@ -167,6 +168,7 @@ impl StatusReporter {
             self.count(&now);
             leader = self.count_leaders(leader);
             status.send_if_modified(|old| {
+                let now = NodeStatus { sinks: old.sinks.clone(), ..now };
                 let changed = *old != now;
                 *old = now;
                 changed
@@ -200,13 +202,7 @@ impl StatusReporter {
         metrics.order_term.set(value_of(self.order.term()));
         metrics.pending_transactions.set(value_of(self.mempool.waiting()));
         metrics.pending_bytes.set(value_of(self.mempool.waiting_bytes()));
-        let DamageCounts { blocks, damaged, repaired, read_ms } = self.store.damage_counts();
-        advance_to(&metrics.store_scrubbed, blocks);
-        // The search index is built again by itself.
-        let search = metrics.search_repairs.get();
-        advance_to(&metrics.store_damaged, damaged + search);
-        advance_to(&metrics.store_repaired, repaired + search);
-        metrics.store_read.set(value_of(read_ms.unwrap_or(0) / 1000));
+        count_damage(&*self.store, metrics);
         let mesh = self.mesh.counters();
         advance_to(&metrics.mesh_connects, mesh.connects);
         advance_to(&metrics.mesh_sent_bytes, mesh.bytes_sent);
@@ -317,6 +313,7 @@ impl StatusReporter {
             joining: self.joining(),
             elections: self.elections(),
             no_election_because: self.election_problem.lock().clone(),
+            observers_problem: self.observers_problem.lock().clone(),
             recoveries: self.history.recoveries().iter().map(|height| height.0).collect(),
             without_log: self.order.is_absent(),
             direct_batches_percent: self.traffic.direct_batches_percent(now),
@@ -493,4 +490,16 @@ impl StatusReporter {
             metrics.clock_offset.set(offset.ms as f64 / 1000.0);
         }
     }
+}
+
+/// Updates the metrics of damage in the store and the search index, and returns their sums.
+pub(crate) fn count_damage(store: &dyn Store, metrics: &Metrics) -> DamageCounts {
+    let DamageCounts { blocks, damaged, repaired, read_ms } = store.damage_counts();
+    advance_to(&metrics.store_scrubbed, blocks);
+    // The search index is built again by itself.
+    let search = metrics.search_repairs.get();
+    advance_to(&metrics.store_damaged, damaged + search);
+    advance_to(&metrics.store_repaired, repaired + search);
+    metrics.store_read.set(value_of(read_ms.unwrap_or(0) / 1000));
+    DamageCounts { blocks, damaged: damaged + search, repaired: repaired + search, read_ms }
 }

@@ -1,0 +1,71 @@
+//! An observer verifies, stores and serves the chain without a vote. It is no peer of the validators: it
+//! dials them with a key that a member has admitted, and asks.
+//!
+//! | module | does |
+//! |---|---|
+//! | [`wire`] | the requests and their answers |
+//! | `serving`, `budget` | the validator's side, and its limits |
+//! | `sources` | what each source reports, which are passed over, and when the observer was last current. Pure |
+//! | `turns` | which source is asked for the next blocks. Pure |
+//! | `addresses`, `upstream` | where the validators listen, and the connections to them |
+//! | `follower`, `repair` | fetch, verify, execute and store blocks |
+//! | `forwarding` | passes transactions on |
+//! | `status` | the state in words and metrics |
+//!
+//! # What one liar gains
+//!
+//! | as | by | gain |
+//! |---|---|---|
+//! | source | a false block | One round trip a minute: the certificate and the header prove every byte. |
+//! | source | a late block, or none | Its turns take three times the usual time and 40 ms, until it is passed over. |
+//! | source | a low height | None: the observer is current only by a quorum. |
+//! | source | a high height | What it gains by silence. |
+//! | source | false addresses | The observer dials one more address for each validator. It judges by the key there. |
+//! | source | dropping transactions | They go to the next validator after three seconds. Only a block decides them. |
+//! | observer | many requests, or unread answers | It uses up the budget of the member that admitted it. |
+
+mod addresses;
+mod budget;
+mod follower;
+mod forwarding;
+mod repair;
+mod serving;
+mod sources;
+mod status;
+#[cfg(test)]
+mod tests;
+mod turns;
+mod upstream;
+pub mod wire;
+
+use std::sync::Arc;
+
+use cairn_mempool::Mempool;
+use cairn_query::Query;
+use cairn_store::Store;
+use cairn_telemetry::metrics::Metrics;
+
+pub use self::{
+    addresses::AddressBook,
+    follower::Follower,
+    forwarding::forward,
+    repair::repair,
+    serving::{ObserverPort, Writer},
+    status::ObserverReporter,
+    upstream::Upstream,
+};
+
+const LOG_TARGET: &str = "cairn_node::observer";
+
+/// The ledger of this process, whether it is a validator or an observer.
+#[derive(Clone)]
+pub struct LocalLedger {
+    /// The blocks and the state.
+    pub store: Arc<dyn Store>,
+    /// Reads, and the history of the federation.
+    pub query: Arc<Query>,
+    /// The pending transactions.
+    pub mempool: Arc<Mempool>,
+    /// The metrics of the process.
+    pub metrics: Arc<Metrics>,
+}

@@ -1,0 +1,240 @@
+//! Answers observers at a validator. No request reaches the chain's thread or the queues of the mesh.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use cairn_base::clock::Stopwatch;
+use cairn_chain::shell::{CertifiedHeader, ChainStatus};
+use cairn_ledger::{
+    block::Body,
+    encoding,
+    execution::{Candidate, candidates},
+    federation::Observer,
+    ids::{Height, PublicKey},
+};
+use cairn_mempool::AdmissionMode;
+use cairn_mesh::{ObserverConnection, ObserverRefusal, ObserverService, Peer, Service};
+use parking_lot::Mutex;
+use tokio::{
+    sync::{OwnedSemaphorePermit, watch},
+    time::sleep,
+};
+
+use crate::{
+    LOG_TARGET, LocalLedger,
+    budget::{Allowance, Budget},
+    wire::{BLOCKS_WAIT, REPORT_WAIT, Report, Request},
+};
+
+/// An answer ends with the block that brings it to this size.
+const ANSWER_BYTES: usize = 1 << 20;
+
+/// No further block is read for an answer after this time, because observers at the tip wait behind it.
+const READ_WITHIN: Duration = Duration::from_millis(10);
+
+/// The interval at which the admission of a connection is checked.
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+
+/// Observers whose transactions a validator takes. They bypass the access control of its API.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Writer {
+    /// All that its own member has admitted.
+    Own,
+    /// The one that its own member has admitted under this name.
+    Named(String),
+    /// The one with this key, whichever member has admitted it.
+    Key(PublicKey),
+}
+
+impl Writer {
+    pub(crate) fn covers(&self, admission: &Observer, validator: &str) -> bool {
+        let is_own = admission.is_of(validator);
+        match self {
+            Self::Own => is_own,
+            Self::Named(name) => is_own && admission.name == *name,
+            Self::Key(key) => admission.key == *key,
+        }
+    }
+}
+
+/// The validator's side of all connections of observers. It outlives the epochs.
+pub struct ObserverPort {
+    ledger: LocalLedger,
+    member_key: PublicKey,
+    writers: Vec<Writer>,
+    addresses: Bytes,
+    budget: Arc<Budget>,
+    epoch: Mutex<Option<ServedEpoch>>,
+}
+
+#[derive(Clone)]
+struct ServedEpoch {
+    chain: watch::Receiver<ChainStatus>,
+    read_signer: Arc<dyn Service>,
+}
+
+impl ObserverPort {
+    /// `peers` are the configured addresses of the other validators.
+    pub fn new(
+        ledger: LocalLedger,
+        member_key: PublicKey,
+        writers: Vec<Writer>,
+        peers: &BTreeMap<String, String>,
+    ) -> Arc<Self> {
+        let addresses = serde_json::to_vec(peers).expect("texts are JSON").into();
+        let (budget, epoch) = (Budget::new(), Mutex::default());
+        Arc::new(Self { ledger, member_key, writers, addresses, budget, epoch })
+    }
+
+    /// Points the port at a new epoch. `read_signer` signs certified reads.
+    pub fn attach(&self, chain: watch::Receiver<ChainStatus>, read_signer: Arc<dyn Service>) {
+        *self.epoch.lock() = Some(ServedEpoch { chain, read_signer });
+    }
+
+    fn admission(&self, key: &PublicKey) -> Option<Observer> {
+        self.ledger.query.history().tip().record().observer(key).cloned()
+    }
+
+    async fn serve(self: Arc<Self>, key: PublicKey, connection: ObserverConnection) {
+        let Some(Observer { name, member, .. }) = self.admission(&key) else {
+            return connection.refuse(ObserverRefusal::NotAdmitted).await;
+        };
+        let Some(allowance) = self.budget.connect(key, &member).map(Arc::new) else {
+            return connection.refuse(ObserverRefusal::Full).await;
+        };
+        tracing::debug!(target: LOG_TARGET, peer = name, "an observer has connected");
+        self.ledger.metrics.observers_connected.inc();
+        let revoked = async {
+            while self.admission(&key).is_some() {
+                sleep(CHECK_EVERY).await;
+            }
+        };
+        let answer = |request| Arc::clone(&self).answer(Arc::clone(&allowance), request);
+        tokio::select! {
+            _ = connection.serve(answer) => {}
+            () = revoked => {
+                tracing::info!(target: LOG_TARGET, peer = name, "an observer is revoked: its connection is closed");
+            }
+        }
+        self.ledger.metrics.observers_connected.dec();
+    }
+
+    async fn answer(
+        self: Arc<Self>,
+        from: Arc<Allowance>,
+        request: Bytes,
+    ) -> Result<Bytes, String> {
+        from.request().await;
+        let key = from.key;
+        match Request::decode(&request).map_err(|error| error.to_string())? {
+            Request::Report(height) => {
+                self.ledger.query.reaches(height, REPORT_WAIT).await;
+                Ok(self.report(&key).encode())
+            }
+            Request::Blocks { from: first, most } => {
+                if !self.ledger.query.reaches(first, BLOCKS_WAIT).await {
+                    return Ok(Bytes::new());
+                }
+                let place = from.answers().acquire_owned().await.expect("it is never closed");
+                let bytes = from.work(move || self.blocks(&key, first, most)).await?;
+                Ok(Bytes::from_owner(UnsentAnswer { bytes, _place: place }))
+            }
+            Request::CertifiedHeader(height) => from.work(move || self.header(height)).await,
+            Request::Addresses => Ok(self.addresses.clone()),
+            Request::Forward(body) if self.takes_writes(&key) => {
+                from.work(move || self.submit(&body)).await.map(|()| Bytes::new())
+            }
+            Request::Forward(_) => Err("it takes no transactions of this observer".to_owned()),
+            Request::SignRead(request) => {
+                let epoch = self.epoch.lock().clone().ok_or("the validator starts")?;
+                epoch.read_signer.answer(Peer::MAX, request).await
+            }
+        }
+    }
+
+    fn report(&self, key: &PublicKey) -> Report {
+        let heard = self.epoch.lock().as_ref().and_then(|it| it.chain.borrow().highest_vote());
+        let tip = self.ledger.query.tip();
+        Report {
+            height: tip.height,
+            block: tip.block,
+            votes: heard.is_some(),
+            is_deciding: heard > Some(tip.height),
+            takes_writes: self.takes_writes(key),
+        }
+    }
+
+    fn takes_writes(&self, key: &PublicKey) -> bool {
+        let tip = self.ledger.query.history().tip();
+        let me = tip.set().validators().iter().find(|it| it.member_key == self.member_key);
+        let Some(me) = me else { return false };
+        let mut admissions = tip.record().observers().iter().filter(|it| it.key == *key);
+        admissions.any(|it| self.writers.iter().any(|writer| writer.covers(it, &me.name)))
+            && self.ledger.mempool.admission_mode() == AdmissionMode::Open
+    }
+
+    fn blocks(&self, key: &PublicKey, first: Height, most: u16) -> Result<Vec<u8>, String> {
+        let LocalLedger { store, query, metrics, .. } = &self.ledger;
+        // In this order, so that no block after a revocation is sent.
+        let last = query.height();
+        self.admission(key).ok_or("the observer is revoked")?;
+        let (mut writer, watch) = (encoding::Writer::default(), Stopwatch::start());
+        for height in (first.0..=last.0).take(most.into()).map(Height) {
+            // The observer checks the block.
+            let Ok(Some(block)) = store.block_to_index(height) else { break };
+            writer.bytes(&block.encode(query.genesis().validators().len()));
+            metrics.observers_sent_blocks.inc();
+            if writer.len() >= ANSWER_BYTES || watch.elapsed() >= READ_WITHIN {
+                break;
+            }
+        }
+        if writer.is_empty() { Err(unreadable(first)) } else { Ok(writer.finish()) }
+    }
+
+    fn header(&self, at_most: Height) -> Result<Bytes, String> {
+        let height = at_most.min(self.ledger.query.height());
+        let block = self.ledger.store.block_to_index(height).ok().flatten();
+        Ok(CertifiedHeader::of(&*block.ok_or_else(|| unreadable(height))?).encode().into())
+    }
+
+    /// The state is not checked: the observer has done that, and only a block can answer its client.
+    fn submit(&self, body: &Body) -> Result<(), String> {
+        let LocalLedger { query, mempool, .. } = &self.ledger;
+        let (tip, next) = (query.history().tip(), query.height().next());
+        let mut admitted = Vec::with_capacity(body.len());
+        for candidate in candidates(body, |bytes| mempool.admitted(bytes)) {
+            match candidate {
+                Candidate::Admitted(transaction) => admitted.push(transaction),
+                Candidate::Refused { refusal, .. } => return Err(refusal.to_string()),
+            }
+        }
+        admitted.retain(|transaction| tip.record().admits(next, transaction).is_ok());
+        mempool.submit_all(admitted, None).map_err(|busy| busy.to_string())
+    }
+}
+
+impl ObserverService for ObserverPort {
+    fn keys(&self) -> Vec<PublicKey> {
+        self.ledger.query.history().tip().record().observers().iter().map(|it| it.key).collect()
+    }
+
+    fn accept(self: Arc<Self>, key: PublicKey, connection: ObserverConnection) {
+        tokio::spawn(self.serve(key, connection));
+    }
+}
+
+fn unreadable(height: Height) -> String {
+    format!("it cannot read block {height}")
+}
+
+/// Keeps its place in the budget until the connection has written it.
+struct UnsentAnswer {
+    bytes: Vec<u8>,
+    _place: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for UnsentAnswer {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}

@@ -1,0 +1,270 @@
+//! The connections of an observer. Each asks its source for reports, one after the other.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use cairn_api_types::SourceState;
+use cairn_base::{clock::Stopwatch, terminal::harmless};
+use cairn_chain::shell::{CertifiedHeader, highest_of_a_quorum};
+use cairn_ledger::ids::{Height, PublicKey};
+use cairn_mesh::{AskError, DialError, ObserverRefusal, Peer, SharedCredential, SourceConnection};
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use parking_lot::Mutex;
+use tokio::{
+    sync::Notify,
+    task::{AbortHandle, JoinSet, block_in_place},
+    time::{sleep, timeout},
+};
+
+use crate::{
+    AddressBook, LocalLedger,
+    addresses::Addresses,
+    sources::{Claim, Fault, Source, Sources},
+    wire::{Report, Request},
+};
+
+/// The timeout of a request. On a thin link its answer waits behind a block.
+pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+
+/// The timeout of a request for which a client waits.
+const PROMPTLY: Duration = Duration::from_secs(1);
+
+/// The least time between two requests for reports to one source.
+const REPORT_EVERY: Duration = Duration::from_millis(40);
+
+/// The first and the longest pause between two attempts to connect.
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
+
+const ADDRESSES_EVERY: Duration = Duration::from_millis(500);
+
+/// The size of the addresses of the most validators.
+const HINTS_BYTES_MAX: usize = 64 * 1024;
+
+/// The sources of an observer.
+pub struct Upstream {
+    pub(crate) ledger: LocalLedger,
+    pub(crate) sources: Mutex<Sources>,
+    /// Notified after each report of a block that is not stored yet.
+    pub(crate) ahead: Notify,
+    /// The name that is expected at each dialled address.
+    pub(crate) expected: Mutex<BTreeMap<String, String>>,
+    credential: SharedCredential,
+    /// By address, each with the addresses that it has named.
+    connections: Mutex<BTreeMap<String, (SourceConnection, Addresses)>>,
+    started: Stopwatch,
+    /// The last answer of [`Upstream::quorum_height`], and when it was requested.
+    quorum_height: tokio::sync::Mutex<(Duration, Option<Height>)>,
+}
+
+impl Upstream {
+    /// Connects nothing before [`Upstream::connect`].
+    pub fn new(ledger: LocalLedger, credential: SharedCredential) -> Arc<Self> {
+        let (tip, set) = (ledger.query.tip(), Arc::clone(&ledger.query.history().epoch().set));
+        Arc::new(Self {
+            ledger,
+            sources: Mutex::new(Sources::new((tip.height, tip.block), set)),
+            ahead: Notify::new(),
+            expected: Mutex::default(),
+            credential,
+            connections: Mutex::default(),
+            started: Stopwatch::start(),
+            quorum_height: tokio::sync::Mutex::default(),
+        })
+    }
+
+    /// Keeps a connection to each known address, until the future is dropped.
+    pub async fn connect(self: Arc<Self>, mut book: AddressBook) {
+        let (mut tasks, mut dialled) = (JoinSet::new(), BTreeMap::<String, AbortHandle>::new());
+        loop {
+            let (answering, tip) = (self.validators(|_| true), self.ledger.query.history().tip());
+            let hints_of =
+                |(_, at): &(String, String)| Some(self.connections.lock().get(at)?.1.clone());
+            let hints: Vec<_> = answering.iter().filter_map(hints_of).collect();
+            let wanted = block_in_place(|| book.wanted(tip.record(), &answering, &hints));
+            dialled.extract_if(.., |at, _| !wanted.contains_key(at)).for_each(|it| it.1.abort());
+            while tasks.try_join_next().is_some() {}
+            self.connections.lock().retain(|address, _| wanted.contains_key(address));
+            self.sources.lock().all.retain(|address, _| wanted.contains_key(address));
+            for address in wanted.keys() {
+                let dial = || tasks.spawn(Arc::clone(&self).keep_dialling(address.clone()));
+                dialled.entry(address.clone()).or_insert_with(dial);
+            }
+            *self.expected.lock() = wanted;
+            sleep(ADDRESSES_EVERY).await;
+        }
+    }
+
+    /// Whether the observer was current at most `age` ago, and has every block that it knows of. Waits
+    /// shortly for that. With no age it has every block that was reported as committed before the call.
+    pub async fn confirm(&self, age: Duration) -> bool {
+        let called = self.now();
+        let height = match age.is_zero() {
+            true => self.quorum_height().await,
+            false => Some(self.sources.lock().best_height()),
+        };
+        let Some(height) = height else { return false };
+        let current = async {
+            while !age.is_zero() && !self.sources.lock().is_current(age, called) {
+                sleep(REPORT_EVERY / 4).await;
+            }
+        };
+        self.ledger.query.reaches(height, PROMPTLY).await
+            && timeout(PROMPTLY, current).await.is_ok()
+    }
+
+    /// A height at or above every block that was reported as committed before this call. `None` if no
+    /// quorum answers within a second. Concurrent callers share one request.
+    pub async fn quorum_height(&self) -> Option<Height> {
+        let called = self.now();
+        let mut last = self.quorum_height.lock().await;
+        if last.0 <= called {
+            *last = (self.now(), self.ask_quorum().await);
+        }
+        last.1
+    }
+
+    async fn ask_quorum(&self) -> Option<Height> {
+        let query = &self.ledger.query;
+        let set = Arc::clone(&query.history().epoch().set);
+        let ask = |peer: Peer, key: PublicKey| async move {
+            let request = Request::Report(Height(0));
+            let answer = self.ask(&self.address_of(key)?, &request, PROMPTLY).await?.ok()?;
+            let report = Report::decode(&answer).ok().filter(|it| it.votes)?;
+            Some((peer, Height(report.height.0.saturating_add(report.is_deciding.into()))))
+        };
+        let mut answers: FuturesUnordered<_> =
+            (0..).zip(set.validators()).map(|(peer, it)| ask(peer, it.member_key)).collect();
+        let mut heard = Vec::new();
+        loop {
+            let found = highest_of_a_quorum(&set, &heard);
+            tokio::select! {
+                // Further answers matter only while the block is not stored here.
+                true = query.reaches(found.unwrap_or_default(), PROMPTLY), if found.is_some() => return found,
+                answer = answers.next() => match answer {
+                    Some(answer) => heard.extend(answer),
+                    None => return found,
+                },
+            }
+        }
+    }
+
+    /// Asks a validator of the next block to sign a certified read.
+    pub async fn sign_read(
+        &self,
+        peer: Peer,
+        request: Bytes,
+        within: Duration,
+    ) -> Result<Bytes, AskError> {
+        let history = self.ledger.query.history();
+        let validator = history.epoch().set.validators().get(usize::from(peer));
+        let address = validator.and_then(|it| self.address_of(it.member_key));
+        let address = address.ok_or(AskError::Disconnected(peer))?;
+        let answer = self.ask(&address, &Request::SignRead(request), within).await;
+        answer.ok_or(AskError::Silent(peer))?.map_err(|reason| AskError::Declined { peer, reason })
+    }
+
+    /// The addresses of the sources that answer, and that are not known to share the observer's last blocks.
+    pub fn doubtful(&self) -> Vec<String> {
+        let (sources, now) = (self.sources.lock(), self.now());
+        let is_doubtful =
+            |it: &Source| it.report(now).is_some() && sources.fault(it, now).is_some();
+        sources.all.iter().filter(|it| is_doubtful(it.1)).map(|it| it.0.clone()).collect()
+    }
+
+    /// The header of a source at a height, or its last one if that is lower. It is not verified.
+    pub async fn certified_header(
+        &self,
+        address: &str,
+        at_most: Height,
+    ) -> Option<CertifiedHeader> {
+        let answer = self.ask(address, &Request::CertifiedHeader(at_most), 5 * PROMPTLY).await?;
+        let theirs = CertifiedHeader::decode(&answer.ok()?)?;
+        (Height(1)..=at_most).contains(&theirs.header.height).then_some(theirs)
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    pub(crate) fn key(&self) -> PublicKey {
+        self.credential.current().member_key()
+    }
+
+    /// As [`SourceConnection::ask`].
+    pub(crate) async fn ask(
+        &self,
+        address: &str,
+        request: &Request,
+        within: Duration,
+    ) -> Option<Result<Bytes, String>> {
+        let connection = self.connections.lock().get(address)?.0.clone();
+        Some(connection.ask(request.encode(), within).await?.map_err(|why| harmless(&why)))
+    }
+
+    /// Names and addresses of the validators that answer, and whose reports are selected.
+    pub(crate) fn validators(&self, select: fn(&Report) -> bool) -> Vec<(String, String)> {
+        let (sources, now) = (self.sources.lock(), self.now());
+        let selected = sources.all.iter().filter_map(|(address, source)| {
+            source.report(now).filter(select)?;
+            Some((sources.validator(source)?.name.clone(), address.clone()))
+        });
+        selected.collect()
+    }
+
+    /// Of two processes with one member key, the one that votes is preferred.
+    fn address_of(&self, key: PublicKey) -> Option<String> {
+        let sources = self.sources.lock();
+        let own = sources.all.iter().filter(|(_, source)| source.key == Some(key));
+        let best =
+            own.filter_map(|(at, it)| Some((it.last?.report.votes, it.last?.asked, at))).max();
+        Some(best?.2.clone())
+    }
+
+    async fn keep_dialling(self: Arc<Self>, address: String) {
+        let mut backoff = BACKOFF_MIN;
+        loop {
+            let lasted = Stopwatch::start();
+            let fault = self.run_connection(&address).await;
+            self.connections.lock().remove(&address);
+            self.sources.lock().disconnected(&address, fault);
+            if lasted.elapsed() > 10 * BACKOFF_MAX {
+                backoff = BACKOFF_MIN;
+            }
+            sleep(backoff).await;
+            backoff = (2 * backoff).min(BACKOFF_MAX);
+        }
+    }
+
+    /// Returns why the connection has ended.
+    async fn run_connection(&self, address: &str) -> Fault {
+        let chain = self.ledger.query.genesis().chain();
+        let connection = match SourceConnection::dial(address, chain, self.credential.clone()).await
+        {
+            Ok(connection) => connection,
+            Err(error @ DialError::Refused(ObserverRefusal::NotAdmitted)) => {
+                return (SourceState::Refusing, error.to_string());
+            }
+            Err(error) => return (SourceState::Unreachable, error.to_string()),
+        };
+        let hints = connection.ask(Request::Addresses.encode(), ANSWER_WITHIN).await;
+        let hints = hints.and_then(Result::ok).filter(|it| it.len() <= HINTS_BYTES_MAX);
+        let hints = serde_json::from_slice(&hints.unwrap_or_default()).unwrap_or_default();
+        self.connections.lock().insert(address.to_owned(), (connection.clone(), hints));
+        self.sources.lock().connected(address, connection.member_key);
+        let mut wanted = Height(0);
+        loop {
+            let (asked, pause) = (self.now(), sleep(REPORT_EVERY));
+            let answer = connection.ask(Request::Report(wanted).encode(), ANSWER_WITHIN).await;
+            let Some(report) = answer.and_then(|it| Report::decode(&it.ok()?).ok()) else {
+                return (SourceState::Unreachable, "the connection has ended".to_owned());
+            };
+            self.sources.lock().reported(address, Claim { asked, report }, self.now());
+            if report.height > self.ledger.query.height() || wanted == Height(0) {
+                self.ahead.notify_one();
+            }
+            wanted = Height(report.height.0.saturating_add(1));
+            pause.await;
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The requests of an observer, and the answers of a validator.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use cairn_ledger::{
+    block::Body,
+    encoding::{DecodeError, Reader, Writer},
+    ids::{BlockId, Height},
+    limits::{BATCH_TRANSACTIONS_MAX, TRANSACTION_BYTES_MAX},
+};
+
+/// How long a validator holds a request for a block that it lacks.
+pub(crate) const BLOCKS_WAIT: Duration = Duration::from_secs(2);
+
+/// How long a validator holds a request for a report.
+pub(crate) const REPORT_WAIT: Duration = Duration::from_millis(200);
+
+/// A request of an observer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Request {
+    /// A [`Report`], when the validator has this height or after a short wait.
+    Report(Height),
+    /// Certified blocks, each after its length. The answer is empty if the first one does not come soon.
+    Blocks {
+        /// The first height.
+        from: Height,
+        /// The greatest number of blocks.
+        most: u16,
+    },
+    /// The header at a height with its certificate, or the last one if that is lower.
+    CertifiedHeader(Height),
+    /// The configured addresses of the other validators, as a JSON object by name.
+    Addresses,
+    /// Transactions for the mempool. The answer is empty.
+    Forward(Body),
+    /// A request for the signature of a certified read.
+    SignRead(Bytes),
+}
+
+impl Request {
+    /// The bytes that are sent.
+    pub fn encode(&self) -> Bytes {
+        let mut writer = Writer::default();
+        match self {
+            Self::Report(height) => writer.u8(0).u64(height.0),
+            Self::Blocks { from, most } => writer.u8(1).u64(from.0).u16(*most),
+            Self::CertifiedHeader(height) => writer.u8(2).u64(height.0),
+            Self::Addresses => writer.u8(3),
+            Self::Forward(body) => body.iter().fold(writer.u8(4), |writer, it| writer.bytes(it)),
+            Self::SignRead(request) => writer.u8(5).raw(request),
+        };
+        writer.finish().into()
+    }
+
+    /// Reads a request within the limits.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("request of an observer", bytes);
+        let request = match reader.u8()? {
+            0 => Self::Report(Height(reader.u64()?)),
+            1 => Self::Blocks { from: Height(reader.u64()?), most: reader.u16()? },
+            2 => Self::CertifiedHeader(Height(reader.u64()?)),
+            3 => Self::Addresses,
+            4 => {
+                let mut body = Body::new();
+                while !reader.is_done() && body.len() < BATCH_TRANSACTIONS_MAX {
+                    body.push(Arc::from(reader.bytes(TRANSACTION_BYTES_MAX)?));
+                }
+                Self::Forward(body)
+            }
+            5 => Self::SignRead(Bytes::copy_from_slice(reader.rest())),
+            _ => return Err(reader.malformed()),
+        };
+        reader.finish()?;
+        Ok(request)
+    }
+}
+
+/// What a validator says about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// The height of its last block.
+    pub height: Height,
+    /// The id of that block.
+    pub block: BlockId,
+    /// Whether it votes. One that has lost its volume does not, and its height proves nothing.
+    pub votes: bool,
+    /// Whether it may have precommitted the next block.
+    pub is_deciding: bool,
+    /// Whether it takes the transactions of this observer.
+    pub takes_writes: bool,
+}
+
+impl Report {
+    /// The bytes that are sent.
+    pub fn encode(&self) -> Bytes {
+        let mut writer = Writer::default();
+        writer.u64(self.height.0).raw(&self.block.0);
+        writer.u8(self.votes.into()).u8(self.is_deciding.into()).u8(self.takes_writes.into());
+        writer.finish().into()
+    }
+
+    /// Ignores further bytes, which a later version may add.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("report", bytes);
+        let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
+        let [votes, is_deciding, takes_writes] = reader.array::<3>()?.map(|flag| flag != 0);
+        Ok(Self { height, block, votes, is_deciding, takes_writes })
+    }
+}

@@ -1,0 +1,75 @@
+//! The keys `role` and `federation.observer_writes`, and the section `[observer]`.
+
+use std::time::Duration;
+
+use cairn_observer::Writer;
+use serde::Deserialize;
+
+use super::is_dns_label;
+
+/// The settings of an observer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ObserverConfig {
+    /// Whether it passes the transactions of its clients to validators.
+    pub forward_writes: bool,
+    /// How long ago a quorum may have confirmed the blocks from which it answers.
+    pub max_staleness: Duration,
+    /// Whether it answers reads also when it is not current.
+    pub stale_reads: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ObserverSection {
+    #[serde(default)]
+    forward_writes: bool,
+    max_staleness_ms: Option<u64>,
+    #[serde(default)]
+    stale_reads: bool,
+}
+
+/// `None` for a validator. `has_federation` is whether the section `[federation]` has keys.
+pub(super) fn checked(
+    role: Option<String>,
+    section: Option<ObserverSection>,
+    has_federation: bool,
+) -> Result<Option<ObserverConfig>, String> {
+    match role.map(|it| it.trim().to_lowercase()).as_deref() {
+        None | Some("validator") if section.is_none() => Ok(None),
+        None | Some("validator") => {
+            Err("[observer] needs role = \"observer\" at the top of the file".to_owned())
+        }
+        Some("observer") if has_federation => {
+            Err("[federation] is for validators: remove it from an observer's file".to_owned())
+        }
+        Some("observer") => section.unwrap_or_default().checked().map(Some),
+        Some(other) => Err(format!("role: {other:?} must be \"validator\" or \"observer\"")),
+    }
+}
+
+impl ObserverSection {
+    fn checked(self) -> Result<ObserverConfig, String> {
+        let Self { forward_writes, max_staleness_ms, stale_reads } = self;
+        match max_staleness_ms.unwrap_or(1000) {
+            ms @ (0 | 500..=86_400_000) => {
+                let max_staleness = Duration::from_millis(ms);
+                Ok(ObserverConfig { forward_writes, max_staleness, stale_reads })
+            }
+            ms => {
+                Err(format!("observer.max_staleness_ms: {ms} must be 0, or from 500 to 86400000"))
+            }
+        }
+    }
+}
+
+pub(super) fn writer(text: &str) -> Result<Writer, String> {
+    let name = text.trim().to_lowercase();
+    match text.trim().parse() {
+        Ok(key) => Ok(Writer::Key(key)),
+        Err(_) if name == "*" => Ok(Writer::Own),
+        Err(_) if is_dns_label(&name) => Ok(Writer::Named(name)),
+        Err(_) => Err(format!(
+            "federation.observer_writes: {text:?} must be the name of an observer, its public key, or \"*\""
+        )),
+    }
+}

@@ -1,0 +1,186 @@
+//! Runs a process with `role = "observer"`: starts the tasks of [`cairn_observer`] in place of the epochs.
+
+mod setup;
+mod status;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use cairn_api::{NodeStatus, QuorumHeight};
+use cairn_base::exit::Failure;
+use cairn_history::History;
+use cairn_ledger::ids::Height;
+use cairn_mesh::{AskError, Peer};
+use cairn_observer::{AddressBook, Follower, Upstream, forward, repair};
+use cairn_store::{Store, retrying::RetryingStore};
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use tokio::{
+    sync::watch,
+    task::{JoinSet, block_in_place},
+    time::sleep,
+};
+
+pub use self::setup::{ObserverSetup, ObserverSetupReport};
+pub(crate) use self::status::{NO_VOTE, mark_metrics};
+use crate::{
+    LOG_TARGET,
+    certified::ValidatorLinks,
+    config::{Config, ObserverConfig},
+    epoch::{Node, require_protocol},
+    failures::fatal_failure,
+    governance::listed_addresses,
+    recovery::{
+        first_difference,
+        fork::{self, Fork, Stopped},
+    },
+};
+
+/// The interval between comparisons with sources that may be on another branch.
+const COMPARE_EVERY: Duration = Duration::from_secs(1);
+
+/// A running observer.
+pub(crate) struct RunningObserver {
+    pub(crate) freshness: Arc<Freshness>,
+    store: Arc<RetryingStore>,
+    /// The tasks that can end the process.
+    vital: JoinSet<Failure>,
+    others: JoinSet<()>,
+}
+
+impl RunningObserver {
+    pub(crate) fn start(
+        node: &Arc<Node>,
+        settings: ObserverConfig,
+        history: Arc<History>,
+        status: watch::Sender<NodeStatus>,
+    ) -> Self {
+        node.query.set_history(history);
+        let upstream = Upstream::new(node.ledger(), node.credential.clone());
+        node.certifier.set_links(Arc::clone(&upstream) as _);
+        let freshness =
+            Freshness { upstream: Arc::clone(&upstream), settings, status: status.subscribe() };
+        let store = Arc::new(RetryingStore::new(Arc::clone(&node.store)));
+        let (mut vital, mut others) = (JoinSet::new(), JoinSet::new());
+        others.spawn(status::publish(Arc::clone(node), Arc::clone(&upstream), settings, status));
+        others.spawn(Arc::clone(&upstream).connect(address_book(&node.config)));
+        others.spawn(repair(Arc::clone(&upstream)));
+        if settings.forward_writes {
+            others.spawn(forward(Arc::clone(&upstream)));
+        }
+        let follower = Follower::new(Arc::clone(&upstream), Arc::clone(&store) as _);
+        vital.spawn(follow(Arc::clone(node), follower));
+        vital.spawn(check_branches(Arc::clone(node), upstream));
+        Self { freshness: Arc::new(freshness), store, vital, others }
+    }
+
+    /// Returns when the observer must not continue.
+    pub(crate) async fn failed(&mut self) -> Failure {
+        let bug = |error| Failure::general(format!("a task has ended, which is a bug: {error}"));
+        tokio::select! {
+            Some(ended) = self.vital.join_next() => ended.unwrap_or_else(bug),
+            Some(Err(error)) = self.others.join_next() => bug(error),
+        }
+    }
+
+    /// No block is stored after this call.
+    pub(crate) async fn stop(mut self) {
+        self.store.interrupt();
+        self.vital.shutdown().await;
+        self.others.shutdown().await;
+    }
+}
+
+/// Tells the API whether the observer may answer.
+pub(crate) struct Freshness {
+    upstream: Arc<Upstream>,
+    settings: ObserverConfig,
+    status: watch::Receiver<NodeStatus>,
+}
+
+impl std::fmt::Debug for Freshness {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.settings.fmt(f)
+    }
+}
+
+#[async_trait::async_trait]
+impl QuorumHeight for Freshness {
+    async fn highest(&self) -> Option<Height> {
+        // Heights alone do not show that the blocks here are of the validators' branch.
+        self.status.borrow().ready.then_some(())?;
+        self.upstream.quorum_height().await
+    }
+
+    async fn stale_because(&self) -> Option<String> {
+        let not_ready = || self.status.borrow().not_ready_because.clone();
+        if self.settings.stale_reads
+            || not_ready().is_none() && self.upstream.confirm(self.settings.max_staleness).await
+        {
+            return None;
+        }
+        not_ready()
+            .or_else(|| Some("no quorum has just confirmed that it has all blocks".to_owned()))
+    }
+}
+
+#[async_trait::async_trait]
+impl ValidatorLinks for Upstream {
+    async fn ask(
+        &self,
+        validator: Peer,
+        request: Bytes,
+        within: Duration,
+    ) -> Result<Bytes, AskError> {
+        self.sign_read(validator, request, within).await
+    }
+}
+
+/// `[peers]`, and the file of addresses beside the configuration, which may change.
+fn address_book(config: &Config) -> AddressBook {
+    let (peers, beside) = (config.peers.clone(), config.home.join("cairn.toml"));
+    let (mut listed, mut logged) = (BTreeMap::new(), None);
+    AddressBook::open(&config.data, move || {
+        let problem = listed_addresses(&beside).map(|read| listed = read).err();
+        if let Some(why) = problem.as_ref().filter(|_| problem != logged) {
+            tracing::warn!(target: LOG_TARGET, why, "the file of addresses is ignored");
+        }
+        logged = problem;
+        peers.clone().into_iter().chain(listed.clone()).collect()
+    })
+}
+
+async fn follow(node: Arc<Node>, mut follower: Follower) -> Failure {
+    loop {
+        if let Err(failure) = require_protocol(&node.query.history(), &*node.store) {
+            return failure;
+        }
+        if let Err(fatal) = follower.follow_epoch().await {
+            return fatal_failure(fatal);
+        }
+    }
+}
+
+/// Returns when a source has proved that the blocks here must not be served.
+async fn check_branches(node: Arc<Node>, upstream: Arc<Upstream>) -> Failure {
+    loop {
+        sleep(COMPARE_EVERY).await;
+        let doubtful = upstream.doubtful().into_iter();
+        let mut compared: FuturesUnordered<_> =
+            doubtful.map(|it| compare(&node, &upstream, it)).collect();
+        while let Some(found) = compared.next().await {
+            if let Some(failure) = found {
+                return failure;
+            }
+        }
+    }
+}
+
+async fn compare(node: &Node, upstream: &Upstream, address: String) -> Option<Failure> {
+    let ask = |height| upstream.certified_header(&address, height);
+    let last = ask(node.query.height()).await?;
+    let (own, other) = first_difference(&node.store, last, ask).await?;
+    let history = node.query.history();
+    let fork = Fork::between(&own, &other, history.at(own.height), &history.epoch().set)?;
+    let why = fork.reason_to_stop(&own, &other.header, Stopped::Observer)?;
+    Some(block_in_place(|| fork::record(&node.config.data, &why, &other)))
+}
