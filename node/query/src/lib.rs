@@ -20,6 +20,7 @@ use tokio::sync::watch;
 
 pub mod as_of;
 mod checks;
+mod feed;
 pub mod origin;
 mod receipts;
 mod registry;
@@ -75,8 +76,8 @@ pub type Transactions = Vec<Arc<[u8]>>;
 pub struct Query {
     store: Arc<dyn StoreReader>,
     genesis: Arc<Genesis>,
-    /// Who votes, as of the last change of the validators; and the voters in elections.
-    federation: RwLock<(Arc<History>, Arc<Electorate>)>,
+    /// Who votes, as of the last change of the validators.
+    history: RwLock<Arc<History>>,
     recent: Mutex<VecDeque<Arc<Block>>>,
     list_max: usize,
 }
@@ -90,9 +91,8 @@ impl std::fmt::Debug for Query {
 impl Query {
     /// Creates a reader of `store`, which holds the chain of `genesis`.
     pub fn new(store: Arc<dyn StoreReader>, genesis: Arc<Genesis>) -> Self {
-        let history = Arc::new(History::founded(&genesis));
-        let federation = RwLock::new((history, Arc::new(Electorate::of(&genesis))));
-        Self { store, genesis, federation, recent: Mutex::default(), list_max: LIST_MAX }
+        let history = RwLock::new(Arc::new(History::founded(&genesis)));
+        Self { store, genesis, history, recent: Mutex::default(), list_max: LIST_MAX }
     }
 
     /// Replaces [`LIST_MAX`], so that a test reaches it with few rows.
@@ -108,18 +108,17 @@ impl Query {
 
     /// Replaces the history of the validators, after it has changed.
     pub fn set_history(&self, history: Arc<History>) {
-        let electorate = Arc::new(history.tip().electorate());
-        *self.federation.write() = (history, electorate);
+        *self.history.write() = history;
     }
 
     /// Who votes, and who voted before.
     pub fn history(&self) -> Arc<History> {
-        Arc::clone(&self.federation.read().0)
+        Arc::clone(&self.history.read())
     }
 
     /// The voters in elections, and the protocol.
     pub fn electorate(&self) -> Arc<Electorate> {
-        Arc::clone(&self.federation.read().1)
+        Arc::new(self.history().tip().electorate())
     }
 
     /// The genesis record.
