@@ -45,7 +45,7 @@ const HINTS_BYTES_MAX: usize = 64 * 1024;
 pub struct Upstream {
     pub(crate) ledger: LocalLedger,
     pub(crate) sources: Mutex<Sources>,
-    /// Notified after each report of a block that is not stored yet.
+    /// Notified after the first report on a connection, and after each of a block that is not stored yet.
     pub(crate) ahead: Notify,
     /// The name that is expected at each dialled address.
     pub(crate) expected: Mutex<BTreeMap<String, String>>,
@@ -93,6 +93,19 @@ impl Upstream {
             *self.expected.lock() = wanted;
             sleep(ADDRESSES_EVERY).await;
         }
+    }
+
+    /// Returns when all validators answer, or shortly after the first source does. Otherwise that one would
+    /// send all of a short chain.
+    pub async fn connected(&self) {
+        self.ahead.notified().await;
+        let all = async {
+            let count = self.ledger.query.history().epoch().set.validators().len();
+            while self.validators(|_| true).len() < count {
+                sleep(REPORT_EVERY).await;
+            }
+        };
+        let _ = timeout(BACKOFF_MAX, all).await;
     }
 
     /// Whether the observer was current at most `age` ago, and has every block that it knows of. Waits

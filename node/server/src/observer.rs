@@ -67,8 +67,7 @@ impl RunningObserver {
         if settings.forward_writes {
             others.spawn(forward(Arc::clone(&upstream)));
         }
-        let follower = Follower::new(Arc::clone(&upstream), Arc::clone(&store) as _);
-        vital.spawn(follow(Arc::clone(node), follower));
+        vital.spawn(follow(Arc::clone(node), Arc::clone(&upstream), Arc::clone(&store) as _));
         vital.spawn(check_branches(Arc::clone(node), upstream));
         Self { freshness: Arc::new(freshness), store, vital, others }
     }
@@ -149,7 +148,9 @@ fn address_book(config: &Config) -> AddressBook {
     })
 }
 
-async fn follow(node: Arc<Node>, mut follower: Follower) -> Failure {
+async fn follow(node: Arc<Node>, upstream: Arc<Upstream>, store: Arc<dyn Store>) -> Failure {
+    upstream.connected().await;
+    let mut follower = Follower::new(upstream, store);
     loop {
         if let Err(failure) = require_protocol(&node.query.history(), &*node.store) {
             return failure;

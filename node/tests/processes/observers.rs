@@ -221,10 +221,9 @@ fn an_observer_outlives_all_founders_also_from_an_empty_or_damaged_disk() {
 
     assert!(new.stop().success());
     let path = new.data().join("blocks/00000000.seg");
-    let id = first.to_string();
-    let at = fs::read(&path).unwrap().windows(64).position(|it| it == id.as_bytes()).unwrap();
-    fs::File::options().write(true).open(path).unwrap().write_all_at(b"!", at as u64).unwrap();
+    fs::File::options().write(true).open(path).unwrap().write_all_at(b"damage", 300).unwrap();
     let examined = run(&federation, 1, "doctor --config replica/cairn.toml");
+    assert_eq!(examined["blocks_to_fetch"][0], 1);
     assert_eq!(examined["not_voting_because"], "it is an observer");
     new.start_and_serve();
 
