@@ -30,7 +30,7 @@ mkdir "$data/project"
 cd "$data/project"
 pip install --no-index --no-build-isolation --no-deps --target packages "$package"
 [ -e packages/cairn_client/py.typed ]
-awk '/^```/ { is_code = /python/; next } is_code' "$package/README.md" >readme.py
+awk '/^```/ { is_code = /python/; next } is_code' "$package"/{README,reference}.md >readme.py
 "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$package/src" readme.py
 export PYTHONPATH=$PWD/packages
 "$venv/bin/pytest" --quiet -p no:cacheprovider --basetemp "$data/tests" "$package/tests" "$@"

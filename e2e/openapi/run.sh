@@ -40,6 +40,8 @@ done
 "$cairn" asset create --class car --data '{"number": 4}' --url "$url" --key "$data/alice.key" \
   --output json | ids >>"$data/transactions"
 "$cairn" attest key "$bob" --name dealer --url "$url" --key "$data/alice.key" >/dev/null
+"$cairn" observer admit auditor "$bob" --url "$url" --key "$data/federation/members/validator-0.key" \
+  --output json | ids >>"$data/transactions"
 
 sed -i 's/.*/"&"/' "$data/transactions" "$data/keys"
 cp schemathesis.toml "$data"

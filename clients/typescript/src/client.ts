@@ -1,4 +1,8 @@
-import { type Create, prepareCreate } from './create.js'
+import type { Api } from './api.js'
+import { sendAll } from './batches.js'
+import { type Certification, type CertifiedRead, certifiedItems, fetchCertified } from './certified.js'
+import { type ClassDefinition, type Create, prepareCreate } from './create.js'
+import { type ClassChanges, nextVersion, prepareClass } from './declarations.js'
 import { Rejected } from './errors.js'
 import { checkGroup, Group } from './group.js'
 import { Http, route, type Settings } from './http.js'
@@ -46,6 +50,21 @@ export class Client extends Reads {
     return new Submission(this.http, members, wait).sent()
   }
 
+  /** One validator's report on each transaction, in order. A refusal throws nothing. Sending all again is safe. */
+  sendAll(transactions: readonly Signed[], wait: Wait = 'committed'): Promise<Api['Report'][]> {
+    return sendAll(this.http, transactions, wait)
+  }
+
+  /** The declaration of a version of a class, without signatures. */
+  prepareClass(definition: ClassDefinition, signers: PublicKey[]): Promise<Prepared> {
+    return prepareClass(this, definition, signers)
+  }
+
+  /** The next version of a class, or `undefined` if it is like that already. Two validators must have the current one. */
+  nextVersion(name: string, changes: ClassChanges): Promise<ClassDefinition | undefined> {
+    return nextVersion(this, name, changes)
+  }
+
   /** A new asset without signatures. */
   prepareCreate(asset: Create, issuers: PublicKey[]): Promise<Prepared> {
     return prepareCreate(this, asset, issuers)
@@ -69,6 +88,16 @@ export class Client extends Reads {
   /** Transactions and blocks in their order. It connects when the iteration begins. */
   stream(subscription: Subscription = {}): AsyncGenerator<StreamEvent> {
     return stream(this.http, subscription)
+  }
+
+  /** Proves the answer of a route below `/api/v2/`, such as `assets/ID`, or that the object does not exist. */
+  certified<T>(path: string, query: object, how: Certification): Promise<CertifiedRead<T>> {
+    return fetchCertified(this.http, path, query, how)
+  }
+
+  /** Proves all pages of a list. It is complete when the iteration ends. */
+  certifiedItems<T>(path: string, query: object, how: Certification): AsyncGenerator<T> {
+    return certifiedItems<T>(this.http, path, query, how)
   }
 
   /** Proves that the federation has committed a transaction. Throws `Rejected` if the receipt proves a refusal. */

@@ -38,7 +38,7 @@ export async function pay(payment: Payment, signers: Signer[], reservations: Res
 }
 
 /** Another call with the same idempotency key may have caused the error. */
-export async function earlierDespite(error: unknown, earlier: Promise<Sent | undefined>): Promise<Sent> {
+export async function earlierDespite<T>(error: unknown, earlier: Promise<T | undefined>): Promise<T> {
   const sent = await earlier.catch(() => undefined)
   if (sent) return sent
   throw error

@@ -1,6 +1,6 @@
 // A transfer whose fields agree, the outputs that can pay it, and its transaction.
 import { utf8ToBytes } from '@noble/hashes/utils.js'
-import { allOf, type Condition, canSpend, conditionOf, type Details, keysOf, uriOf } from './conditions.js'
+import { allOf, type Condition, canSpend, conditionOf, keysOf, uriOf } from './conditions.js'
 import { checkOptions, metadataOf, type WriteOptions } from './create.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
@@ -137,6 +137,13 @@ export class Payment {
     })
   }
 
+  /** Its transaction without inputs and change, which the outbox chooses. */
+  template(): Prepared {
+    if (this.transfer.spend || !this.#amount)
+      throw new TypeError('the outbox chooses outputs for an amount: sign this transfer yourself')
+    return Prepared.transfer(this.transfer.asset, [], { shares: this.#shares, metadata: this.#metadata })
+  }
+
   #sharesFor(everything: bigint): Share[] {
     return this.#amount ? this.#shares : this.#shares.map(({ to }) => ({ to, amount: everything }))
   }
@@ -155,7 +162,7 @@ export class Payment {
     for (const public_key of this.keys) {
       for await (const page of this.client.outputs({ ...query, public_key }).pages()) {
         for (const output of page.items) {
-          const to = conditionOf(output.condition.details as Details)
+          const to = conditionOf(output.condition.details)
           if (seen.has(nameOf(output)) || !isFree(output.metadata?.$cairn ?? {}, output) || !canSpend(to, this.keys))
             continue
           seen.add(nameOf(output))

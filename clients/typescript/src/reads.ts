@@ -27,6 +27,10 @@ export class Reads {
     return this.get(route`classes/${name}`, query)
   }
 
+  async policy(query?: Query<'policy'>): Promise<Api['PolicyFields']> {
+    return (await this.get<Api['PolicyInForce']>('policy', query)).policy
+  }
+
   async accountStatement(key: PublicKey, query?: Query<'accounts/{key}/statement'>): Promise<Api['AccountStatement']> {
     return this.get(route`accounts/${key}/statement`, query)
   }

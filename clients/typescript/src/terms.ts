@@ -4,28 +4,13 @@ import { bytesToHex, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import type { Api } from './api.js'
 import type { PublicKey } from './keys.js'
 
-export type Subject = { asset: string } | { key: PublicKey }
+export type Subject = Api['Subject']
 
-export interface IdempotencyKey {
-  payer: PublicKey
-  key: string
-  request?: string
-}
+export type IdempotencyKey = Api['IdempotencyTerm']
 
-/** Times are in milliseconds since 1970. */
-export interface Terms {
-  chain?: string
-  until?: number
-  idempotency?: IdempotencyKey
-  class?: { name: string; version: number; unique?: string[] }
-  declares?: 'class' | 'policy_vote' | 'policy'
-  issue?: string
-  retire?: number
-  group?: { hash: string | null; index: number; size: number }
-  parents?: string[]
-  escrow?: { output: number; receiver: PublicKey; until: number }[]
-  about?: Subject
-  files?: Api['AttachedFile'][]
+/** Times are in milliseconds since 1970. The hash of a group is null while it is computed. */
+export interface Terms extends Omit<Api['Terms'], 'group'> {
+  group?: Omit<Api['GroupTerm'], 'hash'> & { hash: string | null }
 }
 
 export type Metadata = { $cairn?: Terms; [name: string]: unknown } | null

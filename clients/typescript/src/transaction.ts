@@ -2,7 +2,7 @@
 import { sha3_256 } from '@noble/hashes/sha3.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 import type { Api } from './api.js'
-import { type Condition, conditionOf, type Details, detailsOf, keysOf, uriOf } from './conditions.js'
+import { type Condition, conditionOf, detailsOf, keysOf, uriOf } from './conditions.js'
 import { canonical, type Spelling } from './json.js'
 import type { PublicKey } from './keys.js'
 import type { Metadata } from './terms.js'
@@ -24,14 +24,13 @@ export interface Unspent extends Share {
   owners?: PublicKey[]
 }
 
-export interface Transaction<Fulfillment = unknown> {
+/** A transaction of the API, which may still lack its id and its signatures. */
+export interface Transaction<Fulfillment = unknown>
+  extends Pick<Api['Transaction'], 'version' | 'operation' | 'outputs'> {
   id: string | null
-  version: string
-  operation: string
   asset: { id?: string; data?: object | null } | null
   metadata: Metadata
-  inputs: { fulfillment: Fulfillment; fulfills: OutputReference | null; owners_before: PublicKey[] }[]
-  outputs: { amount: string; condition: { details: Details; uri: string }; public_keys: PublicKey[] }[]
+  inputs: (Omit<Api['TransactionInput'], 'fulfillment'> & { fulfillment: Fulfillment })[]
 }
 
 export function outputOf({ to, amount }: Share): Transaction['outputs'][number] {

@@ -1,6 +1,7 @@
 import type { Client } from './client.js'
-import { allOf, keysOf } from './conditions.js'
+import { keysOf } from './conditions.js'
 import { type ClassDefinition, type Create, earlierCreate } from './create.js'
+import { type ClassChanges, type Policy, voteForPolicy } from './declarations.js'
 import { PaymentError } from './errors.js'
 import { Group } from './group.js'
 import type { PublicKey, Signer } from './keys.js'
@@ -10,6 +11,7 @@ import { Prepared } from './prepared.js'
 import { Reservations } from './reservations.js'
 import { checkSwap, type Side } from './review.js'
 import type { Sent } from './sending.js'
+import { type Split, split } from './split.js'
 import type { Subject } from './terms.js'
 import type { OutputReference } from './transaction.js'
 
@@ -68,12 +70,23 @@ export class Wallet {
 
   /** Declares a version of a class. Repeating the call adds nothing. */
   async declareClass(definition: ClassDefinition): Promise<Sent> {
-    const keys = this.#keys
-    const first = { version: 1, administrators: keys, issuers: keys, reissuable: false }
-    // Defaults in a later version would silently remove the other administrators and issuers.
-    const data = (definition.version ?? 1) === 1 ? { ...first, ...definition } : definition
-    const terms = { declares: 'class', chain: await this.client.chainForTerms() } as const
-    return this.#send(Prepared.create(data, keys, { shares: [{ to: allOf(keys), amount: 1n }], terms }))
+    return this.#send(await this.client.prepareClass(definition, this.#keys))
+  }
+
+  /** Declares the next version of a class. Returns `undefined` if the class is like that already. */
+  async changeClass(name: string, changes: ClassChanges): Promise<Sent | undefined> {
+    const next = await this.client.nextVersion(name, changes)
+    return next && this.declareClass(next)
+  }
+
+  /** Votes with a member key, and puts the policy in force if it has the votes. Returns whether it is in force. */
+  voteForPolicy(policy: Policy): Promise<boolean> {
+    return voteForPolicy(this.client, policy, this.#signers[0])
+  }
+
+  /** Retires shares and creates the parts, all or none. Returns the transfer, and then the parts. */
+  split(described: Split): Promise<Sent[]> {
+    return split(this.client, described, this.#signers)
   }
 
   /** States the data of `content` about an asset or a key. */

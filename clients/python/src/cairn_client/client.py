@@ -1,6 +1,18 @@
 """The calls of both clients. Each is documented at the function that it wraps."""
 
-from . import creation, events, exchange, payments, reads, receipts, sending
+from . import (
+    batches,
+    certified_reads,
+    creation,
+    declarations,
+    events,
+    exchange,
+    payments,
+    reads,
+    receipts,
+    sending,
+    splits,
+)
 from .session import Session
 from .transport import AsyncTransport, Transport, async_items, awaitable, blocking, blocking_items
 
@@ -12,10 +24,15 @@ class Client(Transport):
     chain_for_terms = blocking(Session.chain_for_terms)
     send = blocking(sending.send)
     send_group = blocking(sending.send_group)
+    send_all = blocking(batches.send_all)
     create = blocking(creation.create)
     prepare_create = blocking(creation.prepare_create)
     declare_class = blocking(creation.declare_class)
     prepare_class = blocking(creation.prepare_class)
+    class_to_change = blocking(declarations.class_to_change)
+    change_class = blocking(declarations.change_class)
+    policy = blocking(declarations.policy)
+    vote_for_policy = blocking(declarations.vote_for_policy)
     transfer = blocking(payments.transfer)
     prepare_transfer = blocking(payments.prepare_transfer)
     claim = blocking(payments.claim)
@@ -25,8 +42,12 @@ class Client(Transport):
     offer = blocking(exchange.offer)
     review = blocking(exchange.review)
     accept = blocking(exchange.accept)
+    split = blocking(splits.split)
     receipt = blocking(receipts.receipt)
+    certify = blocking(receipts.certify)
     verify = blocking(receipts.verify)
+    certified = blocking(certified_reads.certified)
+    certified_items = blocking_items(certified_reads.certified_items)
     get = blocking(reads.get)
     transaction = blocking(reads.transaction)
     current_class = blocking(reads.current_class)
@@ -55,10 +76,15 @@ class AsyncClient(AsyncTransport):
     chain_for_terms = awaitable(Session.chain_for_terms)
     send = awaitable(sending.send)
     send_group = awaitable(sending.send_group)
+    send_all = awaitable(batches.send_all)
     create = awaitable(creation.create)
     prepare_create = awaitable(creation.prepare_create)
     declare_class = awaitable(creation.declare_class)
     prepare_class = awaitable(creation.prepare_class)
+    class_to_change = awaitable(declarations.class_to_change)
+    change_class = awaitable(declarations.change_class)
+    policy = awaitable(declarations.policy)
+    vote_for_policy = awaitable(declarations.vote_for_policy)
     transfer = awaitable(payments.transfer)
     prepare_transfer = awaitable(payments.prepare_transfer)
     claim = awaitable(payments.claim)
@@ -68,8 +94,12 @@ class AsyncClient(AsyncTransport):
     offer = awaitable(exchange.offer)
     review = awaitable(exchange.review)
     accept = awaitable(exchange.accept)
+    split = awaitable(splits.split)
     receipt = awaitable(receipts.receipt)
+    certify = awaitable(receipts.certify)
     verify = awaitable(receipts.verify)
+    certified = awaitable(certified_reads.certified)
+    certified_items = async_items(certified_reads.certified_items)
     get = awaitable(reads.get)
     transaction = awaitable(reads.transaction)
     current_class = awaitable(reads.current_class)

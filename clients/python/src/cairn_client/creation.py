@@ -34,15 +34,20 @@ class Create(Draft):
 
 def create(session: Session, asset: Create, issuer: Signer) -> Flow[Sent]:
     """Sign and send. Two equal calls make two assets, unless they have an idempotency key."""
-    prepared, once = yield from _prepare(session, with_key(asset), issuer.public)
+    prepared, once = yield from creation_of(session, with_key(asset), issuer.public)
     return (yield from once.run(sign_and_send(session, prepared, [issuer])))
 
 
 def prepare_create(session: Session, asset: Create, issuer: str) -> Flow[Prepared]:
     """A creation without its signature, for `bind` or `Prepared.sign`."""
-    prepared, once = yield from _prepare(session, with_key(asset), issuer)
+    prepared, once = yield from creation_of(session, with_key(asset), issuer)
     yield from once.check_unused()
     return prepared
+
+
+def template(session: Session, asset: Create, issuer: str) -> Flow[Prepared]:
+    """A creation whose terms the outbox completes."""
+    return (yield from creation_of(session, asset, issuer))[0]
 
 
 def declare_class(session: Session, definition: Json, key: Signer, *more: Signer) -> Flow[Sent]:
@@ -67,7 +72,7 @@ def sign_and_send(session: Session, prepared: Prepared, keys: Sequence[Signer]) 
     return (yield from send(session, prepared.signed()))
 
 
-def _prepare(session: Session, asset: Create, issuer: str) -> Flow[tuple[Prepared, Once]]:
+def creation_of(session: Session, asset: Create, issuer: str) -> Flow[tuple[Prepared, Once]]:
     shares = recipients(asset) or [Share(issuer, 1)]
     terms: Json = {"issue": asset.issue, "parents": list(asset.parents)}
     terms["class"] = yield from _class_of(session, asset)

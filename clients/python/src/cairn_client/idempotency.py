@@ -36,24 +36,24 @@ class Once:
     is_same: Callable[[Parsed], bool]
 
     def run(self, write: Flow[Sent]) -> Flow[Sent]:
-        if earlier := (yield from self._earlier()):
+        if earlier := (yield from self.earlier()):
             return earlier
         try:
             return (yield from write)
         except CairnError as error:
             # Another call with the same key may have been faster.
             with suppress(Transient, Rejected, InvalidAnswer):
-                if earlier := (yield from self._earlier()):
+                if earlier := (yield from self.earlier()):
                     return earlier
             if isinstance(error, OutcomeUnknown):
                 error.idempotency_key = self.text
             raise
 
     def check_unused(self) -> Flow[None]:
-        if earlier := (yield from self._earlier()):
+        if earlier := (yield from self.earlier()):
             raise PaymentError(f"it is committed already, as {earlier.id}", _USED)
 
-    def _earlier(self) -> Flow[Sent | None]:
+    def earlier(self) -> Flow[Sent | None]:
         if self.text is None:
             return None
         key = self.metadata[TERMS]["idempotency"]

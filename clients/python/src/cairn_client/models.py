@@ -1,6 +1,6 @@
 """The rows that reads return, with the fields of the OpenAPI document. Amounts are `int`."""
 
-from typing import NotRequired, TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 from .canonical import Json
 
@@ -23,7 +23,7 @@ class Holder(TypedDict):
 
 class Asset(_Classified):
     id: str
-    kind: str
+    kind: NotRequired[str]
     amount: int
     data: Json | None
     metadata: Json | None
@@ -76,6 +76,27 @@ class ClassVersion(TypedDict):
     version: int
     current_version: int
     definition: Json
+
+
+class Policy(TypedDict):
+    number: int
+    classes_only: bool
+    class_makers: list[str] | None
+
+
+class Reason(TypedDict):
+    code: str
+    message: str
+    field: NotRequired[str]
+
+
+class Report(TypedDict):
+    id: str | None
+    status: Literal["pending", "committed", "refused", "unknown"]
+    height: NotRequired[int]
+    index: NotRequired[int]
+    resubmitted: NotRequired[bool]
+    reason: NotRequired[Reason]
 
 
 class Amounts(TypedDict):

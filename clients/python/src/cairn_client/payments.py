@@ -47,13 +47,13 @@ class Transfer(Draft):
 def transfer(session: Session, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[Sent]:
     """Pay once, also while other threads or programs pay with the same keys."""
     keys = [payer, *more]
-    payment = yield from _payment(session, transfer, [it.public for it in keys])
+    payment = yield from payment_of(session, transfer, [it.public for it in keys])
     return (yield from payment.once().run(payment.pay(keys)))
 
 
 def prepare_transfer(session: Session, transfer: Transfer, owner: str, *more: str) -> Flow[Prepared]:
     """Choose outputs for owners who sign apart. It reserves nothing."""
-    payment = yield from _payment(session, transfer, [owner, *more], is_keyed=transfer.until is not None)
+    payment = yield from payment_of(session, transfer, [owner, *more], is_keyed=transfer.until is not None)
     yield from payment.once().check_unused()
     spent = yield from payment.choose()
     if not transfer.spend:
@@ -62,6 +62,14 @@ def prepare_transfer(session: Session, transfer: Transfer, owner: str, *more: st
         if more and any(can_spend(it.condition, [key]) for it in spent for key in (owner, *more)):
             raise PaymentError("an owner also holds shares alone: name the outputs in `spend`")
     return payment.paid_by(spent)
+
+
+def template(session: Session, transfer: Transfer, payer: str) -> Flow[Prepared]:
+    """A payment without inputs and change, which the outbox chooses."""
+    if transfer.spend:
+        raise ValueError("the outbox chooses the outputs: sign this transfer yourself, and pass `Presigned`")
+    payment = yield from payment_of(session, transfer, [payer])
+    return Prepared.transfer(transfer.asset, payment.metadata, [], payment.shares)
 
 
 def claim(session: Session, escrow: str, receiver: Signer, metadata: Json | None = None) -> Flow[Sent]:
@@ -154,7 +162,9 @@ class _Payment:
         )
 
 
-def _payment(session: Session, transfer: Transfer, keys: list[str], is_keyed: bool = True) -> Flow[_Payment]:
+def payment_of(
+    session: Session, transfer: Transfer, keys: list[str], is_keyed: bool = True
+) -> Flow[_Payment]:
     # Named outputs identify a payment by themselves.
     if is_keyed and not transfer.spend:
         transfer = with_key(transfer)

@@ -19,7 +19,7 @@ def get(session: Session, /, path: str, **query: object) -> Flow[Json]:
     """Any route below /api/v2, such as `status`."""
     answer = yield from session.read(path, **query)
     with answer_of(session.url):
-        return dict(_exact(answer))
+        return dict(exact(answer))
 
 
 def items(session: Session, /, path: str, **query: object) -> Items[Any]:
@@ -53,12 +53,16 @@ def transaction(session: Session, id: str) -> Flow[Parsed]:
 
 def current_class(session: Session, name: str) -> Flow[Json]:
     """The definition of a class, from its latest declaration."""
+    return (yield from class_declaration(session, name)).data or {}
+
+
+def class_declaration(session: Session, name: str) -> Flow[Parsed]:
     listed = yield from _current_if_absent(session, f"classes/{quote(name, '')}")
     with answer_of(session.url):
         found = yield from transaction(session, listed["id"])
         if found.terms.get("declares") != "class" or not found.data or found.data["name"] != name:
             raise ValueError(f"{found.id} does not declare the class {name}")
-    return found.data
+    return found
 
 
 def balance(session: Session, owner: str, asset: str) -> Flow[int]:
@@ -148,10 +152,10 @@ def _current_if_absent(session: Session, path: str) -> Flow[Json]:
     return (yield from session.read(path))
 
 
-def _exact(value: Any, name: str = "") -> Any:
+def exact(value: Any, name: str = "") -> Any:
     """The API writes amounts as strings."""
     if isinstance(value, dict) and name not in _FREE_FORM:
-        return {name: _exact(it, name) for name, it in value.items()}
+        return {name: exact(it, name) for name, it in value.items()}
     if isinstance(value, list):
-        return [_exact(it) for it in value]
+        return [exact(it) for it in value]
     return int(value) if isinstance(value, str) and name in _AMOUNTS else value

@@ -52,7 +52,7 @@ const BODY_BYTES_MAX: usize = 4 * 1024 * 1024;
 #[schema(as = Sent)]
 pub(super) enum SubmittedBody {
     /// A transaction.
-    One(schema::Transaction),
+    One(Box<schema::Transaction>),
     /// Up to 1,000 transactions. Invalid ones are reported in the list of results.
     Many(Vec<schema::Anything>),
 }
@@ -67,17 +67,7 @@ pub(super) enum Reports {
     /// One report for each transaction, in order.
     Many(Vec<Report>),
     /// With `certify=true`, the receipt.
-    Receipt(Certified),
-}
-
-/// A receipt, as `cairn verify receipt` reads it. It has further fields.
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "only its schema is used")]
-pub(super) struct Certified {
-    /// The transaction, as it was sent.
-    transaction: String,
-    /// The header of the block that refused it.
-    header: String,
+    Receipt(schema::Receipt),
 }
 
 /// Maximum size of a single transaction's body. It is larger than the maximum size of a

@@ -12,7 +12,9 @@ use axum::{
     http::{HeaderMap, StatusCode, Uri, header},
     response::Response,
 };
-use cairn_api_types::{Fault, Problem, Proof, Recovery, Refusal, TransactionStatus, Verdict};
+use cairn_api_types::{
+    Fault, Problem, Proof, Recovery, Refusal, TransactionStatus, Verdict, schema,
+};
 use cairn_ledger::{
     block::Place,
     ids::{BlockId, ChainId, Height, TransactionId},
@@ -72,7 +74,7 @@ fn proof(proven: Proven) -> Proof {
         ("index" = u32, Path, description = "The index in the block, from 0"),
         ("checkpoint" = Option<u64>, Query, description = "The height of the checkpoint in the trust file that will verify it"),
     ),
-    responses((status = 200, description = "The receipt", body = Object), NotFound, CommonFailures),
+    responses((status = 200, description = "The receipt", body = schema::Receipt), NotFound, CommonFailures),
 )]
 pub(super) async fn at_place(
     State(api): ApiState,

@@ -1,0 +1,97 @@
+"""Changes classes, and votes for policies."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import cast
+from urllib.parse import quote
+
+from . import models, reads
+from .canonical import Json, canonical
+from .creation import declare_class, sign_and_send
+from .effects import Flow, Request
+from .errors import CairnError, PaymentError, Rejected, Transient
+from .keys import Signer
+from .response import Response, answer_of
+from .sending import Sent
+from .session import Session
+from .transaction import TERMS, Prepared, Share
+
+
+def class_to_change(session: Session, name: str) -> Flow[Json]:
+    """The current definition, if two of several validators have it. One alone could invent an issuer."""
+    yield from session.current_height()
+    declaration = yield from reads.class_declaration(session, name)
+    path, missing = f"classes/{quote(name, '')}?min_height={session.height}", min(2, len(session.urls))
+    for url in [session.url, *session.others(session.url)]:
+        answer: Response = yield Request(url, path, session.request_timeout)
+        with suppress(CairnError):
+            missing -= answer.json().get("id") == declaration.id
+        if not missing:
+            return declaration.data or {}
+    raise Transient(f"no second validator confirms the current version of {name}")
+
+
+def change_class(session: Session, name: str, changes: Json, key: Signer, *more: Signer) -> Flow[Sent | None]:
+    """Declare the next version; `None` removes a field. Gives `None` if the class is like that already."""
+    if changes.keys() & {"name", "version"}:
+        raise ValueError("the changes of a class have no name and no version")
+    current = yield from class_to_change(session, name)
+    wanted = {field: it for field, it in (current | changes).items() if it is not None}
+    if canonical(wanted) == canonical(current):
+        return None
+    return (yield from declare_class(session, wanted | {"version": current["version"] + 1}, key, *more))
+
+
+def policy(session: Session, /, **query: object) -> Flow[models.Policy]:
+    """The policy in force: who may create assets and classes."""
+    answer = yield from session.read("policy", **query)
+    with answer_of(session.url):
+        return cast(models.Policy, answer["policy"])
+
+
+def vote_for_policy(
+    session: Session, member: Signer, *, classes_only: bool, class_makers: Sequence[str] | None
+) -> Flow[bool]:
+    """Vote with a member key, and put the policy in force if it has the votes. Gives whether it is in force.
+
+    With `class_makers=None` anybody makes classes. Repeating the call adds nothing.
+    """
+    chain = yield from session.chain_for_terms()
+    makers = None if class_makers is None else sorted(set(class_makers))
+
+    def is_wanted(it: models.Policy) -> bool:
+        keys = it["class_makers"]
+        return (it["classes_only"], keys and sorted(keys)) == (classes_only, makers)
+
+    yield from session.current_height()
+    current = yield from policy(session)
+    if is_wanted(current):
+        return True
+    data: Json = {"number": current["number"] + 1, "classes_only": classes_only}
+    query = dict(data)
+    if makers is not None:
+        data["class_makers"], query["class_makers"] = makers, ",".join(makers)
+
+    def declare(kind: str) -> Flow[Sent]:
+        metadata = {TERMS: {"chain": chain, "declares": kind}}
+        prepared = Prepared.create(data, metadata, [Share(member.public, 1)], [member.public])
+        return sign_and_send(session, prepared, [member])
+
+    votes = yield from session.read("policy/votes", **query)
+    with answer_of(session.url):
+        own = [it.get("vote") for it in votes["voters"] if it["member_key"] == member.public]
+    if not own:
+        raise PaymentError(f"{member.public} is not the member key of a validator", "POLICY_VOTER")
+    try:
+        if own[0] is None:
+            yield from declare("policy_vote")
+            votes = yield from session.read("policy/votes", **query)
+        with answer_of(session.url):
+            if votes["power"] < votes["needed_power"]:
+                return False
+        yield from declare("policy")
+    except Rejected:
+        # Another member may have put it in force meanwhile.
+        if not is_wanted((yield from policy(session))):
+            raise
+    return True

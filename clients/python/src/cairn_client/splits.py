@@ -1,0 +1,66 @@
+"""One asset becomes several: a group retires shares of it, and creates assets that name it as their parent."""
+
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from .creation import Create, creation_of
+from .effects import Flow, call
+from .errors import CairnError, OutcomeUnknown, PaymentError
+from .exchange import bind
+from .idempotency import Once, with_key
+from .keys import Signer
+from .payments import Transfer, payment_of, prepare_transfer
+from .sending import Sent, send_group
+from .session import Session
+
+# A group needs a deadline. This one outlasts every retry, and a clock that is minutes behind.
+_DEADLINE_S = 3600
+
+
+def split(
+    session: Session, parent: Transfer, parts: Sequence[Create], owner: Signer, issuer: Signer | None = None
+) -> Flow[list[Sent]]:
+    """Retire shares and create the parts, all or none. The idempotency key of `parent` names the whole call."""
+    if not parent.retire or not 1 <= len(parts) <= 15:
+        raise ValueError("a split needs a transfer with `retire`, and 1 to 15 parts")
+    if any(it.idempotency_key is not None for it in parts):
+        raise ValueError("the idempotency key of a split belongs to its transfer")
+    parent, issuer = with_key(parent), issuer or owner
+    creations, uses = [], [(yield from payment_of(session, parent, [owner.public])).once()]
+    for at, part in enumerate(parts):
+        key = f"{parent.idempotency_key}\0part {at} of {len(parts)} of {owner.public}"
+        part = replace(part, parents=[parent.asset], idempotency_key=key)
+        prepared, once = yield from creation_of(session, part, issuer.public)
+        creations.append(prepared)
+        uses.append(once)
+    if earlier := (yield from _earlier(uses)):
+        return earlier
+    try:
+        retirement = yield from prepare_transfer(session, parent, owner.public)
+        group = yield from bind(session, [retirement, *creations], int(time.time() + _DEADLINE_S) * 1000)
+        yield from call(group.sign, owner, issuer)
+        return (yield from send_group(session, group.signed()))
+    except CairnError as error:
+        # Another call with the same key may have been faster.
+        with suppress(CairnError):
+            if earlier := (yield from _earlier(uses)):
+                return earlier
+        if isinstance(error, OutcomeUnknown):
+            error.idempotency_key = parent.idempotency_key
+        raise
+
+
+def _earlier(uses: Sequence[Once]) -> Flow[list[Sent]]:
+    found: list[Sent] = []
+    for once in uses:
+        if sent := (yield from once.earlier()):
+            found.append(sent)
+        elif found:
+            raise PaymentError(
+                f"{found[0].id} has used this idempotency key with other parts", "IDEMPOTENCY_KEY_USED"
+            )
+        else:
+            break
+    return found

@@ -1,0 +1,89 @@
+// Declares and changes classes, and votes for policies.
+import { Answer } from './answer.js'
+import type { Api } from './api.js'
+import type { Client } from './client.js'
+import { allOf } from './conditions.js'
+import type { ClassDefinition } from './create.js'
+import { InvalidAnswer, PaymentError, Rejected, Transient } from './errors.js'
+import { route } from './http.js'
+import { canonical } from './json.js'
+import type { PublicKey, Signer } from './keys.js'
+import { Prepared } from './prepared.js'
+import type { Terms } from './terms.js'
+
+/** The fields of a class that change; `null` removes one. */
+export type ClassChanges = { [F in Exclude<keyof ClassDefinition, 'name' | 'version'>]?: ClassDefinition[F] | null }
+
+/** Who may create. With `class_makers: null` anybody makes classes. */
+export type Policy = Required<Omit<Api['PolicyFields'], 'number'>>
+
+export function prepareClass(client: Client, definition: ClassDefinition, keys: PublicKey[]): Promise<Prepared> {
+  const first = { version: 1, administrators: keys, issuers: keys, reissuable: false }
+  // Defaults in a later version would silently remove the other administrators and issuers.
+  return declaration(client, 'class', (definition.version ?? 1) === 1 ? { ...first, ...definition } : definition, keys)
+}
+
+export async function nextVersion(client: Client, name: string, changes: ClassChanges) {
+  if ('name' in changes || 'version' in changes) throw new TypeError('changes of a class have no name and no version')
+  const current = await confirmedClass(client, name)
+  const given = Object.fromEntries(Object.entries(changes).filter(([, it]) => it !== undefined))
+  const wanted = Object.fromEntries(Object.entries({ ...current, ...given }).filter(([, it]) => it !== null))
+  if (canonical(wanted) === canonical(current)) return undefined
+  return { ...wanted, name, version: Number(current.version) + 1 }
+}
+
+export async function voteForPolicy(client: Client, policy: Policy, member: Signer): Promise<boolean> {
+  if (typeof policy.classes_only !== 'boolean' || !(policy.class_makers === null || Array.isArray(policy.class_makers)))
+    throw new TypeError('a policy has classes_only, and class_makers as a list or null')
+  const sorted = ({ classes_only, class_makers }: Partial<Policy>) => ({
+    classes_only,
+    class_makers: class_makers ? [...new Set(class_makers)].sort() : undefined,
+  })
+  const isWanted = (it: Partial<Policy>) => canonical(sorted(it)) === canonical(sorted(policy))
+  await client.chainForTerms()
+  await client.currentHeight()
+  const current = await client.policy()
+  if (isWanted(current)) return true
+  const data = { ...sorted(policy), number: current.number + 1 }
+  const votes = () =>
+    client.get<Api['PolicyVotes']>('policy/votes', { ...data, class_makers: data.class_makers?.join() })
+  const declare = async (kind: Terms['declares']) => {
+    const prepared = await declaration(client, kind, data, [member.publicKey])
+    await client.send((await prepared.sign(member)).signed())
+  }
+  const own = (await votes()).voters.find((it) => it.member_key === member.publicKey)
+  if (!own) throw new PaymentError(`${member.publicKey} is not the member key of a validator`, { code: 'POLICY_VOTER' })
+  try {
+    if (!own.vote) await declare('policy_vote')
+    const { power, needed_power } = await votes()
+    if (power < needed_power) return false
+    await declare('policy')
+  } catch (error) {
+    if (!(error instanceof Rejected)) throw error
+    // Another member may have put it in force meanwhile.
+    await client.currentHeight()
+    if (!isWanted(await client.policy())) throw error
+  }
+  return true
+}
+
+async function declaration(client: Client, declares: Terms['declares'], data: object, keys: PublicKey[]) {
+  const terms = { declares, chain: await client.chainForTerms() }
+  return Prepared.create(data, keys, { shares: [{ to: allOf(keys), amount: 1n }], terms })
+}
+
+/** The current version, if two of several validators have it. One alone could invent an issuer. */
+async function confirmedClass(client: Client, name: string): Promise<ClassDefinition> {
+  const query = { min_height: await client.currentHeight() }
+  const { id, fields, terms } = await client.transaction((await client.class(name)).id)
+  const current = fields.asset?.data as ClassDefinition | undefined
+  if (terms.declares !== 'class' || current?.name !== name) throw new InvalidAnswer(`${id} does not declare ${name}`)
+  const { urls } = client.http.state
+  let missing = Math.min(2, urls.length)
+  for (const url of urls) {
+    const answer = await client.http.ask(url, { path: route`classes/${name}`, query })
+    const agrees = answer instanceof Answer && answer.isSuccess && answer.json<Api['ClassVersion']>().id === id
+    if (agrees && --missing === 0) return current
+  }
+  throw new Transient(`no second validator confirms the current version of ${name}`)
+}
