@@ -1,6 +1,6 @@
 // Requests that obey Retry-After and change the validator.
 import { Answer } from './answer.js'
-import { Transient } from './errors.js'
+import { hasCode, Transient } from './errors.js'
 import { either, sleep } from './waiting.js'
 
 export interface Settings {
@@ -76,7 +76,8 @@ export class Http {
   }
 
   /** A read that sees all earlier writes and reads. */
-  async read(path: string, query: { min_height?: number } = {}): Promise<Answer> {
+  async read(path: string, query: { min_height?: number; certified?: boolean } = {}): Promise<Answer> {
+    if (query.certified) throw new TypeError('this call verifies nothing: use certified or certifiedItems')
     const seen = this.state.seenHeight
     const answer = await this.request({ path, query: { ...query, min_height: Math.max(seen, query.min_height ?? 0) } })
     if (answer.isSuccess || answer.status === 404) this.advanceTo(answer.height)
@@ -112,6 +113,21 @@ export class Http {
     throw new Transient(failures.map((it) => it.message).join('; '), { cause: failures[0]?.cause })
   }
 
+  /** Asks one validator after the other, until `verify` accepts an answer. */
+  async firstValid<T>(request: ApiRequest, verify: (answer: Answer) => Promise<T>): Promise<T> {
+    const first = await this.request(request)
+    const errors: unknown[] = []
+    for (const url of [first.url, ...this.others(first.url)]) {
+      const answer = url === first.url ? first : await this.ask(url, request)
+      try {
+        if (answer instanceof Answer) return await verify(answer)
+      } catch (error) {
+        errors.push(error)
+      }
+    }
+    throw errors.find((it) => hasCode(it, 'TX_NOT_DECIDED')) ?? errors[0]
+  }
+
   /** The answer of exactly this validator, or the reason why there is none. */
   async ask(url: string, request: ApiRequest): Promise<Answer | Transient> {
     const headers = await this.headers(request)
@@ -134,20 +150,10 @@ export class Http {
     }
   }
 
-  open(
-    url: string,
-    { path, query, body }: ApiRequest,
-    headers: Record<string, string>,
-    signal: AbortSignal,
-  ): Promise<Response> {
-    const pairs = Object.entries(query ?? {}).flatMap(([name, value]) =>
-      [value ?? []].flat().map((it) => [name, String(it)]),
-    )
+  open(url: string, request: ApiRequest, headers: Record<string, string>, signal: AbortSignal): Promise<Response> {
+    const { body } = request
     const init = { method: body ? 'POST' : 'GET', body, headers, signal: either(this.signal, signal) }
-    return (this.#settings.fetch ?? fetch)(`${url}/api/v2/${path}?${new URLSearchParams(pairs)}`, {
-      ...init,
-      redirect: 'manual',
-    })
+    return (this.#settings.fetch ?? fetch)(url + target(request), { ...init, redirect: 'manual' })
   }
 
   async headers({ body }: ApiRequest): Promise<Record<string, string>> {
@@ -156,6 +162,14 @@ export class Http {
     if (token && /[^ -~]/.test(token)) throw new TypeError('an API key must be printable ASCII')
     return { ...(body && { 'content-type': 'application/json' }), ...(token && { authorization: `Bearer ${token}` }) }
   }
+}
+
+/** The path of a request with its query. */
+export function target({ path, query }: ApiRequest): string {
+  const pairs = Object.entries(query ?? {}).flatMap(([name, value]) =>
+    [value ?? []].flat().map((it) => [name, String(it)]),
+  )
+  return `/api/v2/${path}?${new URLSearchParams(pairs)}`
 }
 
 /** A template for paths, in which no value can name another route. */

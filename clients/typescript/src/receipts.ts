@@ -1,8 +1,7 @@
 // Receipts, which are verified on this machine against the caller's trust file.
 import { base64 } from '@scure/base'
-import { Answer } from './answer.js'
 import type { Api } from './api.js'
-import { hasCode, InvalidAnswer } from './errors.js'
+import { InvalidAnswer } from './errors.js'
 import { load } from './generated/verifier.mjs'
 import type { ApiRequest, Http } from './http.js'
 
@@ -12,10 +11,43 @@ export interface Receipt {
   text: string
 }
 
+/** The facts of a valid certified read. */
+export interface ProvenRead
+  extends Pick<Api['Proof'], 'chain' | 'chain_id' | 'block_id' | 'signers' | 'signed_power' | 'total_power'> {
+  question: string
+  /** The body of the route's answer; null if the object does not exist. */
+  result: string | null
+  /** The result is true after this block. */
+  height: number
+  /** No later block was decided before `time_ms`. */
+  latest_height: number
+  time_ms: number
+  /** Not null if the result is a page, and more follow. */
+  next_cursor: string | null
+}
+
+/** Requirements on a certified read. It needs `minHeight` or `maxAgeMs`. */
+export interface ExpectedRead {
+  /** The path with its query, such as `/api/v2/outputs?spent=false`. */
+  question: string
+  minHeight?: number
+  maxAgeMs?: number
+  /** The default is the time of this machine. */
+  nowMs?: number
+  /** Accepts a question about an earlier block. Height and age are then those of the signatures. */
+  allowsPast?: boolean
+}
+
 /** The numbers of TX_DUPLICATE, BODY_DUPLICATE and EXPIRED. */
 const FINAL_REFUSALS = [29, 50, 52]
 
 let verifier: ReturnType<typeof load> | undefined
+
+async function loaded(): ReturnType<typeof load> {
+  const { MODULE } = await import('./generated/module.js')
+  verifier ??= load(base64.decode(MODULE))
+  return verifier
+}
 
 /** A trust file or a genesis. Get it from the federation's members, not from the validator that is asked. */
 export class Trust {
@@ -31,32 +63,28 @@ export class Trust {
 
   /** What the receipt proves, which may be a refusal. Throws `InvalidAnswer` with the field that fails. */
   async verify(receipt: string | Uint8Array): Promise<Api['Proof']> {
-    const { MODULE } = await import('./generated/module.js')
-    verifier ??= load(base64.decode(MODULE))
-    const verdict: Api['Verdict'] = (await verifier).verify(receipt, this.#text)
+    const verdict: Api['Verdict'] = (await loaded()).verify(receipt, this.#text)
     if ('reason' in verdict) throw new InvalidAnswer(`invalid receipt: ${verdict.field}: ${verdict.reason}`, verdict)
+    return verdict
+  }
+
+  /** What a certified read proves. Throws `InvalidAnswer` with the field that fails. */
+  async verifyRead(read: string | Uint8Array, expected: ExpectedRead): Promise<ProvenRead> {
+    const verdict: ProvenRead | Api['Fault'] = (await loaded()).verifyRead(read, this.#text, expected)
+    if ('reason' in verdict) throw new InvalidAnswer(`invalid read: ${verdict.field}: ${verdict.reason}`, verdict)
     return verdict
   }
 }
 
 /** Asks one validator after the other for a valid receipt. A request with a body asks for a final outcome. */
 export async function fetchReceipt(http: Http, request: ApiRequest, id: string, trust: Trust): Promise<Receipt> {
-  const first = await http.request(request)
-  const errors: unknown[] = []
-  for (const url of [first.url, ...http.others(first.url)]) {
-    const answer = url === first.url ? first : await http.ask(url, request)
-    if (!(answer instanceof Answer)) continue
-    try {
-      if (!answer.isSuccess) throw answer.error()
-      const proven = await trust.verify(answer.text)
-      const isOpen = request.body && proven.refusal && !FINAL_REFUSALS.includes(proven.refusal.number)
-      if (proven.transaction_id !== id || isOpen)
-        throw new InvalidAnswer(`the receipt of ${url} does not prove the outcome of ${id}`)
-      http.advanceTo(proven.height)
-      return { proven, text: answer.text }
-    } catch (error) {
-      errors.push(error)
-    }
-  }
-  throw errors.find((it) => hasCode(it, 'TX_NOT_DECIDED')) ?? errors[0]
+  return http.firstValid(request, async (answer) => {
+    if (!answer.isSuccess) throw answer.error()
+    const proven = await trust.verify(answer.text)
+    const isOpen = request.body && proven.refusal && !FINAL_REFUSALS.includes(proven.refusal.number)
+    if (proven.transaction_id !== id || isOpen)
+      throw new InvalidAnswer(`the receipt of ${answer.url} does not prove the outcome of ${id}`)
+    http.advanceTo(proven.height)
+    return { proven, text: answer.text }
+  })
 }

@@ -52,7 +52,7 @@ test('every valid vector has the expected verdict', () => {
   }
 })
 
-test('every certified read has the expected verdict', () => {
+test('every vector of a certified read has the expected verdict', () => {
   const { trust, reads } = JSON.parse(vector('reads.json'))
   for (const { name, expected: it, field, ...files } of reads) {
     const expected = { question: it.question, minHeight: it.min_height, maxAgeMs: it.max_age_ms, nowMs: it.now_ms, allowsPast: it.allows_past }

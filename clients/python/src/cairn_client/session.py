@@ -64,6 +64,8 @@ class Session:
 
     def read(self, path: str, /, **query: object) -> Flow[Json]:
         """GET a route at the highest block seen, or later."""
+        if query.get("certified"):
+            raise TypeError("this call verifies nothing: use certified or certified_items")
         seen = self.height
         # A cursor has the height of its first page.
         if seen and not query.get("cursor"):

@@ -21,9 +21,9 @@ class Field:
     value: object
 
     @staticmethod
-    def read(name: str, text: bytes) -> "Field":
-        if len(text) > 2**20:
-            raise invalid(name, "larger than 1 MiB")
+    def read(name: str, text: bytes, mib_max: int = 1) -> "Field":
+        if len(text) > mib_max * 2**20:
+            raise invalid(name, f"larger than {mib_max} MiB")
         try:
             return Field(name, parse(text.decode("utf-8-sig")))
         except ValueError as error:

@@ -8,8 +8,9 @@ from typing import Self
 
 from ..errors import VerifyError
 from .fields import Field, invalid
-from .header import sha256, sized
-from .receipt import ReceiptFile, Refusal
+from .header import Header, sha256, sized
+from .read import Expected, ProvenRead, ReadFile
+from .receipt import Change, ReceiptFile, Refusal
 from .validators import Validators, decode, encode, read_validators
 
 
@@ -79,33 +80,57 @@ class Trust:
             signers=file.certificate.signers,
             signed_power=sum(voters[it].power for it in file.certificate.signers),
             total_power=sum(it.power for it in voters.values()),
-            recoveries=self._check_recoveries(file),
+            recoveries=self._check_recoveries(file.changes, header, "receipt.changes"),
         )
 
+    def verify_read(self, read: bytes, expected: Expected) -> ProvenRead:
+        """Verify a certified read offline. Raises `VerifyError` at the first check that fails."""
+        file = ReadFile(read)
+        if file.chain_id != self._chain_id:
+            raise invalid("read.chain_id", "of another chain than the genesis")
+        self._check_order(file.blocks, 2**64 - 1)
+        named = {"trust.checkpoint": self.checkpoint_height, "trust.recoveries": max([0, *self._recoveries])}
+        for path, height in named.items():
+            if height and height >= file.latest and self._blocks[height] != file.block_id:
+                raise invalid(path, f"the read is of block {file.latest}, which does not follow {height}")
+        proven = file.proven(self._name, self._follow(file.blocks))
+        if file.blocks:
+            self._check_recoveries(file.blocks[:-1], file.blocks[-1].header, "read.blocks")
+        expected.check(proven)
+        return proven
+
     def _check_chain(self, file: ReceiptFile) -> None:
-        header, height = file.header, 0
+        header = file.header
         for name, chain in (("chain_id", file.chain_id), ("header", header.chain_id)):
             if chain != self._chain_id:
                 raise invalid(f"receipt.{name}", f"of chain {chain.hex()}, not that of the genesis")
         if self._blocks.get(header.height, header.id) != header.id:
             raise invalid("receipt.header", "the trust file names another block at this height")
-        for it in file.changes:
+        self._check_order(file.changes, header.height)
+
+    def _check_order(self, changes: list[Change], end: int) -> None:
+        height = 0
+        for it in changes:
             it.field.require(
                 it.header.version > 1 and it.header.chain_id == self._chain_id,
                 "not a header of this chain that names the next validators",
             )
             it.field.require(
-                height < it.header.height < header.height,
+                height < it.header.height < end,
                 "changes are in the order of the chain, and before the block",
             )
             height = it.header.height
 
-    def _check_signers(self, file: ReceiptFile) -> Validators:
-        trusted, header = self._validators, file.header
-        for change in file.changes:
+    def _follow(self, changes: list[Change]) -> Validators:
+        trusted = self._validators
+        for change in changes:
             if change.header.height > self.checkpoint_height:
                 change.certificate.check(change.header, trusted)
                 trusted = decode(change.validators, change.record == change.header.next_federation)
+        return trusted
+
+    def _check_signers(self, file: ReceiptFile) -> Validators:
+        trusted, header = self._follow(file.changes), file.header
         voters = decode(file.voters, file.voters_hash == header.voters) if header.voters else trusted
         file.certificate.check(header, voters)
         known = [
@@ -116,17 +141,16 @@ class Trust:
         file.certificate.check_quorum(known, trusted)
         return voters
 
-    def _check_recoveries(self, file: ReceiptFile) -> list[tuple[int, str]]:
-        header = file.header
+    def _check_recoveries(self, changes: list[Change], header: Header, path: str) -> list[tuple[int, str]]:
         named = {it for it in self._recoveries.items() if it[0] <= header.height}
-        shown = [header, *(it.header for it in file.changes)]
+        shown = [header, *(it.header for it in changes)]
         passed = {(it.height, it.id) for it in shown if it.is_recovery}
         passed |= {it for it in named if it[0] <= self.checkpoint_height}
         if named - passed:
             raise invalid("trust.recoveries", "the receipt bypasses a recovery: its branch may be abandoned")
         before = (height.to_bytes(8) + id for height, id in sorted(passed) if height < header.height)
         if header.recoveries and header.recoveries != sha256(b"cairn/recoveries/1", *before):
-            raise invalid("receipt.changes", "the header commits to other recoveries")
+            raise invalid(path, "the header commits to other recoveries")
         if passed - named:
             height, id = min(passed - named)
             raise invalid(

@@ -1,0 +1,66 @@
+"""Fetches certified reads, and verifies them against the caller's trust file."""
+
+from dataclasses import dataclass
+from typing import Any
+
+from .canonical import Json, parse
+from .effects import Emit, Flow, Items, Request, call
+from .errors import CairnError, InvalidAnswer, NotFound, VerifyError
+from .reads import exact
+from .response import Response
+from .session import Session, last_answer, with_query
+from .verifier import Expected, ProvenRead, Trust
+
+
+@dataclass(frozen=True)
+class CertifiedRead:
+    """A verified read. `value` is None if the object is proven not to exist. `json` is its file."""
+
+    value: Json | None
+    proven: ProvenRead
+    json: bytes
+
+
+def certified(
+    session: Session, /, path: str, trust: Trust, *, max_age_ms: int = 60_000, **query: Any
+) -> Flow[CertifiedRead]:
+    """Prove the answer of a route below /api/v2, by the first valid and recent proof of a validator."""
+    least = max(session.height, query.get("min_height") or 0)
+    delivery = {"certified": True, "checkpoint": trust.checkpoint_height or None, "min_height": least}
+    target = with_query(path, query | delivery)
+    expected = Expected(f"/api/v2/{target}", least, max_age_ms, allows_past=True)
+    answer = last_answer((yield from session.request(target)))
+    errors = []
+    for url in [answer.url, *session.others(answer.url)]:
+        if url != answer.url:
+            answer = yield Request(url, target, session.request_timeout)
+        found = yield from call(_verified, answer, trust, expected)
+        if isinstance(found, CertifiedRead):
+            session.advance_to(found.proven.latest_height)
+            return found
+        errors.append(found)
+    raise errors[0]
+
+
+def certified_items(session: Session, /, path: str, trust: Trust, **query: Any) -> Items[Any]:
+    """The same for all pages of a list. It is complete when the iteration ends."""
+    while True:
+        page = yield from certified(session, path, trust, **query)
+        if page.value is None:
+            raise NotFound(f"{path} does not exist", "NOT_FOUND")
+        for row in page.value["items"]:
+            yield Emit(row)
+        if not page.proven.next_cursor:
+            return
+        query["cursor"] = page.proven.next_cursor
+
+
+def _verified(answer: Response, trust: Trust, expected: Expected) -> CertifiedRead | CairnError:
+    # An absence needs its proof too.
+    if not answer.is_success and answer.status != 404:
+        return answer.error()
+    try:
+        proven = trust.verify_read(answer.body, expected)
+    except VerifyError as error:
+        return InvalidAnswer(f"{answer.url}: {error}", field=error.field)
+    return CertifiedRead(exact(parse(proven.result or "null")), proven, answer.body)
