@@ -18,6 +18,7 @@ mod attest;
 mod backup;
 mod bigchaindb;
 mod bulk;
+mod certified;
 mod class;
 mod client;
 mod dates;
@@ -36,6 +37,7 @@ mod manual;
 mod names;
 mod node;
 mod number;
+mod observer;
 mod openapi;
 mod pages;
 mod pasted;
@@ -44,6 +46,7 @@ mod print;
 mod profile;
 mod progress;
 mod query;
+mod sink;
 mod status;
 mod support;
 mod swap;
@@ -178,6 +181,9 @@ enum Command {
     Query(query::Command),
     /// Follow what the federation decides
     Watch(watch::Arguments),
+    /// Copy the ledger into PostgreSQL, or send its events to a webhook or NATS
+    #[command(subcommand)]
+    Sink(Box<sink::Command>),
     /// Show height and readiness of validators
     Status(status::Arguments),
     /// Monitor a federation on one screen
@@ -201,13 +207,16 @@ enum Command {
     /// Show the validators of a chain, and change them
     #[command(subcommand)]
     Federation(federation::Command),
+    /// Admit and set up observers, which follow the chain without a vote
+    #[command(subcommand)]
+    Observer(observer::ObserverCommand),
     /// Show and elect who may create assets and classes
     #[command(subcommand)]
     Policy(policy::Command),
     /// Make and check a trust file: the recoveries and the checkpoint that you have confirmed
     #[command(subcommand)]
     Trust(trust::Command),
-    /// Verify receipts, attached files and exported ledgers
+    /// Verify receipts, certified reads, attached files and exported ledgers
     #[command(subcommand)]
     Verify(verify::Command),
     /// Print the OpenAPI document of API v2
@@ -344,6 +353,7 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         Command::Top(arguments) => top::run(&arguments, context),
         Command::Query(command) => query::run(&command, context),
         Command::Watch(arguments) => watch::run(&arguments, context),
+        Command::Sink(command) => sink::run(*command, context),
         Command::Logs(arguments) => logs::run(&arguments, context.output),
         Command::Support(arguments) => support::run(&arguments, context),
         Command::Version => Ok(version()),
@@ -357,6 +367,7 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
             ledger::import(&ledger.expect("required without a subcommand"))
         }
         Command::Backup(command) => backup::run(&command, context),
+        Command::Observer(command) => observer::run(&command, context),
         Command::Policy(command) => policy::run(&command, context),
         Command::Trust(command) => trust::run(&command, context),
         Command::Verify(command) => verify::run(&command, context),
@@ -454,10 +465,14 @@ mod tests {
         ("cairn asset import a.csv --amount-column n --amount 2",            false, "which amount?"),
         ("cairn policy vote --assets any --nobody-makes-classes",            true,  "both parts"),
         ("cairn policy vote --anybody-makes-classes --nobody-makes-classes", false, "who?"),
+        ("cairn observer revoke auditor --key k",                            true,  "by name"),
+        ("cairn observer admit auditor --key k",                             false, "which key?"),
         ("cairn policy vote --key k",                                        false, "for what?"),
         ("cairn query text assets words",                                    true,  "by words"),
         ("cairn query text blocks words",                                    false, "blocks have none"),
         ("cairn watch --from 3:1 --operation create --operation TRANSFER",   true,  "two kinds"),
+        ("cairn sink postgres --once --trust t.json --listen 9988",          true,  "a port alone"),
+        ("cairn sink nats --server nats://a --name a/b",                     false, "no name of a sink"),
         ("cairn watch --events votes",                                       false, "no such events"),
         ("cairn status --url http://a --url http://b --ca c.pem --api-key k", true, "several"),
         ("cairn top --admin 127.0.0.1:9986,[::1]:1 --admin http://a:2/ --interval 0.5", true, "three of them"),
