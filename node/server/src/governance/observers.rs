@@ -140,7 +140,11 @@ impl ObserverAdmissions {
         let (chain, height) = (record.set().chain(), self.query.height());
         let signed = self.member.sign_with(|member| change.signed(chain, height, member));
         submit(signed.map_err(|error| error.to_string())?, &self.mempool);
-        tracing::info!(target: "cairn_node::node", action = ?change.action, observer = %change.key, "changes its observers");
+        let action = match change.action {
+            ObserverAction::Admit(_) => "admit",
+            ObserverAction::Revoke | ObserverAction::RevokeOrphaned => "revoke",
+        };
+        tracing::info!(target: "cairn_node::node", action, observer = %change.key, "changes its observers");
         *submitted = Some((change, Stopwatch::start()));
         Ok(())
     }

@@ -303,7 +303,7 @@ impl Model {
             Some(Declares::Class) => self.classes.push(draft.data.clone()),
             Some(Declares::PolicyVote) => self.votes.push((draft.data.clone(), draft.keys()[0])),
             Some(Declares::Policy) => self.policy = draft.data.clone(),
-            None => {}
+            Some(Declares::Observer) | None => {}
         }
         let asset = draft.spends.map(|it| it.0).or(terms.issue).unwrap_or(signed.id);
         self.assets.entry(asset).or_insert_with(|| draft.clone());
