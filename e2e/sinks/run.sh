@@ -2,6 +2,7 @@
 # Tests the sinks with real validators, PostgreSQL, PgBouncer and NATS, on 500 ports from BASE_PORT on.
 # Exits with 75 if the packages that it needs cannot be installed.
 # Usage: run.sh PATH/TO/cairn [ARGUMENTS OF PYTEST]
+#        run.sh PATH/TO/cairn measure.py /PATH/TO/cairn-bench
 set -euo pipefail
 cairn=$(realpath "$1")
 shift
@@ -21,4 +22,5 @@ mkdir -p "$(dirname "$venv")"
 
 PYTHONPATH=$(realpath ../../clients/python/src)
 export PYTHONPATH CAIRN=$cairn PYTHONPYCACHEPREFIX=$venv/bytecode no_proxy=127.0.0.1,localhost
+[ "${1-}" != measure.py ] || exec "$venv/bin/python" "$@"
 exec "$venv/bin/pytest" --quiet -p no:cacheprovider "$@"

@@ -144,7 +144,7 @@ impl<'a> Sink<'a> {
         let Self { connection, schema, .. } = self;
         let to = &self.last_common_block(from.height).await?;
         if (Step { connection, schema, from, to }).rewind().await? {
-            tracing::warn!(target: "cairn_node::sink", from = from.height.0, to = to.height.0, "the tables were rewound");
+            tracing::warn!(target: "cairn_node::sink", height = from.height.0, to = to.height.0, "the tables were rewound");
             return Ok(());
         }
         Err(SinkError::retry("another sink has changed the tables before the rewind").into())
