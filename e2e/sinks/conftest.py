@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 from cairn_client import Client
 
+from events import Issuer
 from harness import CAIRN, Database, Federation, PgBouncer, Postgres, Process
 
 
@@ -52,3 +53,8 @@ def spawn(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[..., Pr
     for it in started:
         it.kill()
         print(*it.line, "\n", it.log()[-4000:])
+
+
+@pytest.fixture
+def issuer(client: Client, federation: Federation) -> Issuer:
+    return Issuer(client, federation.url)

@@ -78,7 +78,7 @@ class Process(Stoppable):
 
     def __init__(self, log: Path, *line: object, env: Mapping[str, str] | None = None, **options: Any):
         self.log_file, self.line = log, list(map(str, line))
-        self._options = options | {"env": {**os.environ, **(env or {})}}
+        self._options: dict[str, Any] = options | {"env": {**os.environ, **(env or {})}}
         self.start()
 
     def start(self) -> None:
@@ -153,6 +153,20 @@ class Federation(Stoppable):
         """An overloaded machine can lack a quorum for a while, so it retries often."""
         return Client(self.urls, retries=100)
 
+    def restore(self, backup: Path) -> None:
+        """Take a chain of one validator back to a backup, and continue it by a recovery."""
+        [validator], data = self.validators, self.configs[0].with_name("data")
+        validator.kill()
+        shutil.rmtree(data)
+        cairn("backup", "restore", backup, "--genesis", self.genesis, "--data", data)
+        validator.start()
+        recover, admin = ["federation", "recover"], ["--admin", self.admin_urls[0]]
+        document = self.directory / f"recovery-{next(_names)}.json"
+        eventually(lambda: cairn(*recover, *admin, "--out", document, check=False).returncode == 0)
+        cairn(*recover, "sign", document, *admin, "--key", self.directory / "members/validator-0.key")
+        cairn(*recover, "apply", document, *admin)
+        self.wait_ready()
+
     def stop(self) -> None:
         for it in self.validators:
             it.kill()
@@ -173,7 +187,7 @@ class Database:
         """Run statements on a connection of their own."""
         with self.connect() as connection:
             cursor = connection.execute(query.encode(), values or None)
-            return list(cursor) if cursor.description else []
+            return [] if cursor.description is None else list(cursor)
 
     def value(self, query: str, *values: object) -> Any:
         """The first column of the first row; `None` without a row, or before the table exists."""

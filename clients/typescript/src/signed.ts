@@ -3,7 +3,7 @@ import { InvalidAnswer, PaymentError } from './errors.js'
 import { parseExact, type Spelling } from './json.js'
 import { isSignature, type PublicKey } from './keys.js'
 import type { Terms } from './terms.js'
-import { idOf, sharesOf, type Transaction, type Unspent, withMessages } from './transaction.js'
+import { bodyOf, hashOf, idOf, sharesOf, type Transaction, type Unspent, withMessages } from './transaction.js'
 
 /** A signed transaction. Its text is stored and sent unchanged: `JSON.stringify` would respell its numbers. */
 export class Signed {
@@ -25,6 +25,11 @@ export class Signed {
     this.#spelling = spelling
     this.terms = this.fields.metadata?.$cairn ?? {}
     this.asset = this.fields.asset?.id ?? this.terms.issue ?? this.id
+  }
+
+  /** The hash that no signature changes. */
+  get bodyHash(): string {
+    return hashOf(bodyOf(this.fields, this.#spelling))
   }
 
   /** Whether an input has a valid signature of this key. */

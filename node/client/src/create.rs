@@ -13,6 +13,7 @@ use crate::{
     Client, Difference, Height, PaymentError, Prepared, PublicKey, Result, Sent, Share, Signed,
     SigningKey, TermsError, TransactionId, Wait,
     idempotency::{Earlier, key_of, random_key},
+    outbox::{Content, Template},
     sending::{checked_metadata, has_members},
 };
 
@@ -115,6 +116,12 @@ impl Create {
     /// The state that the call waits for. The default is [`Wait::Committed`].
     pub fn wait(self, wait: Wait) -> Self {
         Self { wait, ..self }
+    }
+
+    pub(crate) fn template(&self, client: &Client, issuer: PublicKey) -> Result<Template<'_>> {
+        let Creation { metadata, shares, .. } = Creation::of(client, self, issuer)?;
+        let key = self.idempotency_key.as_deref();
+        Ok(Template { key, content: Content::Data(&self.data), metadata, shares })
     }
 }
 

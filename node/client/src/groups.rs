@@ -80,6 +80,20 @@ fn whole(members: &[impl AsRef<[u8]>]) -> Result<Vec<Parsed>, Refusal> {
     Ok(parsed)
 }
 
+/// Parses what is committed as a whole: one transaction outside a group, or one group. It verifies no signature.
+///
+/// # Errors
+/// The refusal of anything else.
+pub fn signed_unit(members: &[impl AsRef<[u8]>]) -> Result<Vec<Parsed>, Refusal> {
+    if let [one] = members {
+        let parsed = transaction::parse(one.as_ref().into(), Strictness::Strict)?;
+        if parsed.group().is_none() {
+            return Ok(vec![parsed]);
+        }
+    }
+    whole(members)
+}
+
 /// What one validator says about the group.
 fn outcome(answer: &Response, members: &[Parsed]) -> Result<Vec<Sent>> {
     if !answer.is_success() {

@@ -35,13 +35,20 @@ class Call:
 
 
 @dataclass
+class Invoke:
+    """Gives the result of a caller's function, which with asyncio is awaited."""
+
+    function: Callable[[], Any]
+
+
+@dataclass
 class Emit(Generic[T]):
     """Passes an item to the caller of an iterator."""
 
     item: T
 
 
-Effect = Request | Receive | Sleep | Call
+Effect = Request | Receive | Sleep | Call | Invoke
 Flow = Generator[Effect, Any, T]
 Items = Generator[Effect | Emit[T], Any, None]
 

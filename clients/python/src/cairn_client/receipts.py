@@ -1,5 +1,6 @@
 """Fetches receipts, and verifies them against the caller's trust file."""
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from .canonical import checked_id
@@ -7,7 +8,11 @@ from .effects import Flow, Request, call
 from .errors import CairnError, InvalidAnswer, Rejected, VerifyError
 from .response import Response
 from .session import Session, last_answer, with_query
+from .transaction import Parsed
 from .verifier import Proven, Trust
+
+# The numbers of refusals.
+_TX_DUPLICATE, _BODY_DUPLICATE, _EXPIRED = 29, 50, 52
 
 
 @dataclass(frozen=True)
@@ -16,6 +21,16 @@ class Receipt:
 
     proven: Proven
     json: bytes
+
+    @property
+    def is_committed(self) -> bool:
+        """Whether it proves that its block, or an earlier one, has committed the body."""
+        return not self.proven.refusal or self.proven.refusal.number in (_TX_DUPLICATE, _BODY_DUPLICATE)
+
+    @property
+    def is_expired(self) -> bool:
+        """Whether it proves that the body was never committed, and never will be."""
+        return self.proven.refusal is not None and self.proven.refusal.number == _EXPIRED
 
 
 def verify(session: Session, id: str, trust: Trust) -> Flow[Receipt]:
@@ -30,13 +45,35 @@ def receipt(session: Session, id: str, trust: Trust) -> Flow[Receipt]:
     """The first valid receipt of a commit or a refusal that a validator has."""
     query = {"checkpoint": trust.checkpoint_height or None, "min_height": session.height or None}
     path = with_query(f"transactions/{checked_id(id)}/receipt", query)
-    answer = last_answer((yield from session.request(path)))
-    first = yield from call(_verified, answer, id, trust)
+    return (yield from _fetch(session, path, None, lambda it: _verified(it, id, trust)))
+
+
+def certify(session: Session, transaction: bytes, trust: Trust) -> Flow[Receipt]:
+    """Prove the final outcome of a signed transaction that is committed or past its deadline."""
+    id = Parsed.read(transaction).id
+
+    def conclusive(answer: Response) -> Receipt | CairnError:
+        found = _verified(answer, id, trust)
+        if isinstance(found, Receipt) and not (found.is_committed or found.is_expired):
+            return InvalidAnswer(f"{answer.url}: the receipt does not prove the outcome of {id}")
+        return found
+
+    path = with_query("transactions", {"checkpoint": trust.checkpoint_height or None, "certify": True})
+    found = yield from _fetch(session, path, transaction, conclusive)
+    session.advance_to(found.proven.height)
+    return found
+
+
+def _fetch(
+    session: Session, path: str, body: bytes | None, check: Callable[[Response], Receipt | CairnError]
+) -> Flow[Receipt]:
+    answer = last_answer((yield from session.request(path, body)))
+    first = yield from call(check, answer)
     if isinstance(first, Receipt):
         return first
     for url in session.others(answer.url):
-        answer = yield Request(url, path, session.request_timeout)
-        found = yield from call(_verified, answer, id, trust)
+        answer = yield Request(url, path, session.request_timeout, body)
+        found = yield from call(check, answer)
         if isinstance(found, Receipt):
             return found
         if found.code == "TX_NOT_DECIDED":

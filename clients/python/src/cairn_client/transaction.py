@@ -82,6 +82,10 @@ class Parsed(Body):
     def read(cls, text: bytes | str) -> Self:
         return cls(parse(text))
 
+    @property
+    def body_hash(self) -> str:
+        return digest(self.body, as_written=self._as_written)
+
     def signers(self) -> set[str]:
         """The keys with a valid signature of an input."""
         return {

@@ -1,6 +1,7 @@
 """Performs effects, with and without asyncio. No other module uses httpx."""
 
 import asyncio
+import inspect
 import os
 import ssl
 import time
@@ -11,7 +12,7 @@ from typing import Any, Concatenate, ParamSpec, Self
 
 import httpx
 
-from .effects import Call, Emit, Flow, Items, Receive, Request, Sleep, T
+from .effects import Call, Emit, Flow, Invoke, Items, Receive, Request, Sleep, T
 from .response import LOST, UNREACHABLE, Response
 from .session import Session
 
@@ -93,6 +94,9 @@ class Transport(_Settings):
                         time.sleep(seconds)
                     case Call(function):
                         result = function()
+                    case Invoke(function):
+                        if inspect.isawaitable(result := function()):
+                            raise TypeError("an asynchronous connection or function needs `AsyncOutbox`")
                     case Emit(item):
                         yield item
 
@@ -137,6 +141,8 @@ class AsyncTransport(_Settings):
                         await asyncio.sleep(seconds)
                     case Call(function):
                         result = await asyncio.to_thread(function)
+                    case Invoke(function):
+                        result = await function()
                     case Emit(item):
                         yield item
 

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::{
     Client, Error, Height, PaymentError, Prepared, PublicKey, Result, Sent, Unspent,
+    outbox::{Content, Template},
     unspent::{can_spend, sum},
 };
 
@@ -42,6 +43,20 @@ impl Client {
     ) -> Result<Option<Sent>> {
         let earlier = Payment::of(transfer, self, &[payer])?.earlier(self, Height(0))?;
         Ok(earlier.map(|earlier| earlier.sent))
+    }
+}
+
+impl Transfer {
+    /// `None` unless it has an amount, and leaves the choice of outputs open.
+    pub(crate) fn template(
+        &self,
+        client: &Client,
+        payer: PublicKey,
+    ) -> Result<Option<Template<'_>>> {
+        let Payment { amount, named, metadata, .. } = Payment::of(self, client, &[payer])?;
+        let (key, content) = (self.idempotency_key.as_deref(), Content::Asset(self.asset));
+        let template = Template { key, content, metadata, shares: self.shares.clone() };
+        Ok((amount.is_some() && named.is_empty()).then_some(template))
     }
 }
 

@@ -1,0 +1,172 @@
+// Ties work in PostgreSQL to a transaction of the ledger. The logic is in the SQL functions of the sink.
+import type { Client } from './client.js'
+import type { Create } from './create.js'
+import { hasCode, OutcomeUnknown, PaymentError, Rejected, Transient } from './errors.js'
+import { checkGroup } from './group.js'
+import type { Signer } from './keys.js'
+import { Payment, type Transfer } from './payment.js'
+import { Prepared } from './prepared.js'
+import type { Signed } from './signed.js'
+import type { Terms } from './terms.js'
+import { type OutputReference, sharesOf } from './transaction.js'
+import { sleep } from './waiting.js'
+
+/** One connection, such as a `Client` of pg, or the result of `pool.connect()`. */
+export interface Connection {
+  query(statement: string, values?: string[]): Promise<{ rows: Record<string, unknown>[] }>
+}
+
+/** A signed transaction or a whole group, with a deadline. No copy may have left the application. */
+export interface Presigned {
+  transactions: readonly Signed[]
+}
+
+/** A write with `asset` is a payment. A creation has `data` or `issue`. */
+export type Write = (Create | Transfer | Presigned) & { idempotencyKey: string }
+
+export interface Entry {
+  key: string
+  /** The id of its first transaction. */
+  id: string
+  state: 'pending' | 'committed' | 'failed'
+  /** If it is false, an earlier call has done the work. */
+  isNew: boolean
+}
+
+interface Claim {
+  earlier?: Omit<Entry, 'isNew'>
+  terms: Terms
+  inputs: OutputReference[]
+  change: string
+}
+
+/** Signs with one key, and holds no connection. `schema` is that of `cairn sink postgres`. */
+export class Outbox {
+  readonly #signer?: Signer
+  readonly #schema: string
+
+  constructor(
+    readonly client: Client,
+    signer?: Signer,
+    { schema = 'cairn' } = {},
+  ) {
+    this.#signer = signer
+    this.#schema = `"${schema.replaceAll('"', '""')}"`
+  }
+
+  /** Adds an entry in the caller's transaction. Do the work in that too, if the entry is new. */
+  add(db: Connection, write: Write): Promise<Entry> {
+    return exclusively(db, async () => {
+      const { entry, claim } = await this.#claim(db, write, false)
+      if (claim) await this.#call(db, 'store', claim)
+      return entry
+    })
+  }
+
+  /** Two-phase commit. It calls `work` in a transaction of its own, unless the key is committed. */
+  commitBoth(db: Connection, write: Write, work: (entry: Entry) => Promise<unknown>): Promise<Entry> {
+    return exclusively(db, async () => {
+      await db.query('BEGIN')
+      let isOpen = true
+      try {
+        const { entry, claim, members } = await this.#claim(db, write, true)
+        if (!claim) return entry
+        await work(entry)
+        // It fails if the work has aborted or ended the transaction, which PREPARE would not report.
+        const { name } = await this.#call<{ name: string }>(db, 'store', claim)
+        isOpen = false
+        await db.query(`PREPARE TRANSACTION '${name}'`)
+        return { ...entry, state: 'committed', id: await this.#sendUntilEnded(db, name, members) }
+      } finally {
+        // The server rolls back the transaction of a broken connection.
+        if (isOpen) await db.query('ROLLBACK').catch(() => {})
+      }
+    })
+  }
+
+  async #sendUntilEnded(db: Connection, name: string, members: readonly Signed[]): Promise<string> {
+    const first = members[0] as Signed
+    let cause: unknown
+    for (let sendAt = 0, pause = 10; ; pause = Math.min(1.3 * pause, 200)) {
+      const outcome = await this.#call<{ state?: string; id?: string; is_late: boolean }>(db, 'outcome', { name })
+      if (outcome.state === 'committed') return outcome.id ?? first.id
+      if (outcome.state === 'failed') {
+        const refusal = cause instanceof Rejected ? cause : new Rejected('the deadline has passed', { code: 'EXPIRED' })
+        throw new Rejected(`neither side is committed: ${refusal.message}`, { ...refusal, cause })
+      }
+      if (outcome.is_late || this.client.http.signal?.aborted)
+        throw new OutcomeUnknown(first, cause ?? `the resolver has not ended ${name}`)
+      if (outcome.state === 'prepared' && performance.now() >= sendAt) {
+        await (members.length > 1 ? this.client.sendGroup(members) : this.client.send(first)).catch((error) => {
+          if (!hasCode(error, 'EXPIRED')) cause = error
+        })
+        sendAt = performance.now() + 1000
+      }
+      await sleep(pause)
+    }
+  }
+
+  /** The entry, and for a new one the argument of `outbox_store`. */
+  async #claim(db: Connection, write: Write, two_phase: boolean) {
+    const key = write.idempotencyKey
+    if (typeof key !== 'string')
+      throw new TypeError('name the work by an idempotencyKey, so that a retry does not repeat it')
+    const ask = (request: object) => this.#call<Claim>(db, 'claim', { key, two_phase, ...request })
+    const [claim, members] = await ('transactions' in write ? claimSigned(write, ask) : this.#sign(write, ask))
+    if (claim.earlier) return { entry: { ...claim.earlier, isNew: false } }
+    const { id, bodyHash } = members[0] as Signed
+    const entry: Entry = { key, id, state: 'pending', isNew: true }
+    return { entry, members, claim: { ...claim, transactions: members.map((it) => it.text), body_hash: bodyHash } }
+  }
+
+  async #sign(write: Create | Transfer, ask: Ask): Promise<Claimed> {
+    if (!this.#signer) throw new TypeError('an outbox without a signer takes only signed transactions')
+    // A payment whose asset was forgotten must not create one.
+    if (!['asset', 'data', 'issue'].some((it) => it in write)) throw new TypeError('a write needs asset, data or issue')
+    const [client, to] = [this.client, this.#signer.publicKey]
+    const template =
+      'asset' in write
+        ? (await Payment.of(client, write, [to], false)).template()
+        : await client.prepareCreate(write, [to])
+    const request = { template: template.toText(), chain: await client.chainForTerms() }
+    const claim = await ask({ ...request, height: client.seenHeight }).catch(async (error) => {
+      if (!hasCode(error, 'INSUFFICIENT')) throw error
+      // Tables that lag could show too little.
+      return ask({ ...request, height: await client.currentHeight() })
+    })
+    if (claim.earlier) return [claim, []]
+    const shares = [...sharesOf(template.fields), { to, amount: BigInt(claim.change) }].filter((it) => it.amount > 0n)
+    const contents = { shares, metadata: template.fields.metadata, terms: claim.terms }
+    const spent = claim.inputs.map((output) => ({ output, to }))
+    const prepared =
+      'asset' in write
+        ? Prepared.transfer(write.asset, spent, contents)
+        : Prepared.create(write.data ?? null, [to], contents)
+    return [claim, [(await prepared.sign(this.#signer)).signed()]]
+  }
+
+  async #call<T>(db: Connection, name: string, argument: object): Promise<T> {
+    const { rows } = await db.query(`SELECT ${this.#schema}.outbox_${name}($1) AS answer`, [JSON.stringify(argument)])
+    const { error, ...answer } = JSON.parse(String(rows[0]?.answer))
+    if (error) throw new (error.code === 'BUSY' ? Transient : PaymentError)(error.message, error)
+    return answer
+  }
+}
+
+type Ask = (request: object) => Promise<Claim>
+type Claimed = [Claim, readonly Signed[]]
+
+async function claimSigned({ transactions }: Presigned, ask: Ask): Promise<Claimed> {
+  if (transactions.length !== 1 || transactions[0]?.terms.group) checkGroup(transactions.map((it) => it.fields))
+  return [await ask({ signed: transactions[0]?.text }), transactions]
+}
+
+const inUse = new WeakSet<Connection>()
+
+/** Two calls on one connection would share a transaction and its locks. */
+async function exclusively<T>(db: Connection, call: () => Promise<T>): Promise<T> {
+  if ('idleCount' in db) throw new TypeError('a pool has no transaction: pass the result of pool.connect()')
+  if (inUse.has(db)) throw new TypeError('another call of the outbox uses this connection: await that first')
+  inUse.add(db)
+  return call().finally(() => inUse.delete(db))
+}

@@ -1,0 +1,83 @@
+//! The Rust library's outbox, with a real PostgreSQL. `e2e/sinks` tests the faults.
+
+use std::process::{Child, Command, Stdio};
+
+use cairn_base::clock;
+use cairn_client::{
+    Client, Create, ErrorCode, SigningKey, Transfer,
+    outbox::{EntryState, OutboxError},
+};
+use cairn_sink::DevSql;
+use tokio_postgres::NoTls;
+
+use super::federation::{Federation, free_ports, until};
+
+include!("outbox/guide.rs");
+
+struct Sink(Child);
+
+impl Drop for Sink {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+#[test]
+fn the_library_does_the_work_once_and_only_with_its_transaction() {
+    let guide = include_str!("../../../docs/guides/both-or-neither.md");
+    assert!(guide.contains(include_str!("outbox/guide.rs")));
+    let mut federation = Federation::found_changing("outbox", 1, 1);
+    federation.start_all();
+    federation.nodes[0].commits();
+    let client = Client::new([format!("http://127.0.0.1:{}", federation.nodes[0].api)]).unwrap();
+    let [port, ..] = free_ports::<6>();
+    let postgres = DevSql::start(&federation.scratch.0, port).unwrap();
+    let mut sink = Command::new(env!("CARGO_BIN_EXE_cairn"));
+    sink.args(["sink", "postgres", "--url", client.url(), "--database", postgres.url()]);
+    let _sink = Sink(sink.stderr(Stdio::null()).spawn().unwrap());
+
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let (session, socket) =
+        runtime.block_on(tokio_postgres::connect(postgres.url(), NoTls)).unwrap();
+    runtime.spawn(socket);
+    let db = &mut Db(runtime.handle().clone(), session);
+    let ready = "SELECT resolvers[1]::text FROM cairn.position, cairn.outbox_settings";
+    until("the outbox is installed", || db.text(ready, &[]).ok()?);
+    db.text("CREATE TABLE orders (key text, state text)", &[]).unwrap();
+
+    let (outbox, [shop, bob]) =
+        (Outbox::new(&client), [1, 2].map(|it| SigningKey::from_seed([it; 32])));
+    let points = Create::new(r#"{"rate": 1.50}"#).to(shop.public(), 100).idempotency_key("points");
+    let asset = outbox.commit_both(db, Write::Create(&points, &shop), |_, _| Ok(())).unwrap().id;
+    let pay = |key, amount| Transfer::of(asset).to(bob.public(), amount).idempotency_key(key);
+    for is_new in [true, false] {
+        db.text("BEGIN", &[]).unwrap();
+        assert_eq!(outbox.add(db, Write::Transfer(&pay("a", 25), &shop)).unwrap().is_new, is_new);
+        db.text("COMMIT", &[]).unwrap();
+        order(&outbox, db, Write::Transfer(&pay("b", 30), &shop)).unwrap();
+    }
+
+    let failed = outbox.commit_both(db, Write::Transfer(&pay("c", 1), &shop), |db, _| {
+        db.text("SELECT 1 / 0", &[]).map(drop)
+    });
+    assert!(matches!(failed, Err(OutboxError::Database(_))), "{failed:?}");
+    let short = outbox.commit_both(db, Write::Transfer(&pay("c", 46), &shop), |_, _| Ok(()));
+    assert!(matches!(short, Err(OutboxError::Declined { code, .. }) if code == "INSUFFICIENT"));
+    let spent = cairn_client::OutputReference { transaction: asset, index: 0 };
+    until("a double spend is sent within its deadline, and rolled back", || {
+        let twice = pay("c", 1).spend(spent).until(clock::unix_ms() + 1000);
+        let signed = [client.sign_transfer(&twice, &[&shop]).ok()?.bytes];
+        let error = order(&outbox, db, Write::Presigned("c", &signed)).unwrap_err();
+        let OutboxError::<Error>::RolledBack(Some(cause)) = error.downcast_ref()? else {
+            return None;
+        };
+        (cause.code() == Some(&ErrorCode::DoubleSpend)).then_some(())
+    });
+    let rest =
+        outbox.commit_both(db, Write::Transfer(&pay("c", 45), &shop), |_, _| Ok(())).unwrap();
+    assert_eq!(
+        (rest.state, client.transaction(&rest.id).unwrap().outputs().len()),
+        (EntryState::Committed, 1)
+    );
+    assert_eq!(db.text("SELECT string_agg(key, ' ') FROM orders", &[]).unwrap().unwrap(), "b");
+}
