@@ -47,6 +47,10 @@ use rights::needed;
 /// A header for an API key, besides `Authorization`.
 pub(super) const KEY_HEADER: HeaderName = HeaderName::from_static("cairn-key");
 
+/// Marks a request that a sink makes inside this process. It has all rights.
+#[derive(Clone, Copy, Debug)]
+pub struct InProcess;
+
 /// Rate limits of one kind of client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rates {
@@ -235,8 +239,8 @@ impl Access {
         request_log.is(&client);
         self.charge_request(&client)?;
         let path = request.uri().path().trim_end_matches('/');
-        let is_allowed =
-            client.rights(self.settings.anonymous).allow(needed(request.method(), path));
+        let is_allowed = request.extensions().get::<InProcess>().is_some()
+            || client.rights(self.settings.anonymous).allow(needed(request.method(), path));
         if !is_allowed && !pages.is_public(path) {
             return Err(match client {
                 ClientIdentity::Anonymous => ApiError::Unauthorized(

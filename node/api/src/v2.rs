@@ -26,6 +26,7 @@ pub(crate) mod certify;
 mod classes;
 mod cursor;
 mod federation;
+mod feed;
 mod filters;
 mod idempotency;
 pub(super) mod lists;
@@ -74,9 +75,11 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/blocks/{height}", get(blocks::one)),
         ("/api/v2/blocks/{height}/receipts/{index}", get(receipts::at_place)),
         ("/api/v2/headers/{height}", get(blocks::header)),
+        ("/api/v2/feed", get(feed::get)),
         ("/api/v2/stream", get(stream::get)),
         ("/api/v2/validators", get(federation::validators)),
         ("/api/v2/elections", get(federation::elections)),
+        ("/api/v2/observers", get(federation::observers)),
         ("/api/v2/status", get(federation::status)),
         ("/api/v2/openapi.json", get(openapi::openapi)),
     ]

@@ -49,7 +49,7 @@ const LIBRARY_LEVELS: &str =
 
 fn filter(log: &str) -> String {
     // The last directive for a library wins, so the configuration can raise its level again.
-    format!("{LIBRARY_LEVELS},{log}")
+    format!("{LIBRARY_LEVELS},{},{log}", cairn_sink::LIBRARY_LEVELS)
 }
 
 fn end_with(parent: i32) -> Result<(), Failure> {

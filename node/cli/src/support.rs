@@ -33,6 +33,9 @@ const PAGES: [&str; 5] = ["/status", "/identity", "/readyz", "/genesis", "/metri
 /// Words in the names of settings whose values are left out.
 const SECRETS: [&str; 5] = ["key", "secret", "token", "password", "headers"];
 
+/// Fields of sinks with URLs, which can contain passwords.
+const SINK_URLS: [&str; 3] = ["database", "endpoint", "server"];
+
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The file has the answers of the admin ports (status, identity, readiness, genesis, metrics), the
@@ -159,17 +162,20 @@ fn end_of(path: &Path) -> io::Result<Vec<u8>> {
 fn without_secrets(path: &Path) -> Result<String, String> {
     let text = cairn_base::text::read(path).map_err(|error| error.to_string())?;
     let mut table: toml::Table = text.parse().map_err(|_| "it is no TOML".to_owned())?;
-    hide(&mut table);
+    hide(&mut table, &SECRETS);
+    if let Some(toml::Value::Table(sinks)) = table.get_mut("sinks") {
+        hide(sinks, &SINK_URLS);
+    }
     Ok(table.to_string())
 }
 
-fn hide(table: &mut toml::Table) {
+fn hide(table: &mut toml::Table, words: &[&str]) {
     for (name, value) in table.iter_mut() {
         // The path of a file is no secret.
         let is_path = ["member_key", "file"].contains(&name.as_str()) || name.ends_with("_file");
         match value {
-            toml::Value::Table(inner) if !name.contains("headers") => hide(inner),
-            _ if !is_path && SECRETS.iter().any(|word| name.contains(word)) => {
+            toml::Value::Table(inner) if !name.contains("headers") => hide(inner, words),
+            _ if !is_path && words.iter().any(|word| name.contains(word)) => {
                 *value = toml::Value::String("(left out)".to_owned());
             }
             _ => {}

@@ -1,1 +1,25 @@
-//! Runs the sinks, as a command or inside an observer.
+//! Runs the sinks, as a command or inside a node.
+//!
+//! `supervisor` runs one sink. `arguments`, `command` and `port` are `cairn sink`; `sections` and `hosted`
+//! are `[sinks]` of `cairn.toml`; `dev` is `cairn dev --sql`.
+
+mod arguments;
+mod command;
+mod dev;
+mod hosted;
+mod port;
+mod sections;
+mod supervisor;
+
+pub use cairn_feed::Remotes;
+
+pub use self::{
+    arguments::{LedgerFlags, RunFlags, SinkCommand},
+    command::{LedgerAccess, SinkReport},
+    dev::DevSql,
+    hosted::SinkHost,
+    sections::{SinkSections, SinksConfig},
+};
+
+/// Log levels of the libraries of sinks. Their lines can have credentials; the sinks log their errors.
+pub const LIBRARY_LEVELS: &str = "async_nats=off";

@@ -1,0 +1,254 @@
+mod world;
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_api_types::SinkState;
+use cairn_ledger::{
+    block,
+    execution::Outcome,
+    ids::Height,
+    refusal::RecordedRefusal,
+    trust::{Checkpoint, Trust},
+};
+use cairn_telemetry::metrics::Metrics;
+use tokio::{sync::watch, time::timeout};
+
+use self::world::{Chain, Lie, Node};
+use super::*;
+
+/// The tests run on tokio's paused clock.
+const MINUTE: Duration = Duration::from_secs(60);
+
+struct TestSink {
+    context: Context,
+    metrics: Arc<Metrics>,
+    _stop: watch::Sender<bool>,
+}
+
+impl TestSink {
+    fn of(nodes: &[&Arc<Node>]) -> Self {
+        let trust = Trust::of(Arc::clone(&nodes[0].chain.borrow().genesis));
+        Self::trusting(nodes, trust, Recoveries::Signed)
+    }
+
+    fn trusting(nodes: &[&Arc<Node>], trust: Trust, recoveries: Recoveries) -> Self {
+        let ledger =
+            Ledger::open(nodes.iter().map(|it| Arc::clone(it) as _).collect(), trust, recoveries);
+        let (metrics, (_stop, stop)) = (Arc::new(Metrics::new()), watch::channel(false));
+        let context = Context::new(ledger, Reporter::new("test", Arc::clone(&metrics)), stop);
+        Self { context, metrics, _stop }
+    }
+
+    /// Catches up from a position, by default the beginning.
+    async fn read(&self, after: Option<&Position>) -> (Vec<Block>, Option<SinkError>) {
+        let (mut context, mut blocks) = (self.context.clone(), Vec::new());
+        context.once = true;
+        let mut feed = context.follow(after.unwrap_or(&context.ledger.beginning()));
+        loop {
+            match timeout(MINUTE * 10, feed.next()).await.unwrap() {
+                Ok(Some(batch)) => blocks.extend(batch.blocks),
+                end => return (blocks, end.err()),
+            }
+        }
+    }
+
+    async fn assert_reads(&self, after: Option<&Position>, chain: &Chain) {
+        let (blocks, error) = self.read(after).await;
+        assert_eq!(error, None);
+        let wanted = &chain.blocks[after.map_or(0, |it| it.height.0 as usize)..];
+        assert_eq!(blocks.into_iter().map(as_decided).collect::<Vec<_>>(), wanted);
+    }
+
+    fn faults(&self, kind: &str) -> u64 {
+        self.metrics.sink_source_faults.with_label_values(&["test", kind]).get()
+    }
+}
+
+fn as_decided(Block { header, certificate, transactions, .. }: Block) -> block::Block {
+    let decided = transactions.into_iter().map(|it| match it {
+        Transaction::Committed(parsed) => (Arc::clone(parsed.bytes()), Outcome::Committed),
+        Transaction::Refused { bytes, refusal, .. } => (bytes, Outcome::Refused(refusal)),
+    });
+    let (body, outcomes) = decided.unzip();
+    block::Block { header, body, outcomes, certificate }
+}
+
+async fn end_of(chain: &Chain) -> Position {
+    TestSink::of(&[&Node::honest(chain)]).context.ledger.tip().await.unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn it_resumes_from_the_text_of_every_position_through_all_protocols_and_changes() {
+    let chain = Chain::new(1).grown(2).upgraded().grown(1).with_new_keys().recovered().grown(1);
+    let chain = chain.upgraded().grown(1).recovered().grown(2);
+    assert_eq!(chain.federation.protocol(), 3);
+    let node = Node::honest(&chain);
+    TestSink::of(&[&node]).assert_reads(None, &chain).await;
+    for Block { position, .. } in TestSink::of(&[&node]).read(None).await.0 {
+        let sink = TestSink::of(&[&node]);
+        sink.assert_reads(Some(&position.to_string().parse().unwrap()), &chain).await;
+        assert_eq!(sink.context.ledger.position_at(position.height).await, Ok(position));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_that_lies_or_withholds_delivers_nothing_and_is_passed_over() {
+    fn changed(
+        mut blocks: Vec<block::Block>,
+        change: fn(&mut block::Block),
+    ) -> Option<Vec<block::Block>> {
+        change(blocks.last_mut()?);
+        Some(blocks)
+    }
+    const OTHER: RecordedRefusal = RecordedRefusal { number: 2, text: String::new() };
+    let lies: [(&str, Lie); 10] = [
+        ("invalid", |all| changed(all, |it| it.body[1] = [&it.body[1][..], b" "].concat().into())),
+        ("invalid", |all| changed(all, |it| it.body[0] = Arc::default())),
+        ("invalid", |all| changed(all, |it| it.outcomes[0] = Outcome::Refused(OTHER))),
+        ("invalid", |all| changed(all, |it| it.certificate.signatures.truncate(2))),
+        ("invalid", |all| changed(all, |it| it.certificate.signatures[0].1[0] ^= 1)),
+        ("invalid", |all| changed(all, |it| it.header.time_ms += 1)),
+        ("invalid", |all| changed(all, |it| it.header.parent.0[0] ^= 1)),
+        ("withholding", |all| Some(all[1..].to_vec())),
+        ("withholding", |all| Some(all[..1].to_vec())),
+        ("withholding", |_| None),
+    ];
+    for chain in [1, 2, 3].map(|protocol| Chain::new(protocol).grown(3)) {
+        for (at, (kind, lie)) in lies.into_iter().enumerate() {
+            let liar = Node::lying(&chain, lie);
+            let (blocks, error) = TestSink::of(&[&liar]).read(None).await;
+            assert!(
+                blocks.is_empty() && matches!(error, Some(SinkError::Retry(_))),
+                "{at}: {error:?}"
+            );
+            let sink = TestSink::of(&[&liar, &Node::honest(&chain)]);
+            sink.assert_reads(None, &chain).await;
+            assert_eq!(sink.faults(kind), 1, "{at}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn replaced_keys_neither_continue_nor_restore_the_chain() {
+    let before = Chain::new(3).grown(1);
+    let chain = before.with_new_keys();
+    let (position, mut continued) = (end_of(&chain).await, chain.clone());
+    continued.keys = before.keys;
+    for forged in [continued.grown(5), before.later().grown(5)] {
+        let (forger, chain) = (Node::honest(&forged), chain.grown(1));
+        let (blocks, error) = TestSink::of(&[&forger]).read(Some(&position)).await;
+        assert!(blocks.is_empty() && matches!(error, Some(SinkError::Retry(_))), "{error:?}");
+        for after in [None, Some(&position)] {
+            TestSink::of(&[&forger, &Node::honest(&chain)]).assert_reads(after, &chain).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn it_waits_at_the_tip_and_leaves_a_source_that_falls_behind() {
+    let chain = Chain::new(3).grown(1);
+    let (first, second) = (Node::honest(&chain), Node::honest(&chain));
+    let sink = TestSink::of(&[&first, &second]);
+    let mut feed = sink.context.follow(&end_of(&chain).await);
+    assert!(timeout(MINUTE, feed.next()).await.is_err());
+    assert!(first.requests.lock().len() < 20);
+    for (node, blocks, within_ms) in [(&first, 1, 1), (&second, 2, 2000)] {
+        node.chain.send_replace(chain.grown(blocks));
+        let batch = timeout(Duration::from_millis(within_ms), feed.next()).await.unwrap();
+        assert_eq!(batch.unwrap().unwrap().position().height, Height(1 + blocks as u64));
+    }
+    assert_eq!((sink.faults("lagging"), sink.context.reporter.status().errors), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_chain_of_any_length_is_noticed_with_its_last_common_block() {
+    let kept = Chain::new(3).grown(2);
+    let lost = end_of(&kept.grown(3)).await;
+    let restored = SinkError::Restored { height: Height(5), common: Some(Height(2)) };
+    for first in [kept.later().recovered(), kept.recovered(), kept.later().grown(1)] {
+        for chain in (0..5).map(|blocks| first.grown(blocks)) {
+            let sink = TestSink::of(&[&Node::honest(&chain)]);
+            let (blocks, error) = sink.read(Some(&lost)).await;
+            assert_eq!((blocks.len(), error.as_ref()), (0, Some(&restored)));
+            let common = sink.context.ledger.last_common_with(&lost).await.unwrap();
+            sink.assert_reads(Some(&common), &chain).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_that_only_lags_is_no_restored_chain() {
+    let chain = Chain::new(3).grown(2);
+    let (node, whole) = (Node::honest(&chain), chain.recovered().grown(2));
+    let sink = TestSink::of(&[&node]);
+    let mut feed = sink.context.follow(&end_of(&whole).await);
+    for state in [SinkState::Failing, SinkState::Running] {
+        assert!(timeout(Duration::from_secs(2), feed.next()).await.is_err());
+        assert_eq!(sink.context.reporter.status().state, state);
+        node.chain.send_replace(whole.clone());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_on_the_abandoned_branch_neither_hides_nor_undoes_a_recovery() {
+    let kept = Chain::new(3).grown(2);
+    let (old, new) = (kept.grown(9), kept.recovered().grown(1));
+    let sink = TestSink::of(&[&Node::honest(&old), &Node::honest(&new)]);
+    assert!(matches!(
+        sink.read(Some(&end_of(&old).await)).await.1,
+        Some(SinkError::Restored { .. })
+    ));
+    for after in [&kept, &new] {
+        sink.assert_reads(Some(&end_of(after).await), &new).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fork_of_one_source_is_no_restore_while_another_keeps_the_chain() {
+    let kept = Chain::new(3).grown(2);
+    let (position, chain) = (end_of(&kept.grown(2)).await, kept.grown(3));
+    for blocks in [1, 2, 9] {
+        let sink =
+            TestSink::of(&[&Node::honest(&kept.later().grown(blocks)), &Node::honest(&chain)]);
+        sink.assert_reads(Some(&position), &chain).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_trust_file_decides_which_recoveries_and_branches_count() {
+    let kept = Chain::new(2).grown(2);
+    let chain = kept.recovered().grown(1);
+    let sink = |chain, trust: &Trust| {
+        TestSink::trusting(&[&Node::honest(chain)], trust.clone(), Recoveries::Confirmed)
+    };
+    let (mut named, recovery) =
+        (Trust::of(Arc::clone(&chain.genesis)), chain.blocks[2].header.reference());
+    let (blocks, error) = sink(&chain, &named).read(None).await;
+    assert_eq!(blocks.len(), 2);
+    assert!(
+        matches!(error, Some(SinkError::Stop(it)) if it.message.contains(&recovery.to_string()))
+    );
+    let (mut passed, validators) = (named.clone(), Arc::clone(chain.federation.set()));
+    passed.set_checkpoint(Checkpoint { block: recovery, validators }).unwrap();
+    named.add_recovery(recovery).unwrap();
+    let abandoned = kept.grown(3);
+    for trust in [named, passed] {
+        sink(&chain, &trust).assert_reads(None, &chain).await;
+        for other in [&kept, &abandoned] {
+            let (blocks, error) = sink(other, &trust).read(None).await;
+            assert!(blocks.len() <= 2 && error.is_some());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rewind_does_not_cover_a_later_restore() {
+    let kept = Chain::new(3).grown(1);
+    let node = Node::honest(&kept.grown(2));
+    let mut sink = TestSink::of(&[&node]);
+    sink.context.rewind = true;
+    let mut feed = sink.context.follow(&sink.context.ledger.beginning());
+    feed.next().await.unwrap();
+    node.chain.send_replace(kept.recovered());
+    assert!(matches!(timeout(MINUTE, feed.next()).await, Ok(Err(SinkError::Stop(_)))));
+}

@@ -1,0 +1,163 @@
+//! Requests to the API of a node.
+
+use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
+
+use cairn_base::terminal::harmless;
+use cairn_client::http::{
+    BodyKind,
+    tls::{self, Authorities},
+};
+use ureq::{Agent, http};
+
+use crate::{Secret, SinkError, secret};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Maximum number of characters of a source's text in a message.
+const DETAIL_CHARS_MAX: usize = 200;
+
+/// The API of one node, over the network or in this process.
+#[async_trait::async_trait]
+pub trait Transport: fmt::Debug + Send + Sync {
+    /// Its name in messages. It contains no secret.
+    fn name(&self) -> &str;
+
+    /// Returns status and body of the response, or why there is none.
+    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), String>;
+}
+
+/// A GET, or with a body a POST.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// The path with its query.
+    pub path: String,
+    /// The body.
+    pub body: Option<(BodyKind, Vec<u8>)>,
+    /// Maximum size of the response's body.
+    pub bytes_max: usize,
+    /// The time for the whole exchange.
+    pub timeout: Duration,
+}
+
+impl Request {
+    /// The request to the API at `root`.
+    ///
+    /// # Errors
+    /// When that is no valid URL.
+    pub fn to(self, root: &str) -> Result<http::Request<Vec<u8>>, http::Error> {
+        let url = format!("{root}{}", self.path);
+        let Some((kind, body)) = self.body else { return http::Request::get(url).body(Vec::new()) };
+        let kind = if kind == BodyKind::Json { "application/json" } else { "application/x-ndjson" };
+        http::Request::post(url).header(http::header::CONTENT_TYPE, kind).body(body)
+    }
+}
+
+/// A response with any status.
+#[derive(Clone, Debug)]
+pub struct Answer {
+    /// The HTTP status.
+    pub status: u16,
+    /// The body, which is the word of one source.
+    pub body: Vec<u8>,
+    /// The source.
+    pub url: String,
+}
+
+/// Describes a response that is no success.
+pub(crate) fn rejection(status: u16, body: &[u8]) -> String {
+    #[derive(serde::Deserialize)]
+    struct Problem {
+        detail: String,
+    }
+    let detail = serde_json::from_slice(body).map_or(String::new(), |Problem { detail }| {
+        format!(" ({})", harmless(&detail.chars().take(DETAIL_CHARS_MAX).collect::<String>()))
+    });
+    let advice = match status {
+        401 | 403 => ": set CAIRN_API_KEY or --api-key-file",
+        404 => ": it is not the API of a node, or its version has no feed",
+        _ => "",
+    };
+    format!("status {status}{detail}{advice}")
+}
+
+/// How to reach nodes over the network.
+#[derive(Clone, Debug)]
+pub struct Remotes {
+    /// The roots of their APIs, without a trailing slash. One that ends with `/key/KEY` has its own key.
+    pub urls: Vec<String>,
+    /// The certificate authorities to trust instead of the public ones.
+    pub ca: Option<PathBuf>,
+    /// The API key or token.
+    pub api_key: Option<Secret>,
+    /// A file with the key or token, which is read for each request.
+    pub api_key_file: Option<PathBuf>,
+}
+
+impl Remotes {
+    /// One transport for each URL.
+    ///
+    /// # Errors
+    /// When a file cannot be read.
+    pub fn transports(&self) -> Result<Vec<Arc<dyn Transport>>, SinkError> {
+        let authorities = self.ca.clone().map_or(Authorities::Public, Authorities::File);
+        let config = Agent::config_builder()
+            .tls_config(tls::config(&authorities).map_err(SinkError::config)?)
+            .timeout_connect(Some(CONNECT_TIMEOUT))
+            .max_redirects(0)
+            .http_status_as_error(false)
+            .build();
+        let open = |url: &String| {
+            let (root, key, key_file) = match url.rsplit_once("/key/") {
+                Some((root, key)) => (root, Some(key.to_owned().into()), None),
+                None => (url.as_str(), self.api_key.clone(), self.api_key_file.clone()),
+            };
+            let remote = Remote { agent: config.new_agent(), root: root.to_owned(), key, key_file };
+            remote.key().map(|_| Arc::new(remote) as _)
+        };
+        self.urls.iter().map(open).collect()
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Remote {
+    agent: Agent,
+    root: String,
+    key: Option<Secret>,
+    key_file: Option<PathBuf>,
+}
+
+impl Remote {
+    fn key(&self) -> Result<Option<Secret>, SinkError> {
+        secret(self.key.as_ref(), self.key_file.as_deref(), "CAIRN_API_KEY")
+    }
+
+    fn exchange(&self, request: Request) -> Result<(u16, Vec<u8>), Box<dyn std::error::Error>> {
+        let Request { bytes_max, timeout, .. } = request;
+        let mut request = request.to(&self.root)?;
+        if let Some(key) = self.key()? {
+            let value = format!("Bearer {}", key.expose()).parse();
+            let value = value.map_err(|_| "the API key is not one line of text")?;
+            request.headers_mut().insert(http::header::AUTHORIZATION, value);
+        }
+        let request = self.agent.configure_request(request).timeout_global(Some(timeout)).build();
+        let mut response = match request.method() == http::Method::GET {
+            true => self.agent.run(request.map(drop))?,
+            false => self.agent.run(request)?,
+        };
+        let body = response.body_mut().with_config().limit(bytes_max as u64).read_to_vec()?;
+        Ok((response.status().as_u16(), body))
+    }
+}
+
+#[async_trait::async_trait]
+impl Transport for Remote {
+    fn name(&self) -> &str {
+        &self.root
+    }
+
+    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), String> {
+        let remote = self.clone();
+        let exchange = move || remote.exchange(request).map_err(|error| error.to_string());
+        tokio::task::spawn_blocking(exchange).await.map_err(|error| error.to_string())?
+    }
+}
