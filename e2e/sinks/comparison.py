@@ -52,7 +52,7 @@ class Ledger:
                 block = http.get(f"v2/blocks/{height}?min_height={height}").raise_for_status().json()
                 whole = http.get(f"v1/blocks/{height}").raise_for_status().json()
                 committed = {it["id"]: it for it in whole["transactions"]}
-                self.rows["blocks"].append((height, block[""]["id"], block[""]["time_ms"]))
+                self.rows["blocks"].append((height, block["header"]["id"], block["header"]["time_ms"]))
                 for it in block["transactions"]:
                     if it["status"] == "committed":
                         self._add(height, it["index"], committed[it["id"]])
@@ -67,8 +67,7 @@ class Ledger:
         rows["transactions"].append((height, index, id, transaction["operation"], asset, metadata))
         if "declares" in metadata["$cairn"]:
             rows["declarations"].append((height, id, transaction["asset"]["data"]))
-            return
-        if asset == id:
+        elif asset == id:
             rows["assets"].append((height, id, transaction["asset"]["data"]))
         for at, it in enumerate(outputs):
             rows["outputs"].append((id, at, height, asset, int(it["amount"]), *it["public_keys"]))

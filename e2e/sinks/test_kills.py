@@ -69,6 +69,7 @@ def test_nothing_happens_on_one_side_alone_whichever_process_dies(
             it.kill()
         federation.wait_ready()
         settle(database, client)
+        print("refusals:", database.rows("SELECT refusal, count(*) FROM cairn.outbox GROUP BY 1"))
         ledger = Ledger(federation.urls[0])
         assert ledger.differences(database) == {}
         print("equal rows:", {name: len(rows) for name, rows in ledger.rows.items()})

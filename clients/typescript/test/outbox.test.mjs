@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -12,7 +14,10 @@ import { newOwner, sparePort } from './harness.mjs'
 
 test('the work is done once, and only with its transaction', { timeout: 300_000 }, async (t) => {
   const port = sparePort + 40
-  const line = `--output json dev --sql --validators 1 --data with-sql --base-port ${port}`
+  // For root, PostgreSQL runs as another user, who has to enter this directory.
+  const data = mkdtempSync(`${tmpdir()}/cairn-outbox-`)
+  chmodSync(data, 0o755)
+  const line = `--output json dev --sql --validators 1 --data ${data} --base-port ${port}`
   const dev = spawn(process.env.CAIRN, line.split(' '), { stdio: ['ignore', 'pipe', 'inherit'] })
   let printed = ''
   for await (const text of createInterface(dev.stdout)) {
@@ -21,6 +26,7 @@ test('the work is done once, and only with its transaction', { timeout: 300_000 
   }
   const db = new pg.Client(JSON.parse(printed).database)
   t.after(() => db.end().finally(() => dev.kill() && once(dev, 'exit')))
+  t.after(() => rmSync(data, { recursive: true }))
   await db.connect()
   const ready = "SELECT FROM cairn.position, cairn.outbox_settings WHERE resolvers <> '{}'"
   while (!(await db.query(ready).catch(() => {}))?.rowCount) await sleep(50, 0, t)
