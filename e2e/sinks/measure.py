@@ -162,7 +162,7 @@ def full_rate(bench: str) -> float:
         f"--workload W1 --per-request {PER_REQUEST} --loads= --again 0 --seconds 3 --base-port {ports(100)}"
     )
     report = json.loads(subprocess.check_output([bench, "--cairn", CAIRN, "--output=json", *line.split()]))
-    return float(max(it["rate"] for it in report["windows"]))
+    return float(max(it["rate"] for it in report["runs"][0]["windows"]))
 
 
 def latency(directory: Path, rate: float, seconds: float) -> bool:
