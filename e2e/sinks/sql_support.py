@@ -67,5 +67,5 @@ def assert_accounts_equal_the_api(client: Client, database: Database, at: int | 
     )
     supplies = (client.supply(asset, **query) for asset in assets)
     assert sorted(database.rows(f"SELECT * FROM cairn.supply{suffix}")) == sorted(
-        (it["asset_id"], it["issued"], it["retired"], it["circulating"]) for it in supplies
+        (asset, it["issued"], it["retired"], it["circulating"]) for asset, it in zip(assets, supplies)
     )
