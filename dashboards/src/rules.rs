@@ -3,16 +3,18 @@
 //! From this list are generated the rule files for any Prometheus, the PrometheusRule of each
 //! BlockchainCluster, the unit tests for `promtool`, and the table in docs/reference/alerts.md.
 //!
-//! This file has the model of a rule. `chain`, `order`, `validators`, `volumes`, `store`, `service` and
-//! `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire, `write`
-//! writes the rule files, and `promtool` the unit tests.
+//! This file has the model of a rule. `chain`, `order`, `validators`, `volumes`, `store`, `service`, `observers`,
+//! `sinks` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
+//! `write` writes the rule files, and `promtool` the unit tests.
 
 mod chain;
 mod healthy;
+mod observers;
 mod operator;
 mod order;
 mod promtool;
 mod service;
+mod sinks;
 mod store;
 mod validators;
 mod volumes;
@@ -174,7 +176,7 @@ fn dedent(text: &str) -> String {
     lines().map(|line| line[least..].trim_end()).collect::<Vec<_>>().join("\n")
 }
 
-/// The rules for clusters and validators.
+/// The rules for clusters: their validators, observers and sinks.
 #[must_use]
 pub fn validators() -> Vec<Group> {
     let group = |name, alerts| Group { name, recordings: vec![], alerts };
@@ -185,6 +187,8 @@ pub fn validators() -> Vec<Group> {
         group("volumes", volumes::ALERTS),
         group("store", store::ALERTS),
         Group { recordings: service::recordings(), ..group("service", service::ALERTS) },
+        group("observers", observers::ALERTS),
+        group("sinks", sinks::ALERTS),
     ]
 }
 

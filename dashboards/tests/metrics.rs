@@ -23,7 +23,8 @@ fn text() -> String {
          Prometheus to others. A histogram has the series `_bucket`, `_sum` and `_count`. Counters start at zero with each\n\
          process.\n\n\
          ## Validator\n\n\
-         `GET /metrics` on its admin port (9986).\n\n\
+         `GET /metrics` on its admin port (9986). An observer has the same endpoint, and `cairn sink postgres --listen` serves the\n\
+         metrics of its sink.\n\n\
          Labels never contain data of clients. With 31 validators, every route answered with every status, and every kind of\n\
          TiKV failure, a validator has at most {most} series. `cairn_commit_latency_seconds` has exemplars: for each bucket\n\
          the id of the slowest transaction of a block.\n\n\

@@ -1,6 +1,8 @@
 # Sourced by scripts that need metrics: `start_environment PORT` starts federations under load, two operators if the
 # Kubernetes programs are built, and a Prometheus that scrapes all of them once a second. All end with the script.
 #
+# Each federation has an observer, and a sink into the PostgreSQL that is installed.
+#
 # Input:  $programs contains cairn and cairn-load; $TEST is the command that runs cargo's tests.
 # Output: $work is the script's own folder, $prometheus the URL of Prometheus; $operators is empty if no operators
 # run.
@@ -31,25 +33,26 @@ start_environment() { # PORT [NAMESPACE/CLUSTER...]
   trap 'exit 143' TERM
   local jobs=''
   for name in "${names[@]}"; do
-    base=$((port + 40 * number))
+    base=$((port + 60 * number))
     number=$((number + 1))
     start_federation "$base" "$work/federation-$number"
-    jobs+=$(scrape_job "$work/federation-$number/prometheus.json" "${name%/*}" "${name#*/}")$'\n'
+    jobs+=$(scrape_job "$work/federation-$number/prometheus*.json" "${name%/*}" "${name#*/}")$'\n'
   done
   start_operators
-  start_prometheus $((port + 40 * number)) "$jobs"
+  start_prometheus $((port + 60 * number)) "$jobs"
 }
 
 start_federation() { # PORT FOLDER
   local log=$2.log rate=${RATE:-40}
   touch "$log"
-  "$programs/cairn" dev --data "$2" --base-port "$1" >"$log" 2>&1 &
+  "$programs/cairn" dev --data "$2" --base-port "$1" --observers 1 --sql >"$log" 2>&1 &
   local federation=$!
   processes+=("$federation")
   until grep -qx ready "$log"; do
     kill -0 "$federation" 2>/dev/null || { cat "$log" >&2; exit 1; }
     sleep 0.1
   done
+  printf '[{"targets": ["127.0.0.1:%s"], "labels": {"cairndb_io_sink": "postgres"}}]' $(($1 + 4)) >"$2/prometheus-sink.json"
   # Each further federation gets a lower rate.
   mkfifo "$2.fifo"
   "$programs/cairn-load" --rate $((rate / number)) \

@@ -16,7 +16,7 @@ browser=$(command -v chromium-headless-shell || command -v chromium || command -
 
 need_prometheus
 start_environment "$port" production/orders production/assets
-python3 -m http.server --bind 127.0.0.1 --directory "$root" $((port + 90)) >"$work/files.log" 2>&1 &
+python3 -m http.server --bind 127.0.0.1 --directory "$root" $((port + 130)) >"$work/files.log" 2>&1 &
 processes+=("$!")
 
 echo "collecting metrics for $minutes minutes ..."
@@ -27,7 +27,7 @@ sleep 40
 processes+=("$!")
 sleep $((minutes * 24 - 40))
 
-files=http://127.0.0.1:$((port + 90))
+files=http://127.0.0.1:$((port + 130))
 browse() { # HEIGHT OPTION URL
   "$browser" --headless --no-sandbox --hide-scrollbars --force-device-scale-factor=1 --window-size="1600,$1" \
     --virtual-time-budget=60000 "$2" "$3" 2>"$work/browser.log" || { cat "$work/browser.log" >&2; exit 1; }

@@ -4,7 +4,7 @@ groups:
   rules:
   - alert: CairnNoValidators
     expr: |-
-      absent(cairn_build_info{namespace="ledgers",cairndb_io_cluster="demo"})
+      absent(cairn_build_info{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", cairndb_io_sink=""})
     for: 5m
     labels:
       severity: critical
@@ -175,8 +175,8 @@ groups:
       )
   - alert: CairnValidatorDown
     expr: |-
-      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator!=""}) == 0
-      and on (namespace, cairndb_io_cluster) max by (namespace, cairndb_io_cluster) (up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator!=""}) == 1
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator!="", cairndb_io_observer=""}) == 0
+      and on (namespace, cairndb_io_cluster) max by (namespace, cairndb_io_cluster) (up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator!="", cairndb_io_observer=""}) == 1
     for: 5m
     labels:
       severity: warning
@@ -201,7 +201,7 @@ groups:
         and on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_validators{namespace="ledgers",cairndb_io_cluster="demo"} - 1 - cairn_peers_connected{namespace="ledgers",cairndb_io_cluster="demo"})
           == on (namespace, cairndb_io_cluster) group_left () max by (namespace, cairndb_io_cluster) (cairn_validators{namespace="ledgers",cairndb_io_cluster="demo"} - 1 - cairn_peers_connected{namespace="ledgers",cairndb_io_cluster="demo"})
       )
-      unless on (namespace, cairndb_io_cluster) up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator!=""} == 0
+      unless on (namespace, cairndb_io_cluster) up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator!="", cairndb_io_observer=""} == 0
     for: 10m
     labels:
       severity: warning
@@ -223,6 +223,7 @@ groups:
   - alert: CairnValidatorLagging
     expr: |-
       cairn:validator_behind:blocks{namespace="ledgers",cairndb_io_cluster="demo"} > 100
+      unless on (namespace, cairndb_io_cluster, cairndb_io_validator) cairn_observer{namespace="ledgers",cairndb_io_cluster="demo"} == 1
       unless on (namespace, cairndb_io_cluster, cairndb_io_validator) delta(cairn:validator_behind:blocks{namespace="ledgers",cairndb_io_cluster="demo"}[10m]) < 0
       unless on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_quorum_margin{namespace="ledgers",cairndb_io_cluster="demo"}) < 0
     for: 10m
@@ -419,52 +420,52 @@ groups:
   - record: cairn:write_errors:ratio_rate5m
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[5m]))
-        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[5m]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[5m]))
+        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[5m]))
       )
-      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[5m]))
+      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[5m]))
   - record: cairn:write_errors:ratio_rate30m
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[30m]))
-        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[30m]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[30m]))
+        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[30m]))
       )
-      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[30m]))
+      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[30m]))
   - record: cairn:write_errors:ratio_rate1h
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[1h]))
-        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[1h]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[1h]))
+        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[1h]))
       )
-      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[1h]))
+      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[1h]))
   - record: cairn:write_errors:ratio_rate2h
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[2h]))
-        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[2h]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[2h]))
+        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[2h]))
       )
-      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[2h]))
+      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[2h]))
   - record: cairn:write_errors:ratio_rate6h
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[6h]))
-        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[6h]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[6h]))
+        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[6h]))
       )
-      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[6h]))
+      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[6h]))
   - record: cairn:write_errors:ratio_rate1d
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[1d]))
-        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[1d]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[1d]))
+        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[1d]))
       )
-      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[1d]))
+      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[1d]))
   - record: cairn:write_errors:ratio_rate3d
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[3d]))
-        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[3d]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[3d]))
+        or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[3d]))
       )
-      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions"}[3d]))
+      / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[3d]))
   - record: cairn:slow_commits:ratio_rate5m
     expr: |-
       1 - sum by (namespace, cairndb_io_cluster) (rate(cairn_commit_latency_seconds_bucket{namespace="ledgers",cairndb_io_cluster="demo",le=~"1|1\\.0"}[5m]))
@@ -501,7 +502,7 @@ groups:
         cairn:write_errors:ratio_rate6h{namespace="ledgers",cairndb_io_cluster="demo"} > 6 * 0.001 and cairn:write_errors:ratio_rate30m{namespace="ledgers",cairndb_io_cluster="demo"} > 6 * 0.001
       )
       and on (namespace, cairndb_io_cluster) sum by (namespace, cairndb_io_cluster) (
-        increase(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[1h])
+        increase(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[1h])
       ) > 10
     for: 2m
     labels:
@@ -518,7 +519,7 @@ groups:
         cairn:write_errors:ratio_rate3d{namespace="ledgers",cairndb_io_cluster="demo"} > 0.001 and cairn:write_errors:ratio_rate6h{namespace="ledgers",cairndb_io_cluster="demo"} > 0.001
       )
       and on (namespace, cairndb_io_cluster) sum by (namespace, cairndb_io_cluster) (
-        increase(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",route=~"v1/transactions|v2/transactions", status=~"5.."}[1d])
+        increase(cairn_http_requests_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[1d])
       ) > 10
     for: 15m
     labels:
@@ -557,3 +558,118 @@ groups:
       summary: "{{ $value | humanizePercentage }} of the commits of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} have taken longer than a second for hours"
       description: "That is more than the allowed five of a hundred, and it does not end without intervention."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnCommitLatencyBurnSlow.md"
+- name: cairn.observers
+  rules:
+  - alert: CairnObserverDown
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_observer!=""}) == 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The observer {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is down"
+      description: "Prometheus cannot scrape it. Its readers and its sinks get nothing; the validators are not affected."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnObserverDown.md"
+  - alert: CairnObserverBehind
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_observer_staleness_seconds{namespace="ledgers",cairndb_io_cluster="demo"} and cairn_observer{namespace="ledgers",cairndb_io_cluster="demo"} == 1) > 60
+      unless on (namespace, cairndb_io_cluster, cairndb_io_validator) delta(cairn:validator_behind:blocks{namespace="ledgers",cairndb_io_cluster="demo"}[5m]) < 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The observer {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is behind"
+      description: "It has not been current for {{ $value | humanizeDuration }}, and does not catch up. It refuses reads, unless stale ones are allowed, and its sinks are behind too."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnObserverBehind.md"
+  - alert: CairnSourceLying
+    expr: |-
+      sum by (namespace, cairndb_io_cluster, validator) (increase(cairn_observer_source_lies_total{namespace="ledgers",cairndb_io_cluster="demo"}[1h])) > 0
+      or sum by (namespace, cairndb_io_cluster, validator) (cairn_observer_source_lies_total{namespace="ledgers",cairndb_io_cluster="demo"} unless cairn_observer_source_lies_total{namespace="ledgers",cairndb_io_cluster="demo"} offset 1h) > 0
+      or sum by (namespace, cairndb_io_cluster, sink) (increase(cairn_sink_source_faults_total{namespace="ledgers",cairndb_io_cluster="demo",fault="invalid"}[1h])) > 0
+      or sum by (namespace, cairndb_io_cluster, sink) (cairn_sink_source_faults_total{namespace="ledgers",cairndb_io_cluster="demo",fault="invalid"} unless cairn_sink_source_faults_total{namespace="ledgers",cairndb_io_cluster="demo",fault="invalid"} offset 1h) > 0
+    for: 0m
+    labels:
+      severity: warning
+    annotations:
+      summary: "An observer or a sink of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} got an invalid block"
+      description: "It used another source, and stored nothing of that block. The source is damaged, is on another branch, or lies."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSourceLying.md"
+  - alert: CairnReadDisagreement
+    expr: |-
+      sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (increase(cairn_read_disagreements_total{namespace="ledgers",cairndb_io_cluster="demo"}[1h])) > 0
+    for: 0m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} and a validator disagree on a certified read"
+      description: "That signature was not used. One of the two has a damaged index or another version, or lies."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnReadDisagreement.md"
+- name: cairn.sinks
+  rules:
+  - alert: CairnSinkStopped
+    expr: |-
+      max by (namespace, cairndb_io_cluster, sink) (
+        cairn_sink_stopped{namespace="ledgers",cairndb_io_cluster="demo"} == 1
+        or label_replace(1 - up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_sink!=""} == 1, "sink", "$1", "cairndb_io_sink", "(.+)")
+      )
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The sink {{ $labels.sink }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has stopped"
+      description: "Its database, stream or receiver gets nothing until a person removes the cause. The ledger keeps all that it lacks."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkStopped.md"
+  - alert: CairnSinkBehind
+    expr: |-
+      max by (namespace, cairndb_io_cluster, sink) (
+        (cairn_sink_behind_seconds{namespace="ledgers",cairndb_io_cluster="demo"} > 300 unless delta(cairn_sink_behind_seconds{namespace="ledgers",cairndb_io_cluster="demo"}[5m]) < 0)
+        unless cairn_sink_stopped{namespace="ledgers",cairndb_io_cluster="demo"} == 1
+      )
+      unless max by (namespace, cairndb_io_cluster, sink) (min_over_time(cairn_sink_failing{namespace="ledgers",cairndb_io_cluster="demo"}[10m])) == 1
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The sink {{ $labels.sink }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is behind"
+      description: "It lacks a block that is {{ $value | humanizeDuration }} old, and does not catch up. Readers of its target see an earlier state."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkBehind.md"
+  - alert: CairnSinkFailing
+    expr: |-
+      max by (namespace, cairndb_io_cluster, sink) (cairn_sink_failing{namespace="ledgers",cairndb_io_cluster="demo"} unless cairn_sink_stopped{namespace="ledgers",cairndb_io_cluster="demo"} == 1) == 1
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The sink {{ $labels.sink }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} keeps failing"
+      description: "It cannot read the ledger or write to its target. It retries, and continues without a gap when the cause is gone."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkFailing.md"
+  - alert: CairnSinkDeadLetters
+    expr: |-
+      max by (namespace, cairndb_io_cluster, sink) (cairn_sink_dead_letters{namespace="ledgers",cairndb_io_cluster="demo"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The sink {{ $labels.sink }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has dead letters"
+      description: "The receiver of a webhook has rejected {{ $value }} events. It lacks them until a person sends them again."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkDeadLetters.md"
+  - alert: CairnOutboxWaiting
+    expr: |-
+      max by (namespace, cairndb_io_cluster, sink) (cairn_sink_pending_oldest_seconds{namespace="ledgers",cairndb_io_cluster="demo",kind="outbox"}) > 360
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "A row of the outbox of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is not settled"
+      description: "It has waited for {{ $value | humanizeDuration }}. The application shows its work as pending meanwhile."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnOutboxWaiting.md"
+  - alert: CairnPreparedTransactionWaiting
+    expr: |-
+      max by (namespace, cairndb_io_cluster, sink) (cairn_sink_pending_oldest_seconds{namespace="ledgers",cairndb_io_cluster="demo",kind="prepared"}) > 60
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "A prepared transaction waits for the ledger {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}"
+      description: "It has waited for {{ $value | humanizeDuration }}. It keeps its locks in PostgreSQL, and holds up VACUUM in its database."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnPreparedTransactionWaiting.md"

@@ -27,6 +27,27 @@ tests:
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
       exp_annotations: {"description":"Prometheus reads the metrics of no validator: none runs, or none can be reached. Clients can neither write nor read.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnNoValidators.md","summary":"No validator of ledgers/demo responds"}
+- name: "CairnNoValidators: only an observer is left"
+  interval: 1m
+  input_series:
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '0+0x30'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '0+0x30'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",cairndb_io_observer="true"}'
+    values: '1+0x30'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",cairndb_io_observer="true"}'
+    values: '1+0x30'
+  - series: 'cairn_build_info{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",cairndb_io_observer="true"}'
+    values: '1+0x30'
+  - series: 'cairn_build_info{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",cairndb_io_observer="true"}'
+    values: '1+0x30'
+  alert_rule_test:
+  - eval_time: 25m
+    alertname: CairnNoValidators
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
+      exp_annotations: {"description":"Prometheus reads the metrics of no validator: none runs, or none can be reached. Clients can neither write nor read.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnNoValidators.md","summary":"No validator of ledgers/demo responds"}
 - name: "CairnNoQuorum: two of four are down"
   interval: 1m
   input_series:
@@ -1022,3 +1043,163 @@ tests:
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
       exp_annotations: {"description":"Every client that writes is affected. At this rate, the allowance for 30 days (five of a hundred) is used up within days.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnCommitLatencyBurnFast.md","summary":"90% of the commits of ledgers/demo take longer than a second"}
+- name: "CairnObserverDown: it has crashed"
+  interval: 1m
+  input_series:
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",cairndb_io_observer="true"}'
+    values: '1 0+0x20'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",cairndb_io_observer="true"}'
+    values: '1 0+0x20'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnObserverDown
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"audit","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"Prometheus cannot scrape it. Its readers and its sinks get nothing; the validators are not affected.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnObserverDown.md","summary":"The observer audit of ledgers/demo is down"}
+- name: "CairnObserverBehind: it reaches no validator"
+  interval: 1m
+  input_series:
+  - series: 'cairn_observer{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit"}'
+    values: '1+0x30'
+  - series: 'cairn_observer{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit"}'
+    values: '1+0x30'
+  - series: 'cairn_observer_staleness_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit"}'
+    values: '0+60x30'
+  - series: 'cairn_observer_staleness_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit"}'
+    values: '0+60x30'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: CairnObserverBehind
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"audit","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"It has not been current for 20m 0s, and does not catch up. It refuses reads, unless stale ones are allowed, and its sinks are behind too.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnObserverBehind.md","summary":"The observer audit of ledgers/demo is behind"}
+- name: "CairnSourceLying: the first lie to an observer"
+  interval: 1m
+  input_series:
+  - series: 'cairn_observer_source_lies_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",validator="bob"}'
+    values: '_x5 1+0x9'
+  - series: 'cairn_observer_source_lies_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",validator="bob"}'
+    values: '_x5 1+0x9'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnSourceLying
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","validator":"bob"}
+      exp_annotations: {"description":"It used another source, and stored nothing of that block. The source is damaged, is on another branch, or lies.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSourceLying.md","summary":"An observer or a sink of ledgers/demo got an invalid block"}
+- name: "CairnSourceLying: a lie to a sink"
+  interval: 1m
+  input_series:
+  - series: 'cairn_sink_source_faults_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",sink="postgres", fault="invalid"}'
+    values: '0+0x60 2+0x20'
+  - series: 'cairn_sink_source_faults_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",sink="postgres", fault="invalid"}'
+    values: '0+0x60 2+0x20'
+  alert_rule_test:
+  - eval_time: 70m
+    alertname: CairnSourceLying
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","sink":"postgres"}
+      exp_annotations: {"description":"It used another source, and stored nothing of that block. The source is damaged, is on another branch, or lies.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSourceLying.md","summary":"An observer or a sink of ledgers/demo got an invalid block"}
+- name: "CairnReadDisagreement: two signatures for another result"
+  interval: 1m
+  input_series:
+  - series: 'cairn_read_disagreements_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit"}'
+    values: '0+0x60 2+0x20'
+  - series: 'cairn_read_disagreements_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit"}'
+    values: '0+0x60 2+0x20'
+  alert_rule_test:
+  - eval_time: 70m
+    alertname: CairnReadDisagreement
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"audit","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"That signature was not used. One of the two has a damaged index or another version, or lies.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnReadDisagreement.md","summary":"audit of ledgers/demo and a validator disagree on a certified read"}
+- name: "CairnSinkStopped: inside a node, after a restore"
+  interval: 1m
+  input_series:
+  - series: 'cairn_sink_stopped{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",sink="postgres"}'
+    values: '0 1+0x20'
+  - series: 'cairn_sink_stopped{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",sink="postgres"}'
+    values: '0 1+0x20'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnSinkStopped
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","sink":"postgres"}
+      exp_annotations: {"description":"Its database, stream or receiver gets nothing until a person removes the cause. The ledger keeps all that it lacks.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkStopped.md","summary":"The sink postgres of ledgers/demo has stopped"}
+- name: "CairnSinkStopped: its own process has ended"
+  interval: 1m
+  input_series:
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_sink="postgres"}'
+    values: '1 0+0x20'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_sink="postgres"}'
+    values: '1 0+0x20'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnSinkStopped
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","sink":"postgres"}
+      exp_annotations: {"description":"Its database, stream or receiver gets nothing until a person removes the cause. The ledger keeps all that it lacks.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkStopped.md","summary":"The sink postgres of ledgers/demo has stopped"}
+- name: "CairnSinkBehind: it gains no block"
+  interval: 1m
+  input_series:
+  - series: 'cairn_sink_behind_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",sink="postgres"}'
+    values: '0+60x40'
+  - series: 'cairn_sink_behind_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",sink="postgres"}'
+    values: '0+60x40'
+  alert_rule_test:
+  - eval_time: 30m
+    alertname: CairnSinkBehind
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","sink":"postgres"}
+      exp_annotations: {"description":"It lacks a block that is 30m 0s old, and does not catch up. Readers of its target see an earlier state.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkBehind.md","summary":"The sink postgres of ledgers/demo is behind"}
+- name: "CairnSinkFailing: the database is down"
+  interval: 1m
+  input_series:
+  - series: 'cairn_sink_failing{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",sink="postgres"}'
+    values: '0 1+0x20'
+  - series: 'cairn_sink_failing{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",sink="postgres"}'
+    values: '0 1+0x20'
+  alert_rule_test:
+  - eval_time: 15m
+    alertname: CairnSinkFailing
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","sink":"postgres"}
+      exp_annotations: {"description":"It cannot read the ledger or write to its target. It retries, and continues without a gap when the cause is gone.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkFailing.md","summary":"The sink postgres of ledgers/demo keeps failing"}
+- name: "CairnSinkDeadLetters: two wait"
+  interval: 1m
+  input_series:
+  - series: 'cairn_sink_dead_letters{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",sink="webhook.shop"}'
+    values: '0 2+0x20'
+  - series: 'cairn_sink_dead_letters{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",sink="webhook.shop"}'
+    values: '0 2+0x20'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnSinkDeadLetters
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","sink":"webhook.shop"}
+      exp_annotations: {"description":"The receiver of a webhook has rejected 2 events. It lacks them until a person sends them again.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnSinkDeadLetters.md","summary":"The sink webhook.shop of ledgers/demo has dead letters"}
+- name: "CairnOutboxWaiting: the ledger has no quorum"
+  interval: 1m
+  input_series:
+  - series: 'cairn_sink_pending_oldest_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",sink="postgres", kind="outbox"}'
+    values: '0+60x20'
+  - series: 'cairn_sink_pending_oldest_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",sink="postgres", kind="outbox"}'
+    values: '0+60x20'
+  alert_rule_test:
+  - eval_time: 15m
+    alertname: CairnOutboxWaiting
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning","sink":"postgres"}
+      exp_annotations: {"description":"It has waited for 15m 0s. The application shows its work as pending meanwhile.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnOutboxWaiting.md","summary":"A row of the outbox of ledgers/demo is not settled"}
+- name: "CairnPreparedTransactionWaiting: the ledger has no quorum"
+  interval: 1m
+  input_series:
+  - series: 'cairn_sink_pending_oldest_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="audit",job="ledgers/demo",instance="audit",sink="postgres", kind="prepared"}'
+    values: '0+60x20'
+  - series: 'cairn_sink_pending_oldest_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="audit",job="ledgers/other",instance="audit",sink="postgres", kind="prepared"}'
+    values: '0+60x20'
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: CairnPreparedTransactionWaiting
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical","sink":"postgres"}
+      exp_annotations: {"description":"It has waited for 5m 0s. It keeps its locks in PostgreSQL, and holds up VACUUM in its database.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnPreparedTransactionWaiting.md","summary":"A prepared transaction waits for the ledger ledgers/demo"}

@@ -1,6 +1,6 @@
 //! The model of a dashboard: rows, panels and queries.
 
-use super::promql::with_scope;
+use super::promql::{only_validators, with_scope};
 
 /// One dashboard.
 #[derive(Debug)]
@@ -258,6 +258,10 @@ impl Row {
     pub(super) fn collapsed(title: &'static str, panels: Vec<Panel>) -> Self {
         Self { title, panels, collapsed: true }
     }
+
+    pub(super) fn without_observers(self) -> Self {
+        Self { panels: self.panels.into_iter().map(Panel::without_observers).collect(), ..self }
+    }
 }
 
 impl Panel {
@@ -325,6 +329,14 @@ impl Panel {
 
     pub(super) fn add(mut self, query: Query) -> Self {
         self.queries.push(query);
+        self
+    }
+
+    /// Restricts the queries that were added to validators.
+    pub(super) fn without_observers(mut self) -> Self {
+        for query in &mut self.queries {
+            query.expression = only_validators(&query.expression);
+        }
         self
     }
 

@@ -5,6 +5,7 @@ mod mempool;
 mod mesh;
 mod overview;
 mod process;
+mod readers;
 mod requests;
 mod store;
 
@@ -51,13 +52,14 @@ pub(super) fn dashboard() -> Dashboard {
         r#"ALERTS{alertstate="firing",namespace="$namespace",cairndb_io_cluster="$cluster"}"#,
         "{{alertname}} {{cairndb_io_validator}}",
     ))
-    .row(overview::row())
+    .row(overview::row().without_observers())
     .row(requests::row())
-    .row(consensus::row())
-    .row(consensus::order())
-    .row(mempool::row())
+    .row(consensus::row().without_observers())
+    .row(consensus::order().without_observers())
+    .row(mempool::row().without_observers())
     .row(store::row())
     .row(store::tikv())
-    .row(mesh::row())
+    .row(mesh::row().without_observers())
+    .row(readers::row())
     .row(process::row())
 }

@@ -3,7 +3,7 @@
 use super::{
     FLEET, Panel, Query, Row,
     board::{AFTER_ERRORS, Dashboard, Unit, falling, rising},
-    promql::BEHIND,
+    promql::{BEHIND, only_validators},
 };
 
 const SCOPE: &str =
@@ -69,7 +69,7 @@ fn clusters_where(holds: &str) -> String {
 
 fn now() -> Vec<Panel> {
     let margin = by_cluster("max", "cairn_quorum_margin{@}");
-    let few = by_cluster("sum", "cairn_ready{@}");
+    let few = by_cluster("sum", &only_validators("cairn_ready{@}"));
     let all = by_cluster("max", "cairn_validators{@}");
     vec![
         Panel::stat("Clusters", Unit::Count, "Clusters with metrics in Prometheus. If one is missing, none of its validators responds or they are not scraped: check the targets of Prometheus.")
@@ -106,7 +106,7 @@ fn clusters(margin: String, few: String, all: String) -> Panel {
         .add(Query::new("Of", all))
         .add(Query::new("Quorum margin", margin).thresholds(falling(0.0, 1.0)).mappings(&[(-1, "no quorum", "red")]))
         .add(Query::new("Height", by_cluster("max", "cairn_height{@}")).unit(Unit::Exact))
-        .add(Query::new("Furthest behind", by_cluster("max", BEHIND)).unit(Unit::Exact).thresholds(rising(10.0, 100.0)))
+        .add(Query::new("Furthest behind", by_cluster("max", &only_validators(BEHIND))).unit(Unit::Exact).thresholds(rising(10.0, 100.0)))
         .add(Query::new("Committed", median_rate("cairn_committed_transactions_total")).unit(Unit::PerSecond))
         .add(Query::new("Commit latency, p99", quantile("0.99", "cairn_commit_latency_seconds")).unit(Unit::Seconds).thresholds(rising(1.0, 5.0)))
         .add(Query::new("Pending", by_cluster("sum", "cairn_pending_transactions{@}")))
@@ -126,7 +126,7 @@ fn over_time() -> Vec<Panel> {
             .min(-1.0)
             .query(LEGEND, by_cluster("max", "cairn_quorum_margin{@}")),
         Panel::lines("Furthest behind, by cluster", Unit::Exact, "Number of blocks that the slowest validator of each cluster is behind. If it does not fall again, that validator cannot keep up: open the cluster.")
-            .query(LEGEND, by_cluster("max", BEHIND)),
+            .query(LEGEND, by_cluster("max", &only_validators(BEHIND))),
         Panel::lines("Failed requests, by cluster", Unit::RequestsPerSecond, "Responses with status 500 and above. Open the cluster: *Failed requests, by route* shows the routes.")
             .add(Query::new(LEGEND, r#"sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{@,status=~"5.."}[$__rate_interval]))"#).may_be_empty(AFTER_ERRORS)),
         Panel::lines("Data, by cluster", Unit::Bytes, "Data size of all validators of each cluster. Its growth shows when volumes must be enlarged.")

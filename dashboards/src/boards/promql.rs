@@ -12,6 +12,11 @@ pub(super) fn with_scope(expression: &str, scope: &str) -> String {
     expression.replace("{@", &format!("{{{scope}"))
 }
 
+/// Leaves out observers, and sinks that are processes of their own.
+pub(super) fn only_validators(expression: &str) -> String {
+    with_scope(expression, r#"@,cairndb_io_observer="",cairndb_io_sink="""#)
+}
+
 /// A gauge, by validator.
 pub(super) fn by_validator(gauge: &str) -> String {
     format!("max by (cairndb_io_validator) ({gauge}{{@}})")

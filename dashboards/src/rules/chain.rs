@@ -23,11 +23,13 @@ const NO_VALIDATORS: Alert = Alert {
     severity: Severity::Critical,
     hold: "5m",
     expression: "
-        count by (CLUSTER) (up{SCOPE, cairndb_io_validator!=\"\"} == 0)
-        unless on (CLUSTER) (up{SCOPE, cairndb_io_validator!=\"\"} == 1)
+        count by (CLUSTER) (up{SCOPE, cairndb_io_validator!=\"\", cairndb_io_observer=\"\"} == 0)
+        unless on (CLUSTER) (up{SCOPE, cairndb_io_validator!=\"\", cairndb_io_observer=\"\"} == 1)
     ",
     // With a known cluster name, missing targets are detected as well.
-    cluster_expression: Some("absent(cairn_build_info{SCOPE})"),
+    cluster_expression: Some(
+        "absent(cairn_build_info{SCOPE, cairndb_io_observer=\"\", cairndb_io_sink=\"\"})",
+    ),
     summary: "No validator of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} responds",
     description: "Prometheus reads the metrics of no validator: none runs, or none can be reached. Clients can neither write nor read.",
     tests: &[
@@ -53,6 +55,17 @@ const NO_VALIDATORS: Alert = Alert {
             ],
             at: "15m",
             fires: &[],
+        },
+        AlertTest {
+            why: "only an observer is left",
+            step: "1m",
+            series: &[
+                ("up{alice}", "0+0x30"),
+                ("up{audit, cairndb_io_observer=\"true\"}", "1+0x30"),
+                ("cairn_build_info{audit, cairndb_io_observer=\"true\"}", "1+0x30"),
+            ],
+            at: "25m",
+            fires: &[ExpectedAlert { labels: &[], value: "1" }],
         },
     ],
 };

@@ -69,8 +69,8 @@ const VALIDATOR_DOWN: Alert = Alert {
     severity: Severity::Warning,
     hold: "5m",
     expression: "
-        max by (VALIDATOR) (up{SCOPE, cairndb_io_validator!=\"\"}) == 0
-        and on (CLUSTER) max by (CLUSTER) (up{SCOPE, cairndb_io_validator!=\"\"}) == 1
+        max by (VALIDATOR) (up{SCOPE, cairndb_io_validator!=\"\", cairndb_io_observer=\"\"}) == 0
+        and on (CLUSTER) max by (CLUSTER) (up{SCOPE, cairndb_io_validator!=\"\", cairndb_io_observer=\"\"}) == 1
     ",
     cluster_expression: None,
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} does not respond",
@@ -106,6 +106,16 @@ const VALIDATOR_DOWN: Alert = Alert {
                 ("up{bob}", "1+0x25"),
             ],
             at: "15m",
+            fires: &[],
+        },
+        AlertTest {
+            why: "an observer is down",
+            step: "1m",
+            series: &[
+                ("up{alice}", "1+0x30"),
+                ("up{audit, cairndb_io_observer=\"true\"}", "0+0x30"),
+            ],
+            at: "25m",
             fires: &[],
         },
     ],
@@ -155,7 +165,7 @@ const PEERS_MISSING: Alert = Alert {
           and on (VALIDATOR) max by (VALIDATOR) (cairn_validators{SCOPE} - 1 - cairn_peers_connected{SCOPE})
             == on (CLUSTER) group_left () max by (CLUSTER) (cairn_validators{SCOPE} - 1 - cairn_peers_connected{SCOPE})
         )
-        unless on (CLUSTER) up{SCOPE, cairndb_io_validator!=\"\"} == 0
+        unless on (CLUSTER) up{SCOPE, cairndb_io_validator!=\"\", cairndb_io_observer=\"\"} == 0
     ",
     cluster_expression: None,
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is not connected to {{ $value }} others",
@@ -272,6 +282,7 @@ const VALIDATOR_LAGGING: Alert = Alert {
     // Not while the lag decreases. Another alert fires for a validator that sees no quorum.
     expression: "
         cairn:validator_behind:blocks{SCOPE} > 100
+        unless on (VALIDATOR) cairn_observer{SCOPE} == 1
         unless on (VALIDATOR) delta(cairn:validator_behind:blocks{SCOPE}[10m]) < 0
         unless on (VALIDATOR) max by (VALIDATOR) (cairn_quorum_margin{SCOPE}) < 0
     ",
@@ -316,6 +327,17 @@ const VALIDATOR_LAGGING: Alert = Alert {
                 ("cairn_quorum_margin{alice}", "-1+0x40"),
             ],
             at: "30m",
+            fires: &[],
+        },
+        AlertTest {
+            why: "an observer is behind",
+            step: "1m",
+            series: &[
+                ("cairn_height{alice}", "900+60x30"),
+                ("cairn_height{audit}", "5+0x30"),
+                ("cairn_observer{audit}", "1+0x30"),
+            ],
+            at: "25m",
             fires: &[],
         },
     ],

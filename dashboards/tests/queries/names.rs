@@ -12,8 +12,15 @@ use crate::promql;
 const PROMETHEUS_SERIES: &[&str] = &["ALERTS"];
 
 /// Labels that the scrape configuration adds: docs/guides/monitoring.md.
-const TARGET_LABELS: &[&str] =
-    &["job", "instance", "namespace", "cairndb_io_cluster", "cairndb_io_validator"];
+const TARGET_LABELS: &[&str] = &[
+    "job",
+    "instance",
+    "namespace",
+    "cairndb_io_cluster",
+    "cairndb_io_validator",
+    "cairndb_io_observer",
+    "cairndb_io_sink",
+];
 
 /// Metrics that are on no dashboard, with the reason.
 const NOT_SHOWN: &[(&str, &str)] = &[

@@ -3,7 +3,7 @@
 use crate::boards::{
     Panel, Query, Row,
     board::{AFTER_ERRORS, Unit, falling},
-    promql::{VALIDATOR, by_validator, quantile_by, rate_by, rate_by_validator},
+    promql::{VALIDATOR, by_validator, quantile_by, rate_by, rate_by_validator, with_scope},
 };
 
 pub(super) fn row() -> Row {
@@ -21,9 +21,9 @@ fn requests() -> Vec<Panel> {
         Panel::lines("Failed requests, by route", Unit::RequestsPerSecond, "Responses with status 500 and above. Check *Ready*, *Store reachable* and the logs of the validators at that time.")
             .add(Query::new("{{route}}", r#"sum by (route) (rate(cairn_http_requests_total{@,status=~"5.."}[$__rate_interval]))"#).may_be_empty(AFTER_ERRORS)),
         Panel::lines("Request duration, median", Unit::Seconds, "Time from the head of the request to the head of the response. Writes that wait for their commit take as long as a commit. If reads are slow, the disk is slow or searches are expensive.")
-            .query("{{route}}", quantile_by("0.5", "route", "cairn_http_request_seconds")),
+            .query("{{route}}", duration("0.5")),
         Panel::lines("Request duration, p99", Unit::Seconds, "99th percentile of the request duration. If writes are slow, see *Commit latency*; if reads are slow, see *Search behind* and *CPU*.")
-            .query("{{route}}", quantile_by("0.99", "route", "cairn_http_request_seconds")),
+            .query("{{route}}", duration("0.99")),
     ]
 }
 
@@ -45,4 +45,12 @@ fn connections() -> Vec<Panel> {
             .thresholds(falling(259_200.0, 1_209_600.0))
             .add(Query::new("valid for", "min(cairn_tls_certificate_expiry_seconds{@} > 0) - time()").may_be_empty("only with TLS")),
     ]
+}
+
+/// Without the feed of sinks, whose requests wait for the next block.
+fn duration(quantile: &str) -> String {
+    with_scope(
+        &quantile_by(quantile, "route", "cairn_http_request_seconds"),
+        r#"@,route!="v2/feed""#,
+    )
 }
