@@ -68,7 +68,7 @@ is_chosen() { # SCENARIO
 }
 
 # Loads further images onto the nodes: those that scenarios upgrade to, and on a new cluster TiKV, Prometheus, an S3
-# server and the released program.
+# server, PostgreSQL and the released program.
 load_images() {
   local images=${CARGO_TARGET_DIR:-target}/images tag image prometheus s3 released
   for image in cairn cairn-operator; do
@@ -87,6 +87,13 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     "$scripts/image.py" --at /prometheus cairn.test/prometheus:1 "$work/prometheus.tar" "$prometheus"
     s3=$(e2e/backup/server.sh)
     "$scripts/image.py" cairn.test/versitygw:1 "$work/versitygw.tar" "$s3"
+    if ! is_chosen auditor; then
+      :
+    elif "$scripts/postgresql.py" cairn.test/postgresql:1 "$work/postgresql.tar"; then
+      export CAIRN_POSTGRESQL_IMAGE=cairn.test/postgresql:1
+    else
+      [ $? = 75 ] && [ "${CI:-}" != true ] || exit 1
+    fi
     # It takes minutes to build, and only one scenario runs it.
     if ! is_chosen protocol; then
       :

@@ -1,6 +1,7 @@
 //! All scenarios, in the order in which they run.
 
 mod access;
+mod auditor;
 mod backup;
 mod certificates;
 mod charts;
@@ -78,6 +79,12 @@ pub(crate) const ALL: &[Definition] = &[
         title: "two organisations found a ledger; a new validator waits while one refuses, and joins when both agree; a refused removal is taken back",
         alone: false,
         run: organisations::run,
+    },
+    Definition {
+        name: "auditor",
+        title: "an auditor's observer in another namespace fills a PostgreSQL, from one manifest; observers are scaled, outlast an election, and are revoked",
+        alone: false,
+        run: auditor::run,
     },
     Definition {
         name: "protocol",

@@ -53,6 +53,14 @@ impl<'a> Scenario<'a> {
         Ok(scenario)
     }
 
+    /// Creates a further empty namespace, which the scenario has to delete.
+    pub(crate) fn beside(&self, suffix: &str) -> anyhow::Result<Self> {
+        let (namespace, prefix) = (format!("{}-{suffix}", self.namespace), self.prefix.clone());
+        let other = Self { namespace, prefix, checked: vec![], ..*self };
+        other.empty_namespace()?;
+        Ok(other)
+    }
+
     /// Deletes the namespace with all that it has, and creates it again.
     pub(crate) fn empty_namespace(&self) -> anyhow::Result<()> {
         let old = ["delete", "namespace", &self.namespace, "--ignore-not-found", "--timeout=180s"];

@@ -19,20 +19,27 @@ pub(crate) struct StatusWatch {
     since: Instant,
 }
 
-impl Federation {
-    /// Waits until the client Service leads to exactly these validators, which are sorted by name.
-    pub(crate) fn is_served_by(&self, scenario: &Scenario, names: &[&str]) -> anyhow::Result<()> {
-        let selector = format!("kubernetes.io/service-name={}-api", self.name);
+impl Scenario<'_> {
+    /// Waits until a Service leads to exactly these pods, which are sorted by name.
+    pub(crate) fn has_endpoints(&self, service: &str, expected: &[String]) -> anyhow::Result<()> {
+        let selector = format!("kubernetes.io/service-name={service}");
         let ready = "jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].targetRef.name}";
-        let expected: Vec<_> = names.iter().map(|name| self.pod(name)).collect();
-        scenario.until(&format!("the Service leads to {}", names.join(", ")), || {
+        self.until(&format!("{service} leads to [{}]", expected.join(", ")), || {
             let pods =
-                scenario.kubectl_quiet(&["get", "endpointslices", "-l", &selector, "-o", ready])?;
+                self.kubectl_quiet(&["get", "endpointslices", "-l", &selector, "-o", ready])?;
             let mut pods: Vec<_> = pods.split_whitespace().collect();
             pods.sort_unstable();
             ensure!(pods == expected, "it leads to {pods:?}");
             Ok(())
         })
+    }
+}
+
+impl Federation {
+    /// Waits until the client Service leads to exactly these validators, which are sorted by name.
+    pub(crate) fn is_served_by(&self, scenario: &Scenario, names: &[&str]) -> anyhow::Result<()> {
+        let expected: Vec<_> = names.iter().map(|name| self.pod(name)).collect();
+        scenario.has_endpoints(&format!("{}-api", self.name), &expected)
     }
 
     /// Begins to record the status.

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     client::Client,
@@ -153,12 +153,12 @@ fn warned(scenario: &Scenario, reason: &str) -> anyhow::Result<()> {
 }
 
 /// A certificate authority, with a temporary folder for its files.
-struct Authority {
+pub(super) struct Authority {
     folder: PathBuf,
 }
 
 impl Authority {
-    fn new(scenario: &Scenario) -> anyhow::Result<Self> {
+    pub(super) fn new(scenario: &Scenario) -> anyhow::Result<Self> {
         let name = format!("cairn-{}-{}", scenario.namespace, std::process::id());
         let authority = Self { folder: std::env::temp_dir().join(name) };
         fs::create_dir_all(&authority.folder)?;
@@ -170,7 +170,7 @@ impl Authority {
     }
 
     /// The root certificate that clients trust.
-    fn certificate(&self) -> anyhow::Result<String> {
+    pub(super) fn certificate(&self) -> anyhow::Result<String> {
         Ok(fs::read_to_string(self.folder.join("authority.crt"))?)
     }
 
@@ -180,8 +180,21 @@ impl Authority {
         let service = scenario.object("service", &format!("{}-api", federation.name))?;
         let address = service["spec"]["clusterIP"].as_str().context("no address")?;
         let name = format!("{}-api.{}.svc", federation.name, scenario.namespace);
-        let names = format!("subjectAltName=DNS:{name},IP:{address}\n");
-        fs::write(self.folder.join("names"), names)?;
+        let names = format!("DNS:{name},IP:{address}");
+        let secret = json!({
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "type": "kubernetes.io/tls",
+            "metadata": { "name": SECRET },
+            "stringData": self.sign(&names, days)?,
+        });
+        scenario
+            .apply(&format!("the Secret, with a certificate that expires in {days} days"), &secret)
+    }
+
+    /// Creates a key and a certificate for these alternative names, as the data of a Secret.
+    pub(super) fn sign(&self, names: &str, days: i64) -> anyhow::Result<Value> {
+        fs::write(self.folder.join("names"), format!("subjectAltName={names}\n"))?;
         self.openssl(
             "req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ledger -keyout api.key -out api.csr",
         )?;
@@ -190,15 +203,7 @@ impl Authority {
              -days {days} -out api.crt"
         ))?;
         let read = |file: &str| fs::read_to_string(self.folder.join(file));
-        let secret = json!({
-            "apiVersion": "v1",
-            "kind": "Secret",
-            "type": "kubernetes.io/tls",
-            "metadata": { "name": SECRET },
-            "stringData": { "tls.crt": read("api.crt")?, "tls.key": read("api.key")? },
-        });
-        scenario
-            .apply(&format!("the Secret, with a certificate that expires in {days} days"), &secret)
+        Ok(json!({ "tls.crt": read("api.crt")?, "tls.key": read("api.key")? }))
     }
 
     fn openssl(&self, arguments: &str) -> anyhow::Result<()> {

@@ -1,0 +1,33 @@
+#!/usr/bin/env python3
+"""Writes an image with Debian's PostgreSQL of this machine, for the scenario `auditor`.
+
+  postgresql.py REFERENCE OUT.tar
+
+It has postgres, initdb, psql and a shell. Exits with 75 if PostgreSQL is not installed."""
+
+import sys
+from pathlib import Path
+
+import image
+
+
+def main(reference: str, out: str) -> int:
+    installed = list(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
+    if not installed:
+        print("PostgreSQL is not installed: apt-get install postgresql", file=sys.stderr)
+        return 75
+    server = max(installed, key=lambda path: float(path.parents[1].name))
+    root = server.parents[1]
+    shared = [*Path("/usr/share/postgresql", root.name).rglob("*"), Path("/usr/share/zoneinfo/UTC")]
+    modules = [root / "lib/plpgsql.so", root / "lib/dict_snowball.so"]
+    added = {str(path): str(path) for path in shared + modules if path.is_file() and "man" not in path.parts}
+    files = image.contents("/bin/sh", "/bin/sh", added)
+    for name in ("postgres", "initdb", "psql"):
+        program = str(server.with_name(name))
+        files |= image.contents(program, program, {})
+    Path(out).write_bytes(image.archive(reference, files, str(server), {})[0])
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
