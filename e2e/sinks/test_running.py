@@ -34,7 +34,8 @@ def test_the_command_passes_over_a_dead_source_and_reports_its_lag_while_the_tar
     federation: Federation, client: Client, postgres: Postgres, database: Database, spawn: Spawn
 ) -> None:
     port, dead, height = ports(), f"http://127.0.0.1:{ports()}", create(client)
-    line = ["sink", "postgres", "--url", f"{dead}/key/hunter2,{federation.url}", "--genesis", federation.genesis]
+    sources = f"{dead}/key/hunter2,{federation.url}"
+    line = ["sink", "postgres", "--url", sources, "--genesis", federation.genesis]
     own, secret = f"http://127.0.0.1:{port}", {"CAIRN_DATABASE": database.url.replace("@", ":hunter2@")}
     assert json.loads(cairn(*line, "--once", "-o", "json", env=secret).stdout)["height"] >= height
     sink = spawn(*line, "--listen", port, env=secret)
@@ -43,7 +44,9 @@ def test_the_command_passes_over_a_dead_source_and_reports_its_lag_while_the_tar
     assert cairn(*line, "--listen", port, env=secret, check=False).returncode == 13
 
     postgres.admin.rows(f"ALTER DATABASE {database.name} ALLOW_CONNECTIONS false")
-    postgres.admin.rows("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %s", database.name)
+    postgres.admin.rows(
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %s", database.name
+    )
     height = create(client)
     sink.until(lambda: (it := sinks(own)["postgres"])["behind_seconds"] and it["state"] == "failing")
     metrics, ready = (httpx.get(f"{own}/{it}") for it in ("metrics", "readyz"))
@@ -96,13 +99,16 @@ def test_sinks_in_a_node_need_no_key_never_stop_it_and_rewind_when_told(
         )
         with Client(url, api_key=key["key"], ca_file=ca, retries=100) as client:
             lost = max(create(client) for _ in range(3))
-        node.until(lambda: sinks(admin)["postgres"]["height"] == lost and sinks(admin)["webhook.shop"]["error"])
+        node.until(
+            lambda: sinks(admin)["postgres"]["height"] == lost and sinks(admin)["webhook.shop"]["error"]
+        )
         shown = cairn("status", "--url", url, "--ca", ca, "--api-key", key["key"]).stdout
         assert f"sink postgres is running at block {lost}" in shown
         assert "sink webhook.shop is stopped" in shown
 
-        assert httpx.get(f"{url}/api/v2/feed", verify=ssl.create_default_context(cafile=ca)).status_code == 401
-        outside = ["sink", "postgres", "--once", "--database", postgres.database().url, "--url", url, "--ca", ca]
+        tls, other = ssl.create_default_context(cafile=ca), postgres.database()
+        assert httpx.get(f"{url}/api/v2/feed", verify=tls).status_code == 401
+        outside = ["sink", "postgres", "--once", "--database", other.url, "--url", url, "--ca", ca]
         assert f"block {lost}" in cairn(*outside, "--api-key-file", home / "api.key").stdout
         cairn("support", "--config", config, "--admin", admin, tmp_path / "support.tar.gz")
         with tarfile.open(tmp_path / "support.tar.gz") as bundle:
