@@ -62,14 +62,13 @@ def test_nothing_happens_on_one_side_alone_whichever_process_dies(
         victims: dict[str, Process | Postgres] = {"sink": sink, "resolver": resolver, "postgres": postgres}
         victims |= {f"shop-{at}": it for at, it in enumerate(shops)}
         victims |= {f"validator-{at}": it for at, it in enumerate(federation.validators)}
-        print("kills:", kill_at_random(victims), "\nmeanwhile:", outcomes(database, shops))
-        # On a busy machine the load goes on until each outcome has occurred.
-        shops[0].until(lambda: all(outcomes(database, shops).values()), "each kind of outcome")
+        print("kills:", kill_at_random(victims, lambda: outcomes(database, shops)), outcomes(database, shops))
         for it in shops:
             it.kill()
         federation.wait_ready()
         settle(database, client)
-        print("refusals:", database.rows("SELECT refusal, count(*) FROM cairn.outbox GROUP BY 1"))
+        # A transient error must not free the outputs of an entry.
+        assert not database.rows("SELECT key FROM cairn.outbox WHERE refusal = 'NOT_CURRENT'")
         ledger = Ledger(federation.urls[0])
         assert ledger.differences(database) == {}
         print("equal rows:", {name: len(rows) for name, rows in ledger.rows.items()})
@@ -87,15 +86,29 @@ def test_nothing_happens_on_one_side_alone_whichever_process_dies(
         assert "only in the ledger" in cairn("sink", "check", *flags, check=False).stdout
 
 
-def kill_at_random(victims: dict[str, Process | Postgres]) -> Counter[str]:
-    """Each round kills every process once, and up to three at the same time."""
+def kill_at_random(
+    victims: dict[str, Process | Postgres], counts: Callable[[], dict[str, int]]
+) -> Counter[str]:
+    """Each round kills every process once, and up to three at the same time.
+
+    On a busy machine the kills wait for the load, and go on until each outcome has occurred.
+    """
+
+    def await_commits() -> None:
+        before = {name: it for name, it in counts().items() if name.endswith("committed")}
+        eventually(lambda: all(counts()[name] > it for name, it in before.items()), "commits of both modes")
+
     chance, kills, end = random.Random(SEED), Counter[str](), time.monotonic() + SECONDS
     turns: list[str] = []
-    while time.monotonic() < end or len(kills) < len(victims):
+    while time.monotonic() < end or len(kills) < len(victims) or not all(counts().values()):
+        assert time.monotonic() < end + 300, f"an outcome does not occur: {counts()}"
         turns = turns or chance.sample(sorted(victims), len(victims))
         count = chance.choice([1, 1, 2, 3])
         names, turns = turns[:count], turns[count:]
-        time.sleep(chance.uniform(0.3, 3))
+        # The other kills hit the recovery from the last one.
+        if chance.random() < 0.7:
+            await_commits()
+        time.sleep(chance.uniform(0, 1.5))
         for name in names:
             it = victims[name]
             process = it.process if isinstance(it, Postgres) else it

@@ -96,6 +96,8 @@ impl<'a> Relay<'a> {
             let cause = members
                 .filter(|report| report.status == TransactionStatus::Refused)
                 .filter_map(|report| report.reason)
+                // A validator that is busy or behind says nothing about the transaction.
+                .filter(|it| it.code.description().is_none_or(|it| it.status < 429))
                 .min_by_key(|reason| reason.code == ErrorCode::GroupRefused)
                 .filter(|reason| reason.code != ErrorCode::BodyDuplicate);
             let (code, message) =
