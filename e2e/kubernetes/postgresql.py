@@ -20,7 +20,11 @@ def main(reference: str, out: str) -> int:
     root = server.parents[1]
     shared = [*Path("/usr/share/postgresql", root.name).rglob("*"), Path("/usr/share/zoneinfo/UTC")]
     modules = [root / "lib/plpgsql.so", root / "lib/dict_snowball.so"]
-    added = {str(path): str(path) for path in shared + modules if path.is_file() and "man" not in path.parts}
+    added = {
+        str(path): str(path)
+        for path in shared + modules
+        if path.is_file() and "man" not in path.parts
+    }
     files = image.contents("/bin/sh", "/bin/sh", added)
     for name in ("postgres", "initdb", "psql"):
         program = str(server.with_name(name))

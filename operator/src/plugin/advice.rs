@@ -91,7 +91,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("AdmissionRefused",     "correct spec.admittedObservers or spec.observers.keySecret, as the message says"),
     ("ProtocolTooOld",       "upgrade the chain with spec.chain.protocol: 3"),
     ("ObserverBehind",       "nothing, unless it stays: then give it more in spec.observers.resources, or a faster volume"),
-    ("ValidatorsUnreachable", "a quorum has to answer on its mesh ports: check spec.observers.peers and egressPorts; a member's port is closed until it lists the key in spec.admittedObservers"),
+    ("ValidatorsUnreachable", "kubectl exec LEDGER-observers-0 -- cairn status has the reason for each validator; an unusual port has to be in spec.observers.egressPorts"),
     ("NoReplicas",           "kubectl scale bcc LEDGER --replicas=1"),
     ("SinkStarting",         "nothing, unless it stays: an unusual port of a database has to be in spec.observers.egressPorts"),
     ("SinkBehind",           "nothing during the first load; otherwise its target is too slow"),

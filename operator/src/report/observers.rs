@@ -116,11 +116,21 @@ fn problem(input: &ReportInput<'_>, health: &Health<'_>) -> Option<Problem> {
                     "it fetches blocks, and is out of the Service until it has all".into(),
                 ));
             }
-            Some((ObserverState::Unreachable, _)) => "ValidatorsUnreachable",
+            Some((ObserverState::Unreachable, key)) => return Some(unreachable(input, key)),
             None if health.is_unknown() => "NotAsked",
             Some((ObserverState::Current | ObserverState::Other, _)) | None => "ObserversStarting",
         };
     Some((reason, health.why_not_ready()))
+}
+
+fn unreachable(input: &ReportInput<'_>, key: &str) -> Problem {
+    let remedy = match input.cluster.spec.has_only_observers() {
+        true => format!(
+            "check spec.observers.peers; a member's mesh port may be closed until it lists the key {key} in spec.admittedObservers"
+        ),
+        false => "bring back the validators that are missing, or the network to them".into(),
+    };
+    ("ValidatorsUnreachable", format!("no quorum of validators answers: {remedy}"))
 }
 
 fn not_admitted(input: &ReportInput<'_>, key: &str) -> Problem {

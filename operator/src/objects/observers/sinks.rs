@@ -46,9 +46,7 @@ impl SinkSetup {
     fn add_postgres(&mut self, sink: &PostgresSink) {
         let section =
             json!({ "database_file": self.file(Some(&sink.url_secret)), "schema": sink.schema });
-        if sink.resolve {
-            self.sections["resolve"] = section.clone();
-        }
+        self.sections["no_resolve"] = (!sink.resolve).into();
         self.sections["postgres"] = section;
         let [certificate, key] = self.client_certificate(sink.tls_secret_name.as_deref());
         let variables = [
