@@ -1,5 +1,8 @@
 """The servers that all tests share, and a database and processes for each test."""
 
+# The linter has no pytest, and so no types of its decorators.
+# mypy: allow-untyped-decorators
+
 from collections.abc import Callable, Iterator
 from typing import Any
 
