@@ -14,11 +14,16 @@ import image
 def main(reference: str, out: str) -> int:
     installed = list(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
     if not installed:
-        print("PostgreSQL is not installed: apt-get install postgresql", file=sys.stderr)
+        print(
+            "PostgreSQL is not installed: apt-get install postgresql", file=sys.stderr
+        )
         return 75
     server = max(installed, key=lambda path: float(path.parents[1].name))
     root = server.parents[1]
-    shared = [*Path("/usr/share/postgresql", root.name).rglob("*"), Path("/usr/share/zoneinfo/UTC")]
+    shared = [
+        *Path("/usr/share/postgresql", root.name).rglob("*"),
+        Path("/usr/share/zoneinfo/UTC"),
+    ]
     modules = [root / "lib/plpgsql.so", root / "lib/dict_snowball.so"]
     added = {
         str(path): str(path)
