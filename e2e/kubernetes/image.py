@@ -5,6 +5,7 @@
 
   --at PATH          path of the program in the image (default /usr/local/bin/ and its name)
   --add PATH=FILE    a further file, readable by all; can be repeated
+  --also PROGRAM     a further program with its libraries, at the same path; can be repeated
   --label KEY=VALUE  a label, which is also an annotation of the manifest; can be repeated
   --folder           writes the image's files into the folder OUT instead, for a Dockerfile
 
@@ -158,6 +159,7 @@ def main():
     parser = argparse.ArgumentParser(usage=__doc__, add_help=False)
     parser.add_argument("--at")
     parser.add_argument("--add", type=pair, action="append", default=[])
+    parser.add_argument("--also", action="append", default=[])
     parser.add_argument("--label", type=pair, action="append", default=[])
     parser.add_argument("--folder", action="store_true")
     parser.add_argument("reference")
@@ -166,6 +168,8 @@ def main():
     asked = parser.parse_args()
     at = asked.at or f"/usr/local/bin/{os.path.basename(asked.program)}"
     files = contents(asked.program, at, dict(asked.add))
+    for program in asked.also:
+        files |= contents(program, program, {})
     if asked.folder:
         os.makedirs(asked.out, exist_ok=True)
         with tarfile.open(fileobj=io.BytesIO(layer(files))) as tar:

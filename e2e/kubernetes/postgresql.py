@@ -5,10 +5,9 @@
 
 It has postgres, initdb, psql and a shell. Exits with 75 if PostgreSQL is not installed."""
 
+import subprocess
 import sys
 from pathlib import Path
-
-import image
 
 
 def main(reference: str, out: str) -> int:
@@ -25,17 +24,15 @@ def main(reference: str, out: str) -> int:
         Path("/usr/share/zoneinfo/UTC"),
     ]
     modules = [root / "lib/plpgsql.so", root / "lib/dict_snowball.so"]
-    added = {
-        str(path): str(path)
-        for path in shared + modules
-        if path.is_file() and "man" not in path.parts
-    }
-    files = image.contents("/bin/sh", "/bin/sh", added)
-    for name in ("postgres", "initdb", "psql"):
-        program = str(server.with_name(name))
-        files |= image.contents(program, program, {})
-    Path(out).write_bytes(image.archive(reference, files, str(server), {})[0])
-    return 0
+    files = [
+        path for path in shared + modules if path.is_file() and "man" not in path.parts
+    ]
+    programs = [Path("/bin/sh"), server.with_name("initdb"), server.with_name("psql")]
+    options = [f"--add={path}={path}" for path in files] + [
+        f"--also={path}" for path in programs
+    ]
+    script = Path(__file__).with_name("image.py")
+    return subprocess.call([script, *options, "--at", server, reference, out, server])
 
 
 if __name__ == "__main__":
