@@ -15,11 +15,13 @@ use super::{
 #[derive(Clone, Debug, PartialEq, Eq, clap::Subcommand)]
 pub enum DeadLetterCommand {
     /// List them
+    #[command(after_help = "Example:\n  cairn sink dead-letters list hook")]
     List {
         /// The state directory of the webhook
         directory: PathBuf,
     },
     /// Send them again, and remove those that the receiver accepts
+    #[command(after_help = "Example:\n  cairn sink dead-letters resend hook")]
     Resend {
         /// The state directory of the webhook
         directory: PathBuf,
@@ -27,6 +29,7 @@ pub enum DeadLetterCommand {
         ids: Vec<String>,
     },
     /// Remove them without sending them
+    #[command(after_help = "Example:\n  cairn sink dead-letters discard hook --all")]
     Discard {
         /// The state directory of the webhook
         directory: PathBuf,
