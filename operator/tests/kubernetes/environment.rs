@@ -21,11 +21,13 @@ use kube::{
     Api, Client, ResourceExt,
     api::{DynamicObject, ListParams, Patch, PatchParams, PostParams},
     core::{ApiResource, GroupVersionKind},
+    runtime::watcher,
 };
 use serde_json::{Value, json};
 use tokio::{runtime::Runtime, sync::oneshot};
 
 use crate::{
+    cache::Cache,
     faults::{Faults, faulty},
     kubelet::Kubelet,
     servers::{Servers, shared},
@@ -97,8 +99,10 @@ impl Environment {
 
     /// Waits for a status of the present generation with this property.
     pub(crate) async fn wait_for(&self, name: &str, what: &str, holds: impl Fn(&Status) -> bool) {
+        let named = watcher::Config::default().fields(&format!("metadata.name={name}"));
+        let clusters = Cache::start(self.clusters(), named);
         until(what, async || {
-            let cluster = self.clusters().get(name).await.unwrap();
+            let cluster = clusters.objects().pop().ok_or("there is no such cluster")?;
             let status = cluster.status.clone().unwrap_or_default();
             let current = status.observed_generation == cluster.metadata.generation;
             let status = Status(status);

@@ -18,11 +18,14 @@ use cairn_ledger::{genesis::Genesis, signature::SigningKey};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
 use kube::{
     Api, Client, ResourceExt,
-    api::{ListParams, Patch, PatchParams},
+    api::{Patch, PatchParams},
+    runtime::watcher::Config,
 };
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::task::JoinHandle;
+
+use crate::cache::Cache;
 
 mod pods;
 mod volumes;
@@ -100,6 +103,9 @@ pub(crate) struct Kubelet {
 struct Inner {
     client: Client,
     namespace: String,
+    pods: Cache<Pod>,
+    claims: Cache<PersistentVolumeClaim>,
+    maps: Cache<ConfigMap>,
     state: Mutex<State>,
 }
 
@@ -115,7 +121,15 @@ impl Drop for Kubelet {
 impl Kubelet {
     pub(crate) fn start(client: Client, namespace: &str) -> Self {
         let state = Mutex::new(State { watches_down: true, look: LOOK, ..State::default() });
-        let inner = Arc::new(Inner { client, namespace: namespace.into(), state });
+        let of_clusters = Config::default().labels("cairndb.io/cluster");
+        let inner = Arc::new(Inner {
+            pods: Cache::start(Api::namespaced(client.clone(), namespace), Config::default()),
+            claims: Cache::start(Api::namespaced(client.clone(), namespace), Config::default()),
+            maps: Cache::start(Api::namespaced(client.clone(), namespace), of_clusters),
+            client,
+            namespace: namespace.into(),
+            state,
+        });
         let looks = inner.clone();
         let task = tokio::spawn(async move {
             loop {
@@ -162,11 +176,11 @@ impl Inner {
     }
 
     async fn look(self: &Arc<Self>) -> Result<(), kube::Error> {
-        let claims = volumes::bind(&self.client, &self.namespace).await?;
+        let claims = volumes::bind(&self.client, &self.namespace, self.claims.objects()).await?;
         self.lock().note_claims(&claims);
-        self.read_genesis().await?;
+        self.read_genesis();
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
-        let all = pods.list(&ListParams::default()).await?.items;
+        let all = self.pods.objects();
         self.forget_gone(&all);
         for pod in &all {
             self.tend(&pods, pod, &claims).await?;
@@ -175,22 +189,19 @@ impl Inner {
         Ok(())
     }
 
-    async fn read_genesis(&self) -> Result<(), kube::Error> {
-        let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), &self.namespace);
-        let maps = maps.list(&ListParams::default().labels("cairndb.io/cluster")).await?.items;
+    fn read_genesis(&self) {
         let mut state = self.lock();
-        for map in maps {
+        for map in self.maps.objects() {
             let document = map.data.as_ref().and_then(|data| data.get("genesis.json"));
             let cluster = map.name_any().strip_suffix("-genesis").map(str::to_owned);
             let Some((document, cluster)) = document.zip(cluster) else { continue };
             state.genesis.insert(cluster, Genesis::from_json(document).unwrap());
             state.record.documents.insert(document.clone());
         }
-        Ok(())
     }
 
-    fn forget_gone(&self, pods: &[Pod]) {
-        let there: BTreeSet<String> = pods.iter().filter_map(ResourceExt::uid).collect();
+    fn forget_gone(&self, pods: &[Arc<Pod>]) {
+        let there: BTreeSet<String> = pods.iter().filter_map(|pod| pod.uid()).collect();
         let mut state = self.lock();
         let gone: Vec<_> =
             state.nodes.keys().filter(|uid| !there.contains(*uid)).cloned().collect();
@@ -208,8 +219,8 @@ impl State {
         }
     }
 
-    fn note_claims(&mut self, claims: &BTreeMap<String, PersistentVolumeClaim>) {
-        let uids: BTreeSet<String> = claims.values().filter_map(ResourceExt::uid).collect();
+    fn note_claims(&mut self, claims: &BTreeMap<String, Arc<PersistentVolumeClaim>>) {
+        let uids: BTreeSet<String> = claims.values().filter_map(|claim| claim.uid()).collect();
         let gone = self.claims.difference(&uids).cloned().collect::<Vec<_>>();
         self.record.claims_gone.extend(gone);
         self.claims.extend(uids);

@@ -5,6 +5,7 @@
 
 mod admission;
 mod backups;
+mod cache;
 mod chart_files;
 mod charts;
 mod crashes;

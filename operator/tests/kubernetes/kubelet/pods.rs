@@ -17,7 +17,7 @@ impl Inner {
         self: &Arc<Self>,
         pods: &Api<Pod>,
         pod: &Pod,
-        claims: &BTreeMap<String, PersistentVolumeClaim>,
+        claims: &BTreeMap<String, Arc<PersistentVolumeClaim>>,
     ) -> Result<(), kube::Error> {
         // Tests end the pods of Jobs themselves.
         if !pod.labels().contains_key("cairndb.io/validator") {
@@ -33,7 +33,7 @@ impl Inner {
             };
             return gone_is_fine(pods.delete(&pod.name_any(), &now).await.map(|_| ()));
         }
-        let spec = pod.spec.clone().unwrap_or_default();
+        let spec = pod.spec.as_ref().unwrap();
         if spec.node_name.is_none() {
             return self.place(pod).await;
         }

@@ -1,11 +1,11 @@
 //! The volumes of the simulated provisioner: each claim gets one of its size, which can grow.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use kube::{
     Api, Client, ResourceExt,
-    api::{ListParams, Patch, PatchParams, PostParams},
+    api::{Patch, PatchParams, PostParams},
 };
 use serde_json::json;
 
@@ -18,11 +18,12 @@ pub(crate) const CLASS: &str = "test";
 pub(super) async fn bind(
     client: &Client,
     namespace: &str,
-) -> Result<BTreeMap<String, PersistentVolumeClaim>, kube::Error> {
+    all: Vec<Arc<PersistentVolumeClaim>>,
+) -> Result<BTreeMap<String, Arc<PersistentVolumeClaim>>, kube::Error> {
     let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), namespace);
     let volumes: Api<PersistentVolume> = Api::all(client.clone());
     let mut bound = BTreeMap::new();
-    for claim in claims.list(&ListParams::default()).await?.items {
+    for claim in all {
         let wanted = claim.spec.as_ref().and_then(|spec| spec.resources.as_ref());
         let wanted = wanted.and_then(|r| r.requests.as_ref()).and_then(|r| r.get("storage"));
         let wanted = wanted.cloned().unwrap_or_default();
