@@ -44,7 +44,7 @@ done
   --output json | ids >>"$data/transactions"
 
 sed -i 's/.*/"&"/' "$data/transactions" "$data/keys"
-cp schemathesis.toml "$data"
+cp schemathesis.toml hooks.py "$data"
 # schemathesis writes its own files into the working directory.
 (cd "$data" && "$tools/bin/st" --no-color run "$url/api/v2/openapi.json" \
   --exclude-path /api/v2/stream) # an endless response

@@ -72,6 +72,10 @@ struct Pinned {
     selected: Cell<Height>,
 }
 
+/// Marks a request that is routed only to find out whether its route has its method.
+#[derive(Clone)]
+struct Uncertifiable;
+
 /// Collects the signatures of validators.
 #[async_trait::async_trait]
 pub trait Certify: std::fmt::Debug + Send + Sync {
@@ -175,13 +179,35 @@ pub(crate) async fn intercept(
     let question = question.ok_or_else(malformed)?;
     match question.parameter("certified").unwrap_or_default().to_ascii_lowercase().as_str() {
         "true" if is_certifiable(&request) => answer(api, &question).await,
-        "true" => Err(other_route()),
+        "true" => {
+            request.extensions_mut().insert(Uncertifiable);
+            let response = next.run(request).await;
+            let lacks_method = response.status() == StatusCode::METHOD_NOT_ALLOWED;
+            if lacks_method { Ok(response) } else { Err(other_route()) }
+        }
         "false" => {
             let plain = question.without(&["certified"]).to_string();
             *request.uri_mut() = plain.parse().map_err(|_| malformed())?;
             Ok(next.run(request).await)
         }
         _ => Err(invalid("must be `true` or `false`")),
+    }
+}
+
+/// Keeps a request that [`intercept`] refuses from its handler. It runs only for methods that the route has.
+pub(crate) async fn guard(request: Request) -> Result<Request, StatusCode> {
+    match request.extensions().get::<Uncertifiable>() {
+        Some(_) => Err(StatusCode::BAD_REQUEST),
+        None => Ok(request),
+    }
+}
+
+/// The error for a malformed id, key or name in a path. A proof of its absence would pass for one about the
+/// value that was meant.
+pub(crate) fn malformed_path() -> ApiError {
+    match pinned() {
+        Some(_) => ApiError::Parameter { name: "path", text: "has a malformed id, key or name" },
+        None => ApiError::NotFound,
     }
 }
 

@@ -14,6 +14,7 @@
 //! * [`certified`]: reads with the signatures of validators.
 //! * [`pages`]: the interface for the pages of the crate `cairn-explorer`.
 //! * `websocket`: event streams over WebSockets.
+//! * `stream_stop`: when the server ends its streams.
 //! * `event_source`: keeps the event streams of browsers alive during an outage.
 //! * `admin`: the admin port.
 //! * `error`: maps failures to responses; [`codes`] lists the stable codes.
@@ -61,6 +62,7 @@ mod path;
 pub mod reads;
 mod recovery;
 pub mod server;
+mod stream_stop;
 mod submission_trace;
 mod submit;
 #[cfg(any(test, feature = "testing"))]
@@ -336,6 +338,7 @@ pub fn both(
     path: &str,
     routes: MethodRouter<Arc<Api>>,
 ) -> Router<Arc<Api>> {
+    let routes = routes.route_layer(middleware::map_request(certified::guard));
     router.route(&format!("{path}/"), routes.clone()).route(path, routes)
 }
 

@@ -15,7 +15,7 @@ use futures_util::SinkExt as _;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 use tungstenite::error::CapacityError;
 
-use super::server::ServerShutdown;
+use super::stream_stop::StreamStop;
 use cairn_query::streams::{
     DisconnectReason, EventStream, Portion, StreamLimits, StreamUpdate, events,
 };
@@ -55,7 +55,7 @@ pub(super) fn serve_stream(
     upgrade: WebSocketUpgrade,
     event_stream: EventStream,
     format: MessageFormat,
-    shutdown: ServerShutdown,
+    stop: StreamStop,
 ) -> Response {
     let bounded = upgrade
         .read_buffer_size(MESSAGE_BYTES_MAX)
@@ -65,7 +65,7 @@ pub(super) fn serve_stream(
     bounded.on_upgrade(move |socket| async move {
         let limits = event_stream.limits();
         StreamConnection { socket, format, limits, idle: IdleTimer::new(limits.silence) }
-            .run(event_stream, shutdown)
+            .run(event_stream, stop)
             .await;
     })
 }
@@ -80,8 +80,8 @@ fn is_too_long(error: &axum::Error) -> bool {
 enum StreamEnd {
     /// The client closed it or disconnected.
     Disconnected,
-    /// This validator stops.
-    Stopping,
+    /// This server serves no streams any more, for this reason.
+    Stopping(&'static str),
     /// The server disconnected the client.
     ByServer(DisconnectReason),
     /// The client violated the protocol.
@@ -98,17 +98,15 @@ struct StreamConnection {
 }
 
 impl StreamConnection {
-    async fn run(mut self, mut event_stream: EventStream, shutdown: ServerShutdown) {
-        let end = self.send_events(&mut event_stream, &shutdown).await;
+    async fn run(mut self, mut event_stream: EventStream, stop: StreamStop) {
+        let end = self.send_events(&mut event_stream, &stop).await;
         match end {
             StreamEnd::Disconnected => {
                 // Completes the closing handshake if the client is still connected.
                 drop(event_stream);
                 let _ = timeout(CLOSE_TIMEOUT, self.socket.close()).await;
             }
-            StreamEnd::Stopping => {
-                self.close(close_code::AWAY, "this validator is stopping").await;
-            }
+            StreamEnd::Stopping(why) => self.close(close_code::AWAY, why).await,
             StreamEnd::ProtocolError => {
                 let why = "only messages that conform to RFC 6455 are accepted";
                 self.close(close_code::PROTOCOL, why).await;
@@ -137,7 +135,7 @@ impl StreamConnection {
     async fn send_events(
         &mut self,
         event_stream: &mut EventStream,
-        shutdown: &ServerShutdown,
+        stop: &StreamStop,
     ) -> StreamEnd {
         if self.format == MessageFormat::V2 {
             let here = events::progress_json(event_stream.passed());
@@ -148,7 +146,7 @@ impl StreamConnection {
         loop {
             let result = tokio::select! {
                 biased;
-                () = shutdown.started() => Err(StreamEnd::Stopping),
+                why = stop.reason() => Err(StreamEnd::Stopping(why)),
                 message = self.socket.recv() => match message {
                     Some(Ok(Message::Close(_))) | None => Err(StreamEnd::Disconnected),
                     Some(Ok(_)) => {

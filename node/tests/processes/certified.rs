@@ -158,6 +158,8 @@ fn peers_get_only_true_reads(runtime: &Runtime, liar: &Mesh, height: u64) {
         (height - 1, 3, "/api/v2/assets",              "no quorum"),
         (height,     2, "/api/v2/assets",              "no quorum"),
         (height,     3, "/api/v2/assets?as_of=999999", "is not stored"),
+        (height,     3, "/api/v2/assets/abc",          "malformed id"),
+        (height,     3, "/api/v2/classes/a%20b",       "malformed id"),
         (height,     3, "/api/v2/status",              "cannot be certified"),
         (height,     3, "/api/v2/assets/a/../../trust", "cannot be certified"),
         (height,     3, &"/a".repeat(9000),            "read request"),

@@ -98,6 +98,17 @@ async fn every_503_and_429_says_when_to_try_again() {
 }
 
 #[tokio::test]
+async fn a_post_that_asks_to_be_certified_submits_nothing() {
+    let world = World::new();
+    for (path, status) in [("v1/transactions", 400), ("v2/transactions", 400), ("v2/assets", 405)] {
+        let reply = world.post(&format!("/api/{path}?certified=true"), text(&asset("a"))).await;
+        assert_eq!(reply.status, status, "{path}: {}", reply.text);
+    }
+    let reply = world.get(&format!("/api/v2/transactions/{}", asset("a").id)).await;
+    assert_eq!(reply.status, StatusCode::NOT_FOUND, "{}", reply.text);
+}
+
+#[tokio::test]
 async fn problem_documents_have_the_title_of_their_status() {
     let world = World::new();
     for (path, title) in [("/api/v2/nowhere", "Not Found"), ("/api/v2/assets?x=1", "Bad Request")] {

@@ -17,7 +17,7 @@ use super::{
     super::{
         Api, ApiState, both,
         error::ApiError,
-        server::ServerShutdown,
+        stream_stop::StreamStop,
         websocket::{self, MessageFormat},
     },
     respond,
@@ -31,28 +31,15 @@ pub(in super::super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
 
 type Upgrade = Result<WebSocketUpgrade, WebSocketUpgradeRejection>;
 
-async fn valid_transactions(
-    State(api): ApiState,
-    shutdown: ServerShutdown,
-    upgrade: Upgrade,
-) -> Response {
-    respond(follow(&api, shutdown, upgrade))
+async fn valid_transactions(State(api): ApiState, stop: StreamStop, upgrade: Upgrade) -> Response {
+    respond(follow(&api, stop, upgrade))
 }
 
-fn follow(
-    api: &Arc<Api>,
-    shutdown: ServerShutdown,
-    upgrade: Upgrade,
-) -> Result<Response, ApiError> {
+fn follow(api: &Arc<Api>, stop: StreamStop, upgrade: Upgrade) -> Result<Response, ApiError> {
     let upgrade = upgrade.map_err(|_| ApiError::NoUpgrade)?;
     // Opened before the handshake is complete, so that the client gets every transaction that is
     // committed after it.
     let event_stream = api.streams.follow(StreamKind::V1, None, Filter::committed());
     let full = || ApiError::TooManyStreams(api.streams.limits().streams);
-    Ok(websocket::serve_stream(
-        upgrade,
-        event_stream.ok_or_else(full)?,
-        MessageFormat::V1,
-        shutdown,
-    ))
+    Ok(websocket::serve_stream(upgrade, event_stream.ok_or_else(full)?, MessageFormat::V1, stop))
 }

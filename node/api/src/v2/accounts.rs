@@ -25,6 +25,7 @@ use super::{
 };
 use crate::{
     Api, ApiState, PathSegment, at,
+    certified::malformed_path,
     error::ApiError,
     reads::assets::{as_of, made},
 };
@@ -186,7 +187,7 @@ pub(super) async fn holders(
 ) -> Response {
     let answer = async {
         let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
-        let asset = existing(&api, bare(&id).parse().map_err(|_| ApiError::NotFound)?).await?;
+        let asset = existing(&api, bare(&id).parse().map_err(|_| malformed_path())?).await?;
         let (from, most) = (request.from.unwrap_or(0), request.most);
         let listed =
             api.read_accounts(request.cutoff.as_of, move |it| it.holders(&asset, from, most));
@@ -214,7 +215,7 @@ pub(super) async fn supply(
 ) -> Response {
     let answer = async {
         let AccountRequest { cutoff, .. } = AccountRequest::parse(&api, &uri, &[]).await?;
-        let asset_id = existing(&api, bare(&id).parse().map_err(|_| ApiError::NotFound)?).await?;
+        let asset_id = existing(&api, bare(&id).parse().map_err(|_| malformed_path())?).await?;
         let supply = api.read_accounts(cutoff.as_of, move |it| it.supply(&asset_id)).await?;
         let none = Supply { asset_id, issued: 0, retired: 0, circulating: 0, holders: 0 };
         Ok(at(cutoff.as_of, axum::Json(SupplyAt { cutoff, supply: supply.unwrap_or(none) })))

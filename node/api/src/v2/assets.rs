@@ -24,6 +24,7 @@ use super::{
 };
 use crate::{
     Api, ApiState, PathSegment, at,
+    certified::malformed_path,
     error::ApiError,
     json_text,
     reads::{
@@ -54,7 +55,7 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::ask(api, uri, &["as_of"]).await?;
     let as_of = as_of(api, parameters.height("as_of")?).await?;
-    let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let limits = api.settings.unspent;
     let answer = api.read(move |query| {
         let found = now(query, &id, as_of, limits)?;
@@ -125,7 +126,7 @@ async fn steps(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError
         parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
     let most = parameters.limit()?;
     let wanted = parameters.height("as_of")?;
-    let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let path = format!("/assets/{id}/history");
     let scope = CursorScope::to(api.query.genesis().chain(), &path, &parameters);
     let cursor = Cursor::of(&parameters, &scope, wanted)?;

@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     Api, ApiState, PathSegment, at,
+    certified::malformed_path,
     error::ApiError,
     reads::{assets::as_of, catalog::class_at},
 };
@@ -81,6 +82,7 @@ async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
     let parameters = QueryParameters::ask(api, uri, &["version", "as_of"]).await?;
     let version = parameters.read("version", "a whole number", |it| number(it)?.try_into().ok())?;
     let height = as_of(api, parameters.height("as_of")?).await?;
+    class_name(name).ok_or_else(malformed_path)?;
     let class = read_class(api, name, version, height).await?;
     Ok(at(height, Json(class.ok_or(ApiError::NotFound)?)))
 }

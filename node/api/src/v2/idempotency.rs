@@ -12,7 +12,7 @@ use cairn_base::text::bare;
 use cairn_ledger::idempotency::IdempotencyKey;
 
 use super::{
-    super::{Api, ApiState, error::ApiError},
+    super::{Api, ApiState, certified::malformed_path, error::ApiError},
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
     respond,
@@ -51,7 +51,7 @@ async fn report(
     uri: &Uri,
 ) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
-    let key = key.ok_or(ApiError::NotFound)?;
+    let key = key.ok_or_else(malformed_path)?;
     let user = api.read(move |query| query.user_of(&key)).await?;
     report_of(api, user.found.ok_or(ApiError::NotFound)?).await
 }

@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     Api, ApiState, PathSegment, at,
+    certified::malformed_path,
     error::ApiError,
     reads::{assets::transaction_at, catalog::group_of},
 };
@@ -42,7 +43,7 @@ pub(super) async fn body(
 
 async fn with_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
-    let (key, height) = (body_key(filters::hash(hash).ok_or(ApiError::NotFound)?), api.latest());
+    let (key, height) = (body_key(filters::hash(hash).ok_or_else(malformed_path)?), api.latest());
     let read = api.read(move |query| {
         let Some(id) = query.entry(key, height)? else { return Ok(At { height, found: None }) };
         let place = query.committed_at(&id, height)?;
@@ -77,7 +78,7 @@ pub(super) async fn group(
 
 async fn members(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
-    let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let height = api.latest();
     let read = api.read(move |query| {
         let Some(place) = query.committed_at(&id, height)? else {

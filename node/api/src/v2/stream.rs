@@ -25,7 +25,7 @@ use super::{
     super::{
         Api, ApiState,
         error::ApiError,
-        server::ServerShutdown,
+        stream_stop::StreamStop,
         websocket::{self, MessageFormat},
     },
     filters::{CLASS_NAME, class_name},
@@ -112,17 +112,17 @@ pub(super) async fn get(
     State(api): ApiState,
     uri: Uri,
     headers: HeaderMap,
-    shutdown: ServerShutdown,
+    stop: StreamStop,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
-    respond(follow(&api, &uri, &headers, shutdown, upgrade).await)
+    respond(follow(&api, &uri, &headers, stop, upgrade).await)
 }
 
 async fn follow(
     api: &Arc<Api>,
     uri: &Uri,
     headers: &HeaderMap,
-    shutdown: ServerShutdown,
+    stop: StreamStop,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, ApiError> {
     let StreamQuery { mut next, filter, min_height } = parse_query(uri)?;
@@ -142,10 +142,10 @@ async fn follow(
         let upgrade = upgrade.map_err(|_| ApiError::NoUpgrade)?;
         let event_stream =
             api.streams.follow(StreamKind::WebSocket, next, filter).ok_or_else(full)?;
-        return Ok(websocket::serve_stream(upgrade, event_stream, MessageFormat::V2, shutdown));
+        return Ok(websocket::serve_stream(upgrade, event_stream, MessageFormat::V2, stop));
     }
     let event_stream = api.streams.follow(StreamKind::Sse, next, filter).ok_or_else(full)?;
-    Ok(server_sent(event_stream, shutdown))
+    Ok(server_sent(event_stream, stop))
 }
 
 fn behind(name: &'static str, last: Option<&str>) -> Result<StreamPosition, ApiError> {
@@ -266,8 +266,8 @@ fn invalid(name: &'static str, wanted: &str) -> ApiError {
 }
 
 /// A response whose body is the stream. Its parts are made when the client reads them.
-fn server_sent(event_stream: EventStream, shutdown: ServerShutdown) -> Response {
-    let body = EventBody { event_stream, shutdown, has_begun: false };
+fn server_sent(event_stream: EventStream, stop: StreamStop) -> Response {
+    let body = EventBody { event_stream, stop, has_begun: false };
     let body = Body::from_stream(stream::unfold(Some(body), next_chunk));
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("text/event-stream")),
@@ -280,13 +280,13 @@ fn server_sent(event_stream: EventStream, shutdown: ServerShutdown) -> Response 
 
 struct EventBody {
     event_stream: EventStream,
-    shutdown: ServerShutdown,
+    stop: StreamStop,
     has_begun: bool,
 }
 
 type BodyChunk = Result<Bytes, io::Error>;
 
-/// The next part of the body. The body ends when the validator stops, and fails if a block cannot
+/// The next part of the body. The body ends with its [`StreamStop`], and fails if a block cannot
 /// be read.
 async fn next_chunk(body: Option<EventBody>) -> Option<(BodyChunk, Option<EventBody>)> {
     let mut body = body?;
@@ -298,10 +298,10 @@ async fn next_chunk(body: Option<EventBody>) -> Option<(BodyChunk, Option<EventB
         let at = events::progress_lines(body.event_stream.passed());
         return Some((Ok([retry.as_bytes(), &at].concat().into()), Some(body)));
     }
-    let EventBody { event_stream, shutdown, .. } = &mut body;
+    let EventBody { event_stream, stop, .. } = &mut body;
     let update = tokio::select! {
         biased;
-        () = shutdown.started() => return None,
+        _ = stop.reason() => return None,
         update = event_stream.next_update() => update,
     };
     match update {

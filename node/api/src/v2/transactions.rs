@@ -17,7 +17,9 @@ use cairn_ledger::{
 use serde_json::value::RawValue;
 
 use super::{
-    super::{Api, ApiState, PathSegment, at, error::ApiError, json_text},
+    super::{
+        Api, ApiState, PathSegment, at, certified::malformed_path, error::ApiError, json_text,
+    },
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
     respond,
@@ -47,7 +49,7 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 
 async fn report_on(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
-    let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     report_of(api, id).await
 }
 
@@ -124,7 +126,7 @@ pub(super) async fn receipt(
 
 async fn receipt_for(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let checkpoint = super::receipts::checkpoint(api, uri).await?.unwrap_or(Height(0));
-    let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let pending = api.mempool.is_pending(&id);
     let answer = api.read(move |query| query.receipt_from(checkpoint, &id)).await?;
     match answer.found {
