@@ -98,6 +98,20 @@ impl Client {
         (at + 1..self.0.urls.len()).chain(0..at)
     }
 
+    /// A client for one attempt at one validator, whose answers change nothing in this one.
+    pub(crate) fn only(&self, at: usize, timeout: Duration) -> Self {
+        let (request_timeout, decision_timeout) = (timeout, timeout);
+        Self(Arc::new(Shared {
+            agent: self.0.agent.clone(),
+            urls: vec![self.0.urls[at].clone()],
+            credential: self.0.credential.clone(),
+            observer: self.0.observer.clone(),
+            limits: Limits { request_timeout, decision_timeout, retries: 0, ..self.0.limits },
+            certified: None,
+            state: State::default(),
+        }))
+    }
+
     /// The value of the header `Authorization`.
     pub(crate) fn authorization(&self) -> Result<Option<String>> {
         let Some(token) = self.0.credential.as_ref().map(|source| source()) else {

@@ -262,6 +262,9 @@ pub enum Fault {
     /// A receipt proves a refusal after which the transaction can still be committed.
     #[error("returned a receipt that proves neither the expiry nor the commit of {0}")]
     InconclusiveReceipt(TransactionId),
+    /// A receipt proves that a block refused a second copy of a committed transaction.
+    #[error("returned the receipt of a refused copy of {0}, which is committed")]
+    ReceiptOfCopy(TransactionId),
 }
 
 /// What the ledger lacks.

@@ -11,8 +11,12 @@ use serde_json::{Value, json};
 
 pub(crate) use self::template::{Content, Template};
 use crate::{
-    Client, Create, Error, ErrorCode, SigningKey, TransactionId, Transfer, Wait, signed_unit,
+    Client, Create, Error, ErrorCode, Height, SigningKey, TransactionId, Transfer, Wait,
+    signed_unit,
 };
+
+/// The time of one validator in a two-phase commit. The others need their turns before the deadline.
+const TURN: Duration = Duration::from_secs(5);
 
 /// One connection of any driver.
 pub trait Connection {
@@ -166,24 +170,34 @@ impl Outbox {
         struct Progress {
             state: Option<EntryState>,
             id: Option<TransactionId>,
+            height: Option<u64>,
             is_late: bool,
         }
         let (mut cause, mut sent, mut pause_ms) = (None, None::<Stopwatch>, 10);
+        let mut at = self.client.current();
         loop {
-            let Progress { state, id, is_late } =
+            let Progress { state, id, height, is_late } =
                 self.call(db, "outcome", &json!({"name": name}))?;
             match state {
                 Some(state @ EntryState::Committed) => {
+                    self.client.advance_to(Height(height.unwrap_or(0)));
                     return Ok(Entry { id: id.unwrap_or(entry.id), state, ..entry });
                 }
                 Some(EntryState::Failed) => return Err(OutboxError::RolledBack(cause)),
                 _ if is_late => return Err(OutboxError::Undecided(name)),
                 Some(EntryState::Pending) if sent.as_ref().is_none_or(|it| it.seconds() >= 1.0) => {
+                    // A validator can report a commit and drop the transaction.
+                    if sent.is_some() {
+                        at = self.client.fail_over(at);
+                    }
+                    let client = self.client.only(at, TURN);
                     let error = match &members[..] {
-                        [one] => self.client.send(one, Wait::Committed).err(),
-                        group => self.client.send_group(group, Wait::Committed).err(),
+                        [one] => client.send(one, Wait::Committed).err(),
+                        group => client.send_group(group, Wait::Committed).err(),
                     };
-                    cause = error.filter(|it| it.code() != Some(&ErrorCode::Expired)).or(cause);
+                    let error = error.filter(|it| it.code() != Some(&ErrorCode::Expired));
+                    cause =
+                        cause.into_iter().chain(error).max_by_key(|it: &Error| it.code().is_some());
                     sent = Some(Stopwatch::start());
                 }
                 _ => {}

@@ -41,7 +41,7 @@ impl Client {
     }
 
     /// Fetches and verifies the receipt of a transaction that was committed or refused. It asks one
-    /// validator after the other, until one has a valid receipt.
+    /// validator after the other, until one proves a commit: a later block can commit what one has refused.
     ///
     /// # Errors
     /// [`NotFound::Pending`], which is transient, if a validator holds the transaction undecided.
@@ -53,22 +53,24 @@ impl Client {
         let again = format!("{path}{}", query.clone().parameter("min_height", self.seen_height()));
         let first = self.read(&path, query, Height(0));
         let at = first.as_ref().map_or(self.current(), |answer| answer.at);
-        let mut error = match first.and_then(|answer| verified(answer, id, trust)) {
-            Ok(receipt) => return Ok(receipt),
-            Err(error) => error,
-        };
+        let mut best = first.and_then(|answer| of_original(answer, id, trust));
+        if best.as_ref().is_ok_and(|it| it.refusal().is_none()) {
+            return best;
+        }
         let request = Request { path: &again, body: None };
         for answer in self.others(at).filter_map(|other| self.ask(other, &request, &mut false)) {
-            match verified(answer, id, trust) {
-                Ok(receipt) => {
+            match of_original(answer, id, trust) {
+                Ok(receipt) if receipt.refusal().is_none() => {
                     self.fail_over(at);
                     return Ok(receipt);
                 }
-                Err(pending @ Error::NotFound(NotFound::Pending(_))) => error = pending,
+                found @ (Ok(_) | Err(Error::NotFound(NotFound::Pending(_)))) => {
+                    best = best.or(found)
+                }
                 Err(_) => {}
             }
         }
-        Err(error)
+        best
     }
 
     /// Proves the fate of a signed transaction that is committed or past its deadline. A new block refuses
@@ -107,6 +109,13 @@ pub(crate) fn from_checkpoint(trust: &Trust) -> Query {
         Some(block) => Query::new().parameter("checkpoint", block.height),
         None => Query::new(),
     }
+}
+
+/// Anyone can have a copy of a committed transaction refused, and show that receipt.
+fn of_original(answer: Response, id: &TransactionId, trust: &Trust) -> Result<Receipt> {
+    let of_copy = answer.invalid(Fault::ReceiptOfCopy(*id));
+    let receipt = verified(answer, id, trust)?;
+    (receipt.refusal() != Some(ErrorCode::TxDuplicate)).then_some(receipt).ok_or(of_copy)
 }
 
 /// The receipt in a response, if it proves the outcome of this transaction.

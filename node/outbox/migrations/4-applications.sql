@@ -159,6 +159,7 @@ BEGIN
             ELSE nullif(verdict(body, until), 'committed')
         END,
         'id', (SELECT id FROM transactions WHERE body_hash = body),
+        'height', (SELECT height FROM transactions WHERE body_hash = body),
         'is_late', outbox_clock() > until + 30000);
 END $$;
 COMMENT ON FUNCTION outbox_outcome IS 'For libraries: the state of a two-phase commit.';

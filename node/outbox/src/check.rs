@@ -39,8 +39,9 @@ struct OneSided {
 pub async fn check(settings: &Settings, context: &Context) -> Result<Report, SinkError> {
     let (connection, schema) = (settings.connect().await?, &settings.schema);
     let mut report = Report::default();
-    let exists = "SELECT WHERE to_regclass($1) IS NOT NULL";
-    if query(&connection, exists, &[&format!("{schema}.outbox")]).await?.is_empty() {
+    // The function outlasts a table that was dropped, which then fails the check.
+    let exists = "SELECT WHERE to_regproc($1) IS NOT NULL";
+    if query(&connection, exists, &[&format!("{schema}.one_sided")]).await?.is_empty() {
         return Ok(report);
     }
     // These read whole tables, so they have no time limit.

@@ -36,7 +36,7 @@ impl<'a> Relay<'a> {
         };
         let taken = self.take(&connection).await?;
         if let Some(entries @ [_, ..]) = taken.as_deref() {
-            let answers = self.send(entries).await;
+            let answers = self.confirmed_answers(entries).await;
             if let Ok(answers) = &answers {
                 self.window = BATCH_MAX.min(self.window + 1 + self.window / 4);
                 let record = format!("SELECT {schema}.outbox_answered($1)");
@@ -81,8 +81,18 @@ impl<'a> Relay<'a> {
         Ok(Some(entries))
     }
 
+    /// A refusal frees the entry's inputs for other payments, so the next validator has to repeat it.
+    async fn confirmed_answers(&mut self, entries: &[Entry]) -> Result<Value, SinkError> {
+        let first = self.send(entries).await?;
+        if first.iter().all(|it| it["code"].is_null()) {
+            return Ok(first.into());
+        }
+        let pairs = first.iter().zip(self.send(entries).await?);
+        Ok(pairs.filter(|(one, other)| one["code"] == other["code"]).map(|it| it.1).collect())
+    }
+
     /// It waits for the block, so that any validator knows the change that the next entries spend.
-    async fn send(&mut self, entries: &[Entry]) -> Result<Value, SinkError> {
+    async fn send(&mut self, entries: &[Entry]) -> Result<Vec<Value>, SinkError> {
         let texts: Vec<_> = entries.iter().map(|entry| entry.transactions.join(",")).collect();
         let body = format!("[{}]", texts.join(",")).into_bytes();
         let reports = post(self.context, "wait=committed", body).await.and_then(|answer| {

@@ -11,11 +11,14 @@ use crate::{POLL, RETRY, query};
 
 /// The pause while an application waits for a decision.
 const BUSY_POLL: Duration = Duration::from_millis(20);
+/// The time for a sink that starts with the resolver to record its chain.
+const SINK_START: Duration = Duration::from_secs(10);
 
 pub(crate) struct Resolver<'a> {
     settings: &'a Settings,
     context: &'a Context,
     connection: Connection,
+    started: Stopwatch,
     /// Only its role or a superuser may end a prepared transaction. Each other role gets a connection, because
     /// `SET ROLE` would reach other clients of a PgBouncer.
     roles: HashMap<String, Result<Connection, (Stopwatch, SinkError)>>,
@@ -24,7 +27,7 @@ pub(crate) struct Resolver<'a> {
 pub(crate) struct Pass {
     /// The earliest deadline that the clock has passed, and the tables have not.
     pub(crate) overdue_ms: Option<u64>,
-    /// Why a prepared transaction with a verdict remains.
+    /// Why a prepared transaction with a verdict remains, or why there are no verdicts.
     pub(crate) blocked: Option<SinkError>,
     /// The time until the next pass.
     pub(crate) pause: Duration,
@@ -43,7 +46,13 @@ impl<'a> Resolver<'a> {
             settings.schema
         );
         query(&connection, &register, &[]).await?;
-        Ok(Self { settings, context, connection, roles: HashMap::new() })
+        Ok(Self {
+            settings,
+            context,
+            connection,
+            started: Stopwatch::start(),
+            roles: HashMap::new(),
+        })
     }
 
     pub(crate) async fn pass(&mut self) -> Result<Pass, SinkError> {
@@ -52,7 +61,14 @@ impl<'a> Resolver<'a> {
         let mut pass = Pass { overdue_ms: None, blocked: None, pause: POLL };
         let waiting = format!("SELECT * FROM {schema}.outbox_waiting()");
         for row in query(&self.connection, &waiting, &[]).await? {
-            if let Some(other) = row.get::<_, Option<&str>>("chain").filter(|it| *it != chain) {
+            let followed: Option<&str> = row.get("chain");
+            if followed.is_none() && (self.context.once || self.started.elapsed() > SINK_START) {
+                let error = if self.context.once { SinkError::config } else { SinkError::retry };
+                pass.blocked = Some(error(format!(
+                    "no sink writes into the schema {schema}: correct --schema or --database, or run cairn sink postgres"
+                )));
+            }
+            if let Some(other) = followed.filter(|it| *it != chain) {
                 return Err(SinkError::config(format!(
                     "the schema {schema} has the chain {other}, and the ledger is {chain}: correct --url or --database"
                 )));

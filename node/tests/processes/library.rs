@@ -155,6 +155,15 @@ fn only_a_receipt_of_the_trusted_chain_for_the_committed_transaction_is_a_proof(
     let both = Client::new([&liar.url, client.url()]).unwrap();
     assert_eq!(both.verify(&asset, &trust).unwrap().proven.transaction_id, Some(asset.0));
 
+    let dated = Create::new("null").until(4_102_444_800_000);
+    let signed = client.sign_create(&dated, &alice).unwrap();
+    let id = client.send(&signed.bytes, Wait::Committed).unwrap().id;
+    let of_copy = String::from_utf8(client.certify(&signed.bytes, &trust).unwrap().json).unwrap();
+    let copier = Stub::start(vec![(200, &of_copy); 2]);
+    let alone = Client::new([&copier.url]).unwrap();
+    assert!(matches!(fault(alone.verify(&id, &trust)), Fault::ReceiptOfCopy(_)));
+    Client::new([&copier.url, client.url()]).unwrap().verify(&id, &trust).unwrap();
+
     let status = (200, r#"{"chain_id":"a"}"#);
     let denier = Stub::start(vec![(404, ""), status]);
     Client::new([&denier.url, client.url()]).unwrap().verify(&asset, &trust).unwrap();
