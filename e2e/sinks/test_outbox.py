@@ -8,10 +8,12 @@ import time
 import uuid
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from hashlib import sha256
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from threading import Thread
 from typing import Any
 
 import httpx
@@ -25,6 +27,7 @@ from cairn_client import (
     Create,
     Entry,
     Outbox,
+    PaymentError,
     Presigned,
     SigningKey,
     Threshold,
@@ -80,6 +83,34 @@ def in_time(call: Callable[[int], Any]) -> Any:
             if error.code not in ("DEADLINE_PASSED", "EXPIRED"):
                 raise
     return call(in_ms(20_000))
+
+
+@contextmanager
+def liar(federation: Federation, report: Callable[[Any], object]) -> Iterator[str]:
+    """The URL of a validator that serves reads, and answers each write with `report(body)` alone."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            with suppress(httpx.HTTPError, OSError):
+                real = upstream.get(self.path)
+                self.answer(real.status_code, real.content)
+
+        def do_POST(self) -> None:
+            body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            self.answer(200, json.dumps(report(body)).encode())
+
+        def answer(self, status: int, body: bytes) -> None:
+            self.send_response_only(status)
+            self.end_headers()
+            self.wfile.write(body)
+
+    upstream = httpx.Client(base_url=federation.url.split(",")[0], timeout=None)
+    with upstream, ThreadingHTTPServer(("127.0.0.1", ports()), Handler) as server:
+        Thread(target=server.serve_forever, args=[0.01]).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
 
 
 class Shop:
@@ -181,6 +212,9 @@ def test_payments_of_one_transaction_spend_each_others_change(shop: Shop) -> Non
         entries = [shop.outbox.add(db, shop.payment(30, metadata=odd)) for _ in range(3)]
         with raises("INSUFFICIENT"):
             shop.outbox.add(db, shop.payment(11))
+        for code, value in (("KEY_NAME", [{"a.b": 1}]), ("TX_TOO_LARGE", "x" * 70_000)):
+            with raises(code):
+                shop.outbox.add(db, shop.payment(1, metadata={"value": value}))
     assert [shop.outcome(it.key) for it in entries] == ["committed"] * 3
     assert (shop.paid(), shop.client.transaction(entries[0].id).metadata) == (90, odd)
 
@@ -214,6 +248,42 @@ def test_a_refusal_fails_at_the_deadline_of_an_idle_chain_and_frees_the_outputs(
     assert shop.paid() == 9
     with raises("INSUFFICIENT"):
         shop.add(shop.payment(1, metadata=note))
+
+
+def test_a_two_phase_commit_passes_a_validator_that_drops_it(shop: Shop, federation: Federation) -> None:
+    report = {"status": "committed", "height": 10**9, "index": 0}
+    with liar(federation, lambda it: report | {"id": it["id"]}) as url:
+        with Client(f"{url},{federation.url}") as client:
+            shop.outbox = Outbox(client, shop.key)
+            shop.commit_both(payment := shop.payment(3))
+            assert client.balance(BOB.public, shop.asset) == 3
+        # `Rejected` would say that neither side is committed.
+        with Client(f"{url}/moved") as client, pytest.raises(PaymentError):
+            shop.outbox = Outbox(client, shop.key)
+            shop.commit_both(payment)
+
+
+def test_one_false_refusal_frees_no_output(
+    client: Client, federation: Federation, database: Database, spawn: Spawn
+) -> None:
+    lies = []
+
+    def refuse(members: Any) -> object:
+        lies.append(members)
+        reason = {"code": "DOUBLE_SPEND", "message": "spent"}
+        return [{"id": it["id"], "status": "refused", "reason": reason, "as_of": 1} for it in members]
+
+    with liar(federation, refuse) as url:
+        line = ["--url", f"{url},{federation.url}", *flags(federation, database)[2:]]
+        installed(spawn("sink", "postgres", *line), database)
+        database.rows("""CREATE TABLE refusals (code text);
+            CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql
+                AS 'BEGIN INSERT INTO public.refusals VALUES (NEW.refusal); RETURN NEW; END';
+            CREATE TRIGGER record AFTER UPDATE ON cairn.outbox FOR EACH ROW EXECUTE FUNCTION record()""")
+        shop = Shop(client, database)
+        while not lies:
+            assert shop.outcome(shop.add(shop.payment(1)).key) == "committed"
+    assert database.value("SELECT count(code) FROM refusals") == 0
 
 
 def test_wrong_use_sends_nothing(shop: Shop) -> None:
@@ -377,6 +447,10 @@ def test_the_check_finds_what_a_restored_database_has_lost(
     restored.rows("SELECT cairn.adopt(%s, %s)", lost.key, lost.id)
     assert not shop.add(payment).is_new
     cairn("sink", "check", *line)
+    restored.rows("DROP TABLE cairn.outbox CASCADE")
+    assert cairn("sink", "check", *line, check=False).returncode
+    mistyped = cairn("sink", "resolve", "--once", "--schema=carin", *line, check=False)
+    assert mistyped.returncode and "no sink writes" in mistyped.stderr
 
 
 def test_the_check_finds_what_a_restored_ledger_has_lost(

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from cairn_client import CairnError, OutcomeUnknown, Prepared, Rejected, Sent, SigningKey, Transient
-from cairn_client.effects import Emit, Receive, Request, Sleep
+from cairn_client.effects import Call, Emit, Receive, Request, Sleep
 from cairn_client.events import stream
 from cairn_client.response import LOST, UNREACHABLE, Response
 from cairn_client.sending import send
@@ -32,6 +32,8 @@ def play(flow, script):
             effects.append(effect := flow.send(answer))
             if isinstance(effect, Receive):
                 answer = script.pop(0)
+            elif isinstance(effect, Call):
+                answer = effect.function()
             elif isinstance(effect, Request):
                 status, body = script.pop(0)
                 answer = Response(
@@ -58,6 +60,7 @@ def play(flow, script):
         ([(503, {}), DENIED], OutcomeUnknown),
         ([PENDING, DOWN, DOWN, DOWN], OutcomeUnknown),
         ([SPENT, SILENT, DOWN, SILENT], OutcomeUnknown),
+        ([SILENT, (404, {}), (404, {}), DOWN], OutcomeUnknown),
         ([OTHER, SPENT, DOWN], OutcomeUnknown),
     ],
 )
@@ -74,6 +77,22 @@ def test_reads_wait_for_the_seen_height_unless_the_chain_lacks_it():
     play(send(session, SIGNED), [OK])
     _, effects = play(session.read("assets"), [(503, {"code": "HEIGHT_NOT_REACHED"})] * 3 + [OK])
     assert (effects[0].path, session.height) == ("assets?min_height=7", 3)
+
+
+def test_a_false_height_fails_one_proof_only():
+    session = new_session()
+    session.advance_to(99)
+    play(
+        session.first_valid("assets", None, Response.error),
+        [(503, {"code": "HEIGHT_NOT_REACHED"})] * 5 + [OK],
+    )
+    assert session.height == 3
+
+
+@pytest.mark.parametrize(("script", "status"), [([SPENT, OK], 200), ([SPENT] * 3, 409)])
+def test_a_proof_that_is_not_final_counts_only_if_no_other_is(script, status):
+    flow = new_session().first_valid("receipt", None, lambda it: it.status, lambda it: it == 200)
+    assert play(flow, script)[0] == status
 
 
 def test_a_stream_resumes_after_its_last_whole_event():

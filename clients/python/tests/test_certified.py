@@ -31,7 +31,9 @@ def test_a_list_and_an_absence_are_proven_and_other_answers_are_passed_over(
     urls, trust = os.environ["CAIRN_URL"].split(","), Trust.read(f"{os.environ['FEDERATION']}/genesis.json")
     client, key = Client(urls, retries=100), SigningKey.generate()
     asset = client.create(Create({"a": 1}, to=[(key.public, it) for it in (1, 2, 3)]), key).asset
-    rows = client.certified_items("outputs", trust, asset_id=asset, limit=2, filter='asset.a != "ü ~*+"')
+    rows = client.certified_items(
+        f"/api/v2/outputs?asset_id={asset}", trust, limit=2, filter='asset.a != "ü ~*+"'
+    )
     assert [it["amount"] for it in rows] == [1, 2, 3]
     absent = client.certified(f"assets/{'0' * 64}", trust)
     assert absent.value is None

@@ -75,8 +75,8 @@ def points(client, alice):
 
 
 @contextmanager
-def behind_proxy(rewrite):
-    """A client whose answers pass through `rewrite(path, status, body)`."""
+def behind_proxy(rewrite, *others):
+    """A client whose first validator's answers pass through `rewrite(path, status, body)`."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):
@@ -97,7 +97,7 @@ def behind_proxy(rewrite):
     with upstream, HTTPServer(("127.0.0.1", port), Handler) as server:
         Thread(target=server.serve_forever, args=[0.01]).start()
         try:
-            with patient(f"http://127.0.0.1:{port}", api_key="secret") as client:
+            with patient([f"http://127.0.0.1:{port}", *others], api_key="secret") as client:
                 yield client
         finally:
             server.shutdown()
@@ -155,6 +155,18 @@ def test_idempotency_keys_are_those_of_the_command(client, alice, bob, points):
         pay(49, "two")
 
 
+def test_everything_is_transferred_as_by_the_command(client, alice, bob, points):
+    client.transfer(Transfer(points, to={alice.public: 30}), alice)
+    everything = Transfer(points, everything_to=bob.public, idempotency_key="all")
+    sent = client.transfer(everything, alice)
+    assert [client.balance(bob.public, points, as_of=sent.height - it) for it in (1, 0)] == [0, 100]
+    assert client.transfer(everything, alice).id == sent.id
+    command = f"asset transfer --key alice.key --asset {points} --to {bob.public} --idempotency-key all"
+    assert sent.id.encode() in cairn(command)
+    with pytest.raises(Insufficient):
+        client.transfer(Transfer(points, everything_to=bob.public), alice)
+
+
 def test_offers_are_those_of_the_command(client, alice, bob, points):
     euro = client.create(Create(to={bob.public: 100}), bob).asset
     swap, side = Swap(give={points: 5}, get={euro: 7}), f"--give {euro}:7 --get {points}:5 --key bob.key"
@@ -190,6 +202,31 @@ def test_a_false_refusal_does_not_pay_twice(client, alice, bob, points):
     with behind_proxy(lambda path, *real: lies.pop() if "wait=" in path and lies else real) as deceived:
         deceived.transfer(Transfer(points, to={bob.public: 5}), alice)
         assert deceived.balance(bob.public, points) == 5
+
+
+def test_the_first_validator_cannot_make_a_committed_payment_look_failed(client, alice, bob, points):
+    payment = Transfer(points, to={bob.public: 100}, idempotency_key="once", until=LATER)
+    signed = client.prepare_transfer(payment, alice.public).sign(alice).signed()
+    id, trust = client.send(signed).id, Trust.read(FEDERATION / "genesis.json")
+    copy = client.certify(signed, trust)
+
+    def lie(path, *real):
+        return (200, copy.json) if "/receipt" in path else (404, b"") if "idempotency" in path else real
+
+    with behind_proxy(lie, URLS[0]) as deceived:
+        assert deceived.verify(id, trust).proven.refusal is None
+    with behind_proxy(lie, URLS[0]) as deceived:
+        assert deceived.transfer(payment, alice).id == id
+    with behind_proxy(lie) as deceived, pytest.raises(InvalidAnswer):
+        deceived.verify(id, trust)
+
+
+def test_a_false_id_of_the_chain_fails_one_write_only(alice):
+    lie = 200, json.dumps({"protocol": 3, "chain_id": "0" * 64}).encode()
+    with behind_proxy(lambda path, *real: lie if "/status" in path else real, URLS[0]) as deceived:
+        with pytest.raises(Rejected, match="CHAIN_MISMATCH"):
+            deceived.create(Create(until=LATER), alice)
+        assert deceived.create(Create(until=LATER), alice).height
 
 
 def test_an_unknown_outcome_has_the_key_to_repeat_the_call(client, alice, bob, points):

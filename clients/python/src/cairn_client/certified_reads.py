@@ -2,13 +2,14 @@
 
 from dataclasses import dataclass
 from typing import Any
+from urllib.parse import parse_qs
 
 from .canonical import Json, parse
-from .effects import Emit, Flow, Items, Request, call
+from .effects import Emit, Flow, Items
 from .errors import CairnError, InvalidAnswer, NotFound, VerifyError
 from .reads import exact
 from .response import Response
-from .session import Session, last_answer, with_query
+from .session import Session, with_query
 from .verifier import Expected, ProvenRead, Trust
 
 
@@ -25,21 +26,18 @@ def certified(
     session: Session, /, path: str, trust: Trust, *, max_age_ms: int = 60_000, **query: Any
 ) -> Flow[CertifiedRead]:
     """Prove the answer of a route below /api/v2, by the first valid and recent proof of a validator."""
-    least = max(session.height, query.get("min_height") or 0)
+    if not isinstance(trust, Trust):
+        raise TypeError("trust is a Trust, such as Trust.read('genesis.json')")
+    written = parse_qs(path.partition("?")[2]).get("min_height", [])
+    least = max(session.height, query.get("min_height") or 0, *map(int, written))
     delivery = {"certified": True, "checkpoint": trust.checkpoint_height or None, "min_height": least}
     target = with_query(path, query | delivery)
     expected = Expected(f"/api/v2/{target}", least, max_age_ms, allows_past=True)
-    answer = last_answer((yield from session.request(target)))
-    errors = []
-    for url in [answer.url, *session.others(answer.url)]:
-        if url != answer.url:
-            answer = yield Request(url, target, session.request_timeout)
-        found = yield from call(_verified, answer, trust, expected)
-        if isinstance(found, CertifiedRead):
-            session.advance_to(found.proven.latest_height)
-            return found
-        errors.append(found)
-    raise errors[0]
+    found: CertifiedRead = yield from session.first_valid(
+        target, None, lambda it: _verified(it, trust, expected)
+    )
+    session.advance_to(found.proven.latest_height)
+    return found
 
 
 def certified_items(session: Session, /, path: str, trust: Trust, **query: Any) -> Items[Any]:

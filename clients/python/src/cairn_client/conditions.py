@@ -28,6 +28,12 @@ class Threshold:
 Condition = str | Threshold
 
 
+def checked_condition(owners: Condition) -> Condition:
+    if not isinstance(owners, str | Threshold):
+        raise TypeError(f"an owner is a public key as a str, or a Threshold, not {type(owners).__name__}")
+    return owners
+
+
 def all_of(keys: Sequence[str]) -> Condition:
     return keys[0] if len(keys) == 1 else Threshold(len(keys), keys)
 

@@ -38,10 +38,12 @@ class Once:
     def run(self, write: Flow[Sent]) -> Flow[Sent]:
         if earlier := (yield from self.earlier()):
             return earlier
+        asked = self.session.url
         try:
             return (yield from write)
         except CairnError as error:
-            # Another call with the same key may have been faster.
+            # Another call with the same key may have been faster, or that validator hides it.
+            self.session.fail_over(asked)
             with suppress(Transient, Rejected, InvalidAnswer):
                 if earlier := (yield from self.earlier()):
                     return earlier
@@ -63,7 +65,10 @@ class Once:
             return None
         with answer_of(self.session.url):
             found = Parsed(report["transaction"])
-            if not key.items() <= found.terms["idempotency"].items() or key["payer"] not in found.signers():
+            used = found.terms["idempotency"]
+            if (used["payer"], used["key"]) != (key["payer"], key["key"]) or key[
+                "payer"
+            ] not in found.signers():
                 raise ValueError(f"the payer has not signed {found.id} with this idempotency key")
             sent = committed(report | {"resubmitted": True}, found)
         theirs = found.metadata | {TERMS: _repeatable(found.terms)}

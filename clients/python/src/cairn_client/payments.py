@@ -8,7 +8,7 @@ from dataclasses import KW_ONLY, dataclass
 
 from . import reads
 from .canonical import Json, canonical, checked_id
-from .conditions import all_of, can_spend, keys_of
+from .conditions import Condition, all_of, can_spend, checked_condition, keys_of
 from .creation import sign_and_send
 from .effects import Flow, Sleep
 from .errors import OutcomeUnknown, PaymentError, Rejected, Transient
@@ -16,7 +16,7 @@ from .idempotency import Once, with_key
 from .keys import Signer
 from .sending import Sent
 from .session import Session
-from .terms import Deadline, Draft, metadata_of, recipients, unix_ms
+from .terms import Deadline, Draft, key_of, metadata_of, recipients, unix_ms
 from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent, checked_amount
 from .wallet import OWNER_BYTES, ROOM_BYTES, Wallet, change, total
 
@@ -35,10 +35,14 @@ class Escrow:
 
 @dataclass(frozen=True)
 class Transfer(Draft):
-    """A payment. `retire` is an amount that leaves circulation; `spend` names the inputs."""
+    """A payment. `retire` is an amount that leaves circulation; `spend` names the inputs.
+
+    `everything_to` gets all that the keys can spend, or all of `spend`.
+    """
 
     asset: str
     _: KW_ONLY
+    everything_to: Condition | None = None
     retire: int = 0
     escrow: Escrow | None = None
     spend: Sequence[OutputReference] = ()
@@ -59,15 +63,19 @@ def prepare_transfer(session: Session, transfer: Transfer, owner: str, *more: st
     if not transfer.spend:
         if payment.wallet.fitting(spent) != spent:
             raise PaymentError(f"{len(spent)} outputs are too many: first transfer the amount to its owners")
-        if more and any(can_spend(it.condition, [key]) for it in spent for key in (owner, *more)):
+        if (
+            more
+            and payment.shares
+            and any(can_spend(it.condition, [key]) for it in spent for key in (owner, *more))
+        ):
             raise PaymentError("an owner also holds shares alone: name the outputs in `spend`")
     return payment.paid_by(spent)
 
 
 def template(session: Session, transfer: Transfer, payer: str) -> Flow[Prepared]:
     """A payment without inputs and change, which the outbox chooses."""
-    if transfer.spend:
-        raise ValueError("the outbox chooses the outputs: sign this transfer yourself, and pass `Presigned`")
+    if transfer.spend or transfer.everything_to:
+        raise ValueError("the outbox chooses outputs for an amount: sign this yourself, and pass `Presigned`")
     payment = yield from payment_of(session, transfer, [payer])
     return Prepared.transfer(transfer.asset, payment.metadata, [], payment.shares)
 
@@ -122,7 +130,7 @@ class _Payment:
     def choose(self, shuffle: bool = False) -> Flow[list[Unspent]]:
         if self.transfer.spend:
             return self.wallet.named(self.transfer.spend)
-        return self.wallet.choose(total(self.shares), shuffle=shuffle)
+        return self.wallet.choose(total(self.shares) or None, shuffle=shuffle)
 
     def paid_by(self, spent: list[Unspent]) -> Prepared:
         escrow, payer = self.transfer.escrow, self.wallet.keys[0]
@@ -130,9 +138,13 @@ class _Payment:
             raise PaymentError("the deadline of the escrow has passed")
         if self.transfer.idempotency_key and not any(payer in keys_of(it.condition) for it in spent):
             raise PaymentError(f"the payer {payer}, which is the first key, owns none of the inputs")
+        shares = self._shares_of(total(spent))
         return Prepared.transfer(
-            self.wallet.asset, self.metadata, spent, self.shares + change(spent, total(self.shares))
+            self.wallet.asset, self.metadata, spent, shares + change(spent, total(shares))
         )
+
+    def _shares_of(self, everything: int) -> list[Share]:
+        return [Share(to, everything)] if (to := self.transfer.everything_to) else self.shares
 
     def _merge(self, outputs: list[Unspent], keys: Sequence[Signer]) -> Flow[None]:
         """Turn many outputs into one of the same owners, so that the payment is one transaction."""
@@ -153,7 +165,7 @@ class _Payment:
                     raise
 
     def _is_same(self, earlier: Parsed) -> bool:
-        made, wanted = Counter(earlier.outputs), Counter(self.shares)
+        made, wanted = Counter(earlier.outputs), Counter(self._shares_of(total(earlier.outputs)))
         owners = [set(it["owners_before"]) for it in earlier.body["inputs"]]
         return (
             (earlier.operation, earlier.asset) == ("TRANSFER", self.wallet.asset)
@@ -178,11 +190,18 @@ def payment_of(
             {"output": len(shares), "receiver": escrow.receiver, "until": unix_ms(escrow.until)}
         ]
         shares.append(Share(all_of([escrow.receiver, keys[0]]), checked_amount(escrow.amount)))
-    if not shares:
-        raise ValueError("a transfer needs `to`, `retire` or `escrow`")
-    checked_amount(total(shares))
+    owners = [it.condition for it in shares]
+    if bool(shares) == bool(transfer.everything_to):
+        raise ValueError("a transfer needs `to`, `retire` or `escrow`, or else `everything_to` alone")
+    checked_amount(total(shares) or 1)
     metadata = yield from metadata_of(session, transfer, keys[0], terms)
-    taken = len(canonical(metadata)) + OWNER_BYTES * sum(len(keys_of(it.condition)) for it in shares)
+    if transfer.everything_to:
+        owners = [checked_condition(transfer.everything_to)]
+        if transfer.idempotency_key:
+            # A transaction does not show that its amount was everything.
+            named = "".join(f" {id}:{index}" for id, index in transfer.spend)
+            metadata[TERMS]["idempotency"]["request"] = key_of(f"everything{named}")
+    taken = len(canonical(metadata)) + OWNER_BYTES * sum(len(keys_of(it)) for it in owners)
     return _Payment(
         transfer, Wallet(session, checked_id(transfer.asset), keys, ROOM_BYTES - taken), shares, metadata
     )

@@ -16,8 +16,11 @@ from .group import checked_hash
 from .keys import Signer
 from .payments import Transfer
 from .session import Session
-from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent
+from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent, check_limits
 from .transport import AsyncTransport, Transport, awaitable, blocking
+
+# The time of one validator in a two-phase commit. The others need their turns before the deadline.
+_TURN_S = 5.0
 
 
 class Connection(Protocol):
@@ -135,6 +138,9 @@ class _Call:
             claim, texts = yield from self._sign(session, self.write, request)
         if "earlier" in claim:
             return Entry(**claim["earlier"], is_new=False), claim
+        # Later payments would spend the change of an invalid entry, and fail with it.
+        for text in texts:
+            check_limits(text)
         first = Parsed.read(texts[0])
         claim |= {"transactions": [it.decode() for it in texts], "body_hash": first.body_hash}
         return Entry(key, first.id, "pending", True), claim
@@ -157,6 +163,10 @@ class _Call:
             claim = yield from self.function(
                 "claim", request | {"height": (yield from session.current_height())}
             )
+        except PaymentError as error:
+            if error.code == "CHAIN_MISMATCH":
+                session.forget_chain()
+            raise
         if "earlier" in claim:
             return claim, []
         if isinstance(write, Create):
@@ -185,35 +195,38 @@ def _add(session: Session, it: _Call) -> Flow[Entry]:
 def _commit_both(session: Session, it: _Call, work: Callable[[Entry], object]) -> Flow[Entry]:
     if it.db.autocommit:
         yield from it.execute("BEGIN")
-    entry, claim = yield from it.claim(session, True)
+    try:
+        entry, claim = yield from it.claim(session, True)
+    except Rejected as error:
+        # `Rejected` promises that neither side is committed, and an earlier call may have committed both.
+        raise PaymentError(str(error), error.code, error.field) from error
     if not entry.is_new:
         return entry
     yield Invoke(lambda: work(entry))
     # It fails if the work has aborted or ended the transaction, which PREPARE would not report.
     stored = yield from it.function("store", claim)
     yield from it.execute(f"PREPARE TRANSACTION '{stored['name']}'")
-
     texts = [text.encode() for text in claim["transactions"]]
     cause: CairnError | None = None
-    send_at, pause = 0.0, 0.01
+    url, send_at, pause = session.url, 0.0, 0.01
     while True:
         outcome = yield from it.function("outcome", stored)
         yield Invoke(it.db.commit)
         if outcome["state"] == "committed":
+            session.advance_to(outcome.get("height") or 0)
             return replace(entry, id=outcome["id"] or entry.id, state="committed")
         if outcome["state"] == "failed":
             refusal = cause if isinstance(cause, Rejected) else Rejected("the deadline has passed", "EXPIRED")
             raise Rejected(f"neither side is committed: {refusal}", refusal.code, refusal.field) from cause
         if outcome["is_late"]:
-            error = OutcomeUnknown(f"the resolver has not ended {stored['name']}: repeat the call later")
-            error.id, error.transactions, error.idempotency_key = entry.id, texts, entry.key
-            raise error from cause
+            unknown = OutcomeUnknown(f"the resolver has not ended {stored['name']}: repeat the call later")
+            unknown.id, unknown.transactions, unknown.idempotency_key = entry.id, texts, entry.key
+            raise unknown from cause
         if outcome["state"] == "prepared" and time.monotonic() >= send_at:
-            try:
-                yield from (
-                    sending.send_group(session, texts) if texts[1:] else sending.send(session, texts[0])
-                )
-            except CairnError as failure:
-                cause = cause if failure.code == "EXPIRED" else failure
+            # A validator can report a commit and drop the transaction.
+            url = session.fail_over(url) if send_at else url
+            failure = yield from sending.send_once(session, texts, url, _TURN_S)
+            if failure and failure.code != "EXPIRED" and (isinstance(failure, Rejected) or not cause):
+                cause = failure
             send_at = time.monotonic() + 1
         yield Sleep(pause := min(1.3 * pause, 0.2))

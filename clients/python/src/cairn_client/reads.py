@@ -65,9 +65,9 @@ def class_declaration(session: Session, name: str) -> Flow[Parsed]:
     return found
 
 
-def balance(session: Session, owner: str, asset: str) -> Flow[int]:
+def balance(session: Session, /, owner: str, asset: str, **query: object) -> Flow[int]:
     """The amount of an asset that a key owns alone."""
-    page = yield from get(session, _account(owner, "balances"), asset_id=asset)
+    page = yield from get(session, _account(owner, "balances"), asset_id=checked_id(asset), **query)
     with answer_of(session.url):
         return int(page["items"][0]["own"])
 

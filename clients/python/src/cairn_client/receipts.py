@@ -1,13 +1,12 @@
 """Fetches receipts, and verifies them against the caller's trust file."""
 
-from collections.abc import Callable
 from dataclasses import dataclass
 
 from .canonical import checked_id
-from .effects import Flow, Request, call
+from .effects import Flow
 from .errors import CairnError, InvalidAnswer, Rejected, VerifyError
 from .response import Response
-from .session import Session, last_answer, with_query
+from .session import Session, with_query
 from .transaction import Parsed
 from .verifier import Proven, Trust
 
@@ -42,10 +41,20 @@ def verify(session: Session, id: str, trust: Trust) -> Flow[Receipt]:
 
 
 def receipt(session: Session, id: str, trust: Trust) -> Flow[Receipt]:
-    """The first valid receipt of a commit or a refusal that a validator has."""
+    """The receipt of a commit, or else of a refusal: a later block can commit what one has refused."""
+
+    def of_original(answer: Response) -> Receipt | CairnError:
+        found = _verified(answer, id, trust)
+        # Anyone can have a copy of a committed transaction refused, and show that receipt.
+        if isinstance(found, Receipt) and (it := found.proven.refusal) and it.number == _TX_DUPLICATE:
+            return InvalidAnswer(
+                f"{answer.url}: the receipt is of a refused copy of {id}, which is committed"
+            )
+        return found
+
     query = {"checkpoint": trust.checkpoint_height or None, "min_height": session.height or None}
     path = with_query(f"transactions/{checked_id(id)}/receipt", query)
-    return (yield from _fetch(session, path, None, lambda it: _verified(it, id, trust)))
+    return (yield from session.first_valid(path, None, of_original, lambda it: not it.proven.refusal))
 
 
 def certify(session: Session, transaction: bytes, trust: Trust) -> Flow[Receipt]:
@@ -59,26 +68,9 @@ def certify(session: Session, transaction: bytes, trust: Trust) -> Flow[Receipt]
         return found
 
     path = with_query("transactions", {"checkpoint": trust.checkpoint_height or None, "certify": True})
-    found = yield from _fetch(session, path, transaction, conclusive)
+    found = yield from session.first_valid(path, transaction, conclusive)
     session.advance_to(found.proven.height)
     return found
-
-
-def _fetch(
-    session: Session, path: str, body: bytes | None, check: Callable[[Response], Receipt | CairnError]
-) -> Flow[Receipt]:
-    answer = last_answer((yield from session.request(path, body)))
-    first = yield from call(check, answer)
-    if isinstance(first, Receipt):
-        return first
-    for url in session.others(answer.url):
-        answer = yield Request(url, path, session.request_timeout, body)
-        found = yield from call(check, answer)
-        if isinstance(found, Receipt):
-            return found
-        if found.code == "TX_NOT_DECIDED":
-            first = found
-    raise first
 
 
 def _verified(answer: Response, id: str, trust: Trust) -> Receipt | CairnError:

@@ -43,6 +43,13 @@ def send_group(session: Session, members: Sequence[bytes]) -> Flow[list[Sent]]:
     return (yield from submission.run())
 
 
+def send_once(session: Session, members: list[bytes], url: str, timeout: float) -> Flow[CairnError | None]:
+    """One attempt at one validator, whose answer changes nothing in the session. Gives its error."""
+    submission = _Submission(session, members)
+    outcome = submission.outcome((yield Request(url, _PATH, timeout, submission.body)))
+    return outcome if isinstance(outcome, CairnError) else None
+
+
 def committed(report: Json, transaction: Parsed) -> Sent:
     if (report["id"], report["status"]) != (transaction.id, "committed"):
         raise ValueError(f"the report does not say that {transaction.id} is committed")
@@ -64,12 +71,22 @@ class _Submission:
         self.is_lost = False
 
     def run(self) -> Flow[list[Sent]]:
+        try:
+            sent = yield from self._until_known()
+        except CairnError as error:
+            if error.code == "CHAIN_MISMATCH":
+                self.session.forget_chain()
+            raise
+        self.session.advance_to(sent[0].height)
+        return sent
+
+    def _until_known(self) -> Flow[list[Sent]]:
         pause, waited = 0.02, 0.0
         while True:
             answers = yield from self.session.request(_PATH, self.body)
             self.is_lost |= any(it.hides_outcome for it in answers)
             answer = last_answer(answers)
-            outcome = self._outcome(answer)
+            outcome = self.outcome(answer)
             if isinstance(outcome, list):
                 return outcome
             if answer.is_unavailable or answer.status in (401, 403):
@@ -97,7 +114,7 @@ class _Submission:
             url, is_last = turns.pop(0)
             timeout = self.session.request_timeout if is_last else _OPINION_S
             answer: Response = yield Request(url, _PATH, timeout, self.body)
-            outcome = self._outcome(answer)
+            outcome = self.outcome(answer)
             if isinstance(outcome, list):
                 self.session.fail_over(first.url)
                 return outcome
@@ -105,7 +122,7 @@ class _Submission:
                 turns.append((url, True))
             elif not isinstance(outcome, Rejected):
                 is_open |= answer.hides_outcome or answer.is_success
-            elif answer.status not in (401, 403) and outcome.code != "INPUT_PENDING":
+            elif answer.status not in (401, 403) and outcome.code not in (None, "INPUT_PENDING"):
                 if outcome.code in heights:
                     self.session.advance_to(min(answer.height, heights[outcome.code]))
                     raise outcome
@@ -116,7 +133,7 @@ class _Submission:
         self.session.advance_to(first.height)
         raise error
 
-    def _outcome(self, answer: Response) -> list[Sent] | CairnError:
+    def outcome(self, answer: Response) -> list[Sent] | CairnError:
         if not answer.is_success:
             return answer.error()
         try:
@@ -126,11 +143,9 @@ class _Submission:
                     reports = [reports]
                 if any(it.get("reason") for it in reports):
                     return _group_error(reports)
-                sent = [committed(*it) for it in zip(reports, self.members, strict=True)]
+                return [committed(*it) for it in zip(reports, self.members, strict=True)]
         except InvalidAnswer as error:
             return error
-        self.session.advance_to(sent[0].height)
-        return sent
 
     def _unknown(self, cause: CairnError) -> OutcomeUnknown:
         first = self.members[0].id

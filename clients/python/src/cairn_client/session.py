@@ -1,13 +1,13 @@
 """The state of a client: the current validator, and the highest block that it has seen."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from threading import Lock
-from urllib.parse import urlencode
+from urllib.parse import parse_qs, urlencode
 
 from .canonical import Json
-from .effects import Flow, Request, Sleep
-from .errors import PaymentError
+from .effects import Flow, Request, Sleep, T, call
+from .errors import CairnError, InvalidAnswer, PaymentError
 from .response import Response, answer_of
 
 RETRY_AFTER_MAX_S = 10
@@ -21,6 +21,7 @@ class Session:
         roots = [it.strip().rstrip("/") for it in listed if it.strip()]
         if not roots or not all(re.fullmatch(r"https?://[^?#@\s]+", it) for it in roots):
             raise ValueError("a validator's URL has the form https://HOST:PORT")
+        roots = [it.removesuffix("/api/v2") for it in roots]
         # A validator that is listed twice would confirm its own word.
         self.urls = list({it.lower(): it for it in roots}.values())
         self.url = self.urls[0]
@@ -32,7 +33,9 @@ class Session:
 
     def advance_to(self, height: int) -> None:
         with self._lock:
-            self.height = max(self.height, height)
+            # Validators would reject a greater number as malformed, so no read would correct it.
+            if height < 2**53:
+                self.height = max(self.height, height)
 
     def others(self, url: str) -> list[str]:
         at = self.urls.index(url)
@@ -64,7 +67,7 @@ class Session:
 
     def read(self, path: str, /, **query: object) -> Flow[Json]:
         """GET a route at the highest block seen, or later."""
-        if query.get("certified"):
+        if query.get("certified") or "certified=true" in path:
             raise TypeError("this call verifies nothing: use certified or certified_items")
         seen = self.height
         # A cursor has the height of its first page.
@@ -75,12 +78,36 @@ class Session:
         if answer.is_success or answer.status == 404:
             self.advance_to(answer.height)
         elif answer.error().code == "HEIGHT_NOT_REACHED":
-            # Otherwise one false height, or a recovery, would fail every later read.
-            current = yield from self.current_height()
-            with self._lock:
-                if self.height == seen:
-                    self.height = current
+            yield from self._drop_height(seen)
         return answer.json()
+
+    def first_valid(
+        self,
+        path: str,
+        body: bytes | None,
+        check: Callable[[Response], T | CairnError],
+        is_final: Callable[[T], bool] = lambda _: True,
+    ) -> Flow[T]:
+        """Ask one validator after the other for a proof. One that is not final counts only if no other is."""
+        seen, first = self.height, last_answer((yield from self.request(path, body)))
+        proofs, errors = [], []
+        for url in [first.url, *self.others(first.url)]:
+            answer = first if url == first.url else (yield Request(url, path, self.request_timeout, body))
+            found: T | CairnError = yield from call(check, answer)
+            if isinstance(found, InvalidAnswer):
+                self.fail_over(url)
+            if isinstance(found, CairnError):
+                errors.append(found)
+            elif is_final(found):
+                return found
+            else:
+                proofs.append(found)
+        unreached = sum(it.code == "HEIGHT_NOT_REACHED" for it in errors)
+        if len(proofs) > unreached:
+            return proofs[0]
+        if unreached:
+            yield from self._drop_height(seen)
+        raise min(errors, key=lambda it: it.code != "TX_NOT_DECIDED")
 
     def current_height(self) -> Flow[int]:
         """The height of a quorum. Later reads see all that was committed before."""
@@ -92,13 +119,25 @@ class Session:
 
     def chain_for_terms(self) -> Flow[str]:
         """The id of the chain. Fails before protocol 3."""
-        if self._chain is None:
+        if (chain := self._chain) is None:
             status = yield from self.read("status")
             with answer_of(self.url):
                 if status.get("protocol", 1) < 3:
                     raise PaymentError("terms and idempotency keys need protocol 3: upgrade the chain")
-                self._chain = str(status["chain_id"])
-        return self._chain
+                chain = self._chain = str(status["chain_id"])
+        return chain
+
+    def forget_chain(self) -> None:
+        """The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another."""
+        self._chain = None
+        self.fail_over(self.url)
+
+    def _drop_height(self, seen: int) -> Flow[None]:
+        """Otherwise one false height, or a recovery, would fail every later read."""
+        current = yield from self.current_height()
+        with self._lock:
+            if self.height == seen:
+                self.height = current
 
 
 def last_answer(answers: list[Response]) -> Response:
@@ -107,8 +146,9 @@ def last_answer(answers: list[Response]) -> Response:
 
 
 def with_query(path: str, query: Mapping[str, object]) -> str:
-    """`class_` stands for `class`, and a list repeats its parameter."""
-    pairs = {
+    """`class_` stands for `class`, and a list repeats its parameter. The path may be written as for curl."""
+    path, _, written = path.lstrip("/").removeprefix("api/v2/").partition("?")
+    pairs = parse_qs(written, keep_blank_values=True) | {
         name.rstrip("_"): str(value).lower() if isinstance(value, bool) else value
         for name, value in query.items()
         if value is not None

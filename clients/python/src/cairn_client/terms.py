@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any, TypedDict
 
 from .canonical import Json
-from .conditions import Condition
+from .conditions import Condition, checked_condition
 from .effects import Flow
 from .session import Session
 from .transaction import TERMS, Share, checked_amount
@@ -42,8 +42,10 @@ class Draft:
 
 
 def recipients(draft: Draft) -> list[Share]:
+    if isinstance(draft.to, str):
+        raise TypeError("`to` has the amounts too, such as {public_key: 1}")
     pairs = draft.to.items() if isinstance(draft.to, Mapping) else draft.to
-    return [Share(owners, checked_amount(amount)) for owners, amount in pairs]
+    return [Share(checked_condition(owners), checked_amount(amount)) for owners, amount in pairs]
 
 
 def metadata_of(session: Session, draft: Draft, payer: str, terms: Json) -> Flow[Json]:
@@ -63,6 +65,8 @@ def metadata_of(session: Session, draft: Draft, payer: str, terms: Json) -> Flow
 
 
 def key_of(text: str) -> str:
+    if not isinstance(text, str):
+        raise TypeError(f"an idempotency key is a str, not {type(text).__name__}")
     if not text.strip():
         raise ValueError("the idempotency key is blank")
     return hashlib.sha256(text.encode()).hexdigest()

@@ -9,10 +9,12 @@ from typing import Any, NamedTuple, Self
 from . import conditions
 from .canonical import Json, canonical, checked_id, digest, parse
 from .conditions import Condition, all_of, can_spend, condition_of, details, keys_of
+from .errors import PaymentError
 from .keys import Signer, holds
 
 AMOUNT_MAX = 9 * 10**18
 TERMS = "$cairn"
+_BYTES_MAX = 65_536
 
 
 class Share(NamedTuple):
@@ -204,6 +206,14 @@ def checked_amount(amount: int) -> int:
     return amount
 
 
+def check_limits(signed: bytes) -> None:
+    """Check the size and the names in data and metadata, as a validator does."""
+    if len(signed) > _BYTES_MAX:
+        raise PaymentError(f"a transaction has at most {_BYTES_MAX} bytes, not {len(signed)}", "TX_TOO_LARGE")
+    body = Body(parse(signed))
+    _check_names([body.data, body.metadata])
+
+
 @contextmanager
 def reading(what: str) -> Iterator[None]:
     """Report JSON of another shape as a `ValueError`."""
@@ -211,6 +221,16 @@ def reading(what: str) -> Iterator[None]:
         yield
     except (LookupError, TypeError, AttributeError, RecursionError) as error:
         raise ValueError(f"not {what}: {error!r}") from error
+
+
+def _check_names(value: object) -> None:
+    if isinstance(value, dict):
+        for name in value:
+            if name.startswith("$") or "." in name or "\0" in name:
+                raise PaymentError(f"the key {name!r} has a dot, a null character or a leading $", "KEY_NAME")
+        value = list(value.values())
+    for it in value if isinstance(value, list) else ():
+        _check_names(it)
 
 
 def _check(key: str, message: bytes, signature: bytes) -> None:

@@ -31,13 +31,14 @@ class Wallet:
     room: int = ROOM_BYTES
     _makers: dict[str, Parsed] = field(default_factory=dict)
 
-    def choose(self, amount: int, *, shuffle: bool = False) -> Flow[list[Unspent]]:
-        """The oldest outputs for an amount, or else the largest, which may not fit either."""
-        held = yield from self._holdings(amount)
-        if total(held) < amount:
-            # A validator that lags could show too little.
+    def choose(self, amount: int | None, *, shuffle: bool = False) -> Flow[list[Unspent]]:
+        """The oldest outputs for an amount, or else the largest, which may not fit either. None takes all."""
+        held = [] if amount is None else (yield from self._holdings(amount))
+        if amount is None or total(held) < amount:
+            # A validator that lags could show a part as everything, or too little.
             yield from self.session.current_height()
             held = yield from self._holdings(amount)
+        amount = amount or total(held) or 1
         if total(held) < amount:
             yield from reads.transaction(self.session, self.asset)
             raise Insufficient(
@@ -82,7 +83,7 @@ class Wallet:
     def _is_own(self, output: Unspent) -> bool:
         return all(key in self.keys for key in keys_of(output.condition))
 
-    def _holdings(self, amount: int) -> Flow[list[Unspent]]:
+    def _holdings(self, amount: int | None) -> Flow[list[Unspent]]:
         held: dict[OutputReference, Unspent] = {}
         for key in self.keys:
             query = {"public_key": key, "asset_id": self.asset, "spent": False}
@@ -96,7 +97,7 @@ class Wallet:
                         if can_spend(it.condition, self.keys) and _is_free(terms, it):
                             held[output] = it
                 oldest = self.fitting(list(filter(self._is_own, held.values())))
-                if total(oldest) >= amount or not page.get("next_cursor"):
+                if (amount and total(oldest) >= amount) or not page.get("next_cursor"):
                     break
                 query["cursor"] = page["next_cursor"]
         return list(held.values())
