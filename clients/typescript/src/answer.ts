@@ -18,7 +18,7 @@ export class Answer {
     readonly text: string,
   ) {
     this.status = response.status
-    this.height = Number(response.headers.get('cairn-height')) || 0
+    this.height = Number(response.headers.get('cairn-height')?.match(/^\d{1,15}$/) ?? 0)
     try {
       if (!this.isSuccess) this.problem = JSON.parse(text) ?? {}
     } catch {

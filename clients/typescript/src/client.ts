@@ -5,7 +5,7 @@ import { type ClassDefinition, type Create, prepareCreate } from './create.js'
 import { type ClassChanges, nextVersion, prepareClass } from './declarations.js'
 import { Rejected } from './errors.js'
 import { checkGroup, Group } from './group.js'
-import { Http, route, type Settings } from './http.js'
+import { Http, parted, route, type Settings } from './http.js'
 import type { PublicKey } from './keys.js'
 import { prepareTransfer, type Transfer } from './payment.js'
 import type { Prepared } from './prepared.js'
@@ -92,12 +92,12 @@ export class Client extends Reads {
 
   /** Proves the answer of a route below `/api/v2/`, such as `assets/ID`, or that the object does not exist. */
   certified<T>(path: string, query: object, how: Certification): Promise<CertifiedRead<T>> {
-    return fetchCertified(this.http, path, query, how)
+    return fetchCertified(this.http, ...parted(path, query), how)
   }
 
   /** Proves all pages of a list. It is complete when the iteration ends. */
   certifiedItems<T>(path: string, query: object, how: Certification): AsyncGenerator<T> {
-    return certifiedItems<T>(this.http, path, query, how)
+    return certifiedItems<T>(this.http, ...parted(path, query), how)
   }
 
   /** Proves that the federation has committed a transaction. Throws `Rejected` if the receipt proves a refusal. */
@@ -107,7 +107,7 @@ export class Client extends Reads {
     throw new Rejected(`transaction ${id} was refused: ${receipt.proven.refusal?.text}`)
   }
 
-  /** The verified receipt of a transaction that was committed or refused. */
+  /** The receipt of a commit, or else of a refusal: a later block can commit what one has refused. */
   async receipt(id: string, trust: Trust): Promise<Receipt> {
     const query = { checkpoint: trust.checkpoint, min_height: this.seenHeight }
     return fetchReceipt(this.http, { path: route`transactions/${id}/receipt`, query }, id, trust)

@@ -72,6 +72,9 @@ export function earlierCreate(client: Reads, { fields }: Prepared): Promise<Sent
 
 /** The metadata with its terms and the chain, but without an idempotency key. */
 export async function metadataOf(client: Reads, { metadata, until, files }: WriteOptions, terms: Terms) {
+  // Metadata from a customer or from another transaction could retire an output, or set a deadline.
+  if ('$cairn' in Object(metadata)) throw new TypeError('$cairn in the metadata is reserved for the terms')
+  if (until !== undefined && !Number.isSafeInteger(until)) throw new TypeError('until is in milliseconds since 1970')
   return withTerms(metadata, { ...terms, until, files, chain: await client.chainForTerms() })
 }
 

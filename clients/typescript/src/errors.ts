@@ -43,11 +43,14 @@ export class OutcomeUnknown extends CairnError {
   readonly id: string
   /** For a group, its first member. */
   readonly transaction: Signed
+  /** All members of a group that was sent alone. */
+  readonly members: readonly Signed[]
 
-  constructor(transaction: Signed, cause: unknown) {
+  constructor(transaction: Signed, cause: unknown, members: readonly Signed[] = [transaction]) {
     super(`transaction ${transaction.id} may be committed or not: ${cause}`, { cause })
     this.id = transaction.id
     this.transaction = transaction
+    this.members = members
   }
 }
 

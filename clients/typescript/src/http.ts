@@ -1,6 +1,6 @@
 // Requests that obey Retry-After and change the validator.
 import { Answer } from './answer.js'
-import { hasCode, Transient } from './errors.js'
+import { hasCode, InvalidAnswer, Transient } from './errors.js'
 import { either, sleep } from './waiting.js'
 
 export interface Settings {
@@ -46,7 +46,7 @@ export class Http {
       throw new TypeError('each URL must be the root of an API, such as https://alice.example:9984')
     }
     // A validator that is listed twice would confirm its own word.
-    const roots = new Set(given.map((it) => new URL(it).href.replace(/\/+$/, '')))
+    const roots = new Set(given.map((it) => new URL(it).href.replace(/(\/api\/v2)?\/*$/, '')))
     return new Http({ urls: [...roots], seenHeight: 0 }, settings)
   }
 
@@ -60,6 +60,17 @@ export class Http {
 
   withSignal(signal: AbortSignal): Http {
     return new Http(this.state, this.#settings, this.signal ? either(this.signal, signal) : signal)
+  }
+
+  /** For one attempt at one validator, whose answers change nothing in this state. */
+  only(url: string, decisionTimeoutMs: number): Http {
+    return new Http({ urls: [url], seenHeight: 0 }, { ...this.#settings, decisionTimeoutMs, retries: 0 }, this.signal)
+  }
+
+  /** The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another. */
+  forgetChain(): void {
+    this.state.chain = undefined
+    this.failOver(this.url)
   }
 
   others(url: string): string[] {
@@ -81,12 +92,14 @@ export class Http {
     const seen = this.state.seenHeight
     const answer = await this.request({ path, query: { ...query, min_height: Math.max(seen, query.min_height ?? 0) } })
     if (answer.isSuccess || answer.status === 404) this.advanceTo(answer.height)
-    if (answer.problem.code === 'HEIGHT_NOT_REACHED') {
-      // Otherwise one false height, or a recovery that abandons blocks, would fail every later read.
-      const { isSuccess, height } = await this.request({ path: 'status', query: { current: true } })
-      if (isSuccess && height > 0 && this.state.seenHeight === seen) this.state.seenHeight = height
-    }
+    if (answer.problem.code === 'HEIGHT_NOT_REACHED') await this.#dropHeight(seen)
     return answer
+  }
+
+  /** Otherwise one false height, or a recovery that abandons blocks, would fail every later read. */
+  async #dropHeight(seen: number): Promise<void> {
+    const { isSuccess, height } = await this.request({ path: 'status', query: { current: true } })
+    if (isSuccess && height > 0 && this.state.seenHeight === seen) this.state.seenHeight = height
   }
 
   /** The first answer that is served, or else the last answer. Throws `Transient` without any. */
@@ -113,18 +126,26 @@ export class Http {
     throw new Transient(failures.map((it) => it.message).join('; '), { cause: failures[0]?.cause })
   }
 
-  /** Asks one validator after the other, until `verify` accepts an answer. */
-  async firstValid<T>(request: ApiRequest, verify: (answer: Answer) => Promise<T>): Promise<T> {
+  /** Asks one validator after the other for a proof. One that is not final counts only if no other is. */
+  async firstValid<T>(request: ApiRequest, verify: (answer: Answer) => Promise<T>, isFinal = (_: T) => true) {
+    const seen = this.state.seenHeight
     const first = await this.request(request)
-    const errors: unknown[] = []
+    const [proofs, errors]: [T[], unknown[]] = [[], []]
     for (const url of [first.url, ...this.others(first.url)]) {
       const answer = url === first.url ? first : await this.ask(url, request)
       try {
-        if (answer instanceof Answer) return await verify(answer)
+        if (answer instanceof Transient) continue
+        const proof = await verify(answer)
+        if (isFinal(proof)) return proof
+        proofs.push(proof)
       } catch (error) {
+        if (error instanceof InvalidAnswer) this.failOver(url)
         errors.push(error)
       }
     }
+    const unreached = errors.filter((it) => hasCode(it, 'HEIGHT_NOT_REACHED')).length
+    if (proofs.length > unreached) return proofs[0] as T
+    if (unreached > 0) await this.#dropHeight(seen)
     throw errors.find((it) => hasCode(it, 'TX_NOT_DECIDED')) ?? errors[0]
   }
 
@@ -172,8 +193,16 @@ export function target({ path, query }: ApiRequest): string {
   return `/api/v2/${path}?${new URLSearchParams(pairs)}`
 }
 
+/** The route and the parameters of a path that may be written as for curl. */
+export function parted(written: string, query?: object): [string, object] {
+  const [path = '', search] = written.replace(/^\/*(api\/v2\/)?/, '').split(/\?(.*)/s)
+  const given = new URLSearchParams(search)
+  return [path, { ...Object.fromEntries([...given.keys()].map((it) => [it, given.getAll(it)])), ...query }]
+}
+
 /** A template for paths, in which no value can name another route. */
 export function route(parts: TemplateStringsArray, ...values: (string | number)[]): string {
-  if (!values.every((it) => /^[\w-]+$/.test(String(it)))) throw new TypeError(`not an id, a key or a name: ${values}`)
+  if (!values.every((it) => /^[\w-]+$/.test(String(it ?? ''))))
+    throw new TypeError(`not an id, a key or a name: ${values}`)
   return String.raw(parts, ...values)
 }

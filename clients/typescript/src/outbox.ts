@@ -6,10 +6,14 @@ import { checkGroup } from './group.js'
 import type { Signer } from './keys.js'
 import { Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
-import type { Signed } from './signed.js'
+import { Submission } from './sending.js'
+import { checkLimits, type Signed } from './signed.js'
 import type { Terms } from './terms.js'
 import { type OutputReference, sharesOf } from './transaction.js'
 import { sleep } from './waiting.js'
+
+/** The time of one validator in a two-phase commit. The others need their turns before the deadline. */
+const TURN_MS = 5000
 
 /** One connection, such as a `Client` of pg, or the result of `pool.connect()`. */
 export interface Connection {
@@ -38,6 +42,13 @@ interface Claim {
   terms: Terms
   inputs: OutputReference[]
   change: string
+}
+
+interface Progress {
+  state?: string
+  id?: string
+  height?: number
+  is_late: boolean
 }
 
 /** Signs with one key, and holds no connection. `schema` is that of `cairn sink postgres`. */
@@ -69,7 +80,10 @@ export class Outbox {
       await db.query('BEGIN')
       let isOpen = true
       try {
-        const { entry, claim, members } = await this.#claim(db, write, true)
+        const { entry, claim, members } = await this.#claim(db, write, true).catch((error) => {
+          // `Rejected` promises that neither side is committed, and an earlier call may have committed both.
+          throw error instanceof Rejected ? new PaymentError(error.message, { ...error, cause: error }) : error
+        })
         if (!claim) return entry
         await work(entry)
         // It fails if the work has aborted or ended the transaction, which PREPARE would not report.
@@ -86,19 +100,25 @@ export class Outbox {
 
   async #sendUntilEnded(db: Connection, name: string, members: readonly Signed[]): Promise<string> {
     const first = members[0] as Signed
+    const { http } = this.client
+    const { urls } = http.state
     let cause: unknown
-    for (let sendAt = 0, pause = 10; ; pause = Math.min(1.3 * pause, 200)) {
-      const outcome = await this.#call<{ state?: string; id?: string; is_late: boolean }>(db, 'outcome', { name })
+    for (let turn = 0, sendAt = 0, pause = 10; ; pause = Math.min(1.3 * pause, 200)) {
+      const outcome = await this.#call<Progress>(db, 'outcome', { name })
+      http.advanceTo(outcome.height ?? 0)
       if (outcome.state === 'committed') return outcome.id ?? first.id
       if (outcome.state === 'failed') {
         const refusal = cause instanceof Rejected ? cause : new Rejected('the deadline has passed', { code: 'EXPIRED' })
         throw new Rejected(`neither side is committed: ${refusal.message}`, { ...refusal, cause })
       }
-      if (outcome.is_late || this.client.http.signal?.aborted)
-        throw new OutcomeUnknown(first, cause ?? `the resolver has not ended ${name}`)
+      if (outcome.is_late || http.signal?.aborted)
+        throw new OutcomeUnknown(first, cause ?? `the resolver has not ended ${name}`, members)
       if (outcome.state === 'prepared' && performance.now() >= sendAt) {
-        await (members.length > 1 ? this.client.sendGroup(members) : this.client.send(first)).catch((error) => {
-          if (!hasCode(error, 'EXPIRED')) cause = error
+        // A validator can report a commit and drop the transaction.
+        if (turn > 0) http.failOver(urls[(turn - 1) % urls.length] as string)
+        const validator = http.only(urls[turn++ % urls.length] as string, TURN_MS)
+        await new Submission(validator, members).sent().catch((error) => {
+          if (!hasCode(error, 'EXPIRED') && (error instanceof Rejected || !cause)) cause = error
         })
         sendAt = performance.now() + 1000
       }
@@ -114,6 +134,8 @@ export class Outbox {
     const ask = (request: object) => this.#call<Claim>(db, 'claim', { key, two_phase, ...request })
     const [claim, members] = await ('transactions' in write ? claimSigned(write, ask) : this.#sign(write, ask))
     if (claim.earlier) return { entry: { ...claim.earlier, isNew: false } }
+    // Later payments would spend the change of an invalid entry, and fail with it.
+    members.forEach(checkLimits)
     const { id, bodyHash } = members[0] as Signed
     const entry: Entry = { key, id, state: 'pending', isNew: true }
     return { entry, members, claim: { ...claim, transactions: members.map((it) => it.text), body_hash: bodyHash } }
@@ -130,6 +152,7 @@ export class Outbox {
         : await client.prepareCreate(write, [to])
     const request = { template: template.toText(), chain: await client.chainForTerms() }
     const claim = await ask({ ...request, height: client.seenHeight }).catch(async (error) => {
+      if (hasCode(error, 'CHAIN_MISMATCH')) client.http.forgetChain()
       if (!hasCode(error, 'INSUFFICIENT')) throw error
       // Tables that lag could show too little.
       return ask({ ...request, height: await client.currentHeight() })

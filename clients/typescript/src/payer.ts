@@ -27,10 +27,13 @@ export async function pay(payment: Payment, signers: Signer[], reservations: Res
   for (let choices = 0; choices < CHOICES_MAX; choices++) {
     const earlier = await payment.earlier()
     if (earlier) return earlier
+    const asked = http.url
     try {
       const sent = await reservations.use((reserved) => payment.choose(reserved), spend, http.signal)
       if (sent) return sent
     } catch (error) {
+      // That validator may hide the earlier payment.
+      http.failOver(asked)
       return earlierDespite(error, payment.earlier())
     }
   }
@@ -44,7 +47,7 @@ export async function earlierDespite<T>(error: unknown, earlier: Promise<T | und
   throw error
 }
 
-/** Returns `undefined` if another transaction has taken an input or the idempotency key. */
+/** Returns `undefined` if another transaction has taken an input. */
 async function attempt(payment: Payment, signed: Signed): Promise<Sent | undefined> {
   const { http } = payment.client
   const submission = new Submission(http, [signed])
@@ -62,8 +65,8 @@ async function attempt(payment: Payment, signed: Signed): Promise<Sent | undefin
     throw error instanceof OutcomeUnknown ? error : new OutcomeUnknown(signed, error)
   }
   if (Array.isArray(outcome)) return outcome[0]
-  if (!hasCode(outcome, 'DOUBLE_SPEND', 'IDEMPOTENCY_KEY_USED')) throw outcome
   payment.height = Math.max(payment.height, submission.height)
+  if (!hasCode(outcome, 'DOUBLE_SPEND')) throw outcome
   return undefined
 }
 

@@ -1,6 +1,6 @@
 import type { Api, Query } from './api.js'
 import { hasCode, InvalidAnswer, PaymentError } from './errors.js'
-import { type Http, route } from './http.js'
+import { type Http, parted, route } from './http.js'
 import type { PublicKey } from './keys.js'
 import { Pages } from './pages.js'
 import type { Signed } from './signed.js'
@@ -12,7 +12,7 @@ export class Reads {
 
   /** Reads any route below `/api/v2/`, for what the typed calls lack. */
   async get<T>(path: string, query?: object): Promise<T> {
-    return (await this.http.read(path, query)).json()
+    return (await this.http.read(...parted(path, query))).json()
   }
 
   async asset(id: string, query?: Query<'assets/{id}'>): Promise<Api['AssetNow']> {
@@ -89,7 +89,7 @@ export class Reads {
 
   /** The amount of an asset that a key owns alone. */
   async balance(key: PublicKey, asset: string): Promise<bigint> {
-    const [balance] = await this.balances(key, { asset_id: asset }).toArray()
+    const [balance] = await this.balances(key, { asset_id: route`${asset}` }).toArray()
     if (!balance) await this.asset(asset)
     return balance?.own ?? 0n
   }

@@ -1,5 +1,6 @@
 // Receipts, which are verified on this machine against the caller's trust file.
 import { base64 } from '@scure/base'
+import type { Answer } from './answer.js'
 import type { Api } from './api.js'
 import { InvalidAnswer } from './errors.js'
 import { load } from './generated/verifier.mjs'
@@ -38,8 +39,9 @@ export interface ExpectedRead {
   allowsPast?: boolean
 }
 
-/** The numbers of TX_DUPLICATE, BODY_DUPLICATE and EXPIRED. */
-const FINAL_REFUSALS = [29, 50, 52]
+/** The numbers of refusals. */
+const [TX_DUPLICATE, BODY_DUPLICATE, EXPIRED] = [29, 50, 52]
+const FINAL_REFUSALS = [TX_DUPLICATE, BODY_DUPLICATE, EXPIRED]
 
 let verifier: ReturnType<typeof load> | undefined
 
@@ -78,13 +80,17 @@ export class Trust {
 
 /** Asks one validator after the other for a valid receipt. A request with a body asks for a final outcome. */
 export async function fetchReceipt(http: Http, request: ApiRequest, id: string, trust: Trust): Promise<Receipt> {
-  return http.firstValid(request, async (answer) => {
+  const verified = async (answer: Answer) => {
     if (!answer.isSuccess) throw answer.error()
     const proven = await trust.verify(answer.text)
     const isOpen = request.body && proven.refusal && !FINAL_REFUSALS.includes(proven.refusal.number)
     if (proven.transaction_id !== id || isOpen)
       throw new InvalidAnswer(`the receipt of ${answer.url} does not prove the outcome of ${id}`)
+    // Anyone can have a copy of a committed transaction refused, and show that receipt.
+    if (!request.body && proven.refusal?.number === TX_DUPLICATE)
+      throw new InvalidAnswer(`the receipt of ${answer.url} is of a refused copy of ${id}, which is committed`)
     http.advanceTo(proven.height)
     return { proven, text: answer.text }
-  })
+  }
+  return http.firstValid(request, verified, (it) => Boolean(request.body) || !it.proven.refusal)
 }

@@ -1,7 +1,7 @@
 // Sends a signed transaction or a group, and reports its outcome.
 import { Answer } from './answer.js'
 import type { Api } from './api.js'
-import { CairnError, InvalidAnswer, OutcomeUnknown, Rejected, Transient } from './errors.js'
+import { CairnError, hasCode, InvalidAnswer, OutcomeUnknown, Rejected, Transient } from './errors.js'
 import type { ApiRequest, Http } from './http.js'
 import type { Signed } from './signed.js'
 import { within } from './waiting.js'
@@ -25,7 +25,7 @@ const HEDGE_AFTER_MS = 2000
 
 /** The same bytes, sent as often as needed. */
 export class Submission {
-  /** The height of the last rejection. */
+  /** The least height of the last rejections. */
   height = 0
   readonly #request: ApiRequest
 
@@ -44,9 +44,10 @@ export class Submission {
       const first = await this.http.request(this.#request)
       if (first.isDenied || first.status >= 500) throw first.error()
       const outcome = this.#outcome(first)
-      return Array.isArray(outcome) || first.problem.code === 'INPUT_PENDING'
-        ? outcome
-        : await this.#crossCheck(first, outcome)
+      if (Array.isArray(outcome) || first.problem.code === 'INPUT_PENDING') return outcome
+      const checked = await this.#crossCheck(first, outcome)
+      if (hasCode(checked, 'CHAIN_MISMATCH')) this.http.forgetChain()
+      return checked
     } catch (error) {
       throw this.#ending(error)
     }
@@ -61,7 +62,7 @@ export class Submission {
   }
 
   #ending(error: unknown): unknown {
-    return this.#request.isLost ? new OutcomeUnknown(this.members[0] as Signed, error) : error
+    return this.#request.isLost ? new OutcomeUnknown(this.members[0] as Signed, error, this.members) : error
   }
 
   /**
@@ -78,6 +79,7 @@ export class Submission {
         return outcome
       }
       if (answer.isDenied || !(outcome instanceof Rejected)) continue
+      this.height = Math.min(this.height, answer.height)
       if (outcome.code && errors.some((it) => it.code === outcome.code)) return outcome
       errors.push(outcome)
     }

@@ -5,6 +5,8 @@ import { isSignature, type PublicKey } from './keys.js'
 import type { Terms } from './terms.js'
 import { bodyOf, hashOf, idOf, sharesOf, type Transaction, type Unspent, withMessages } from './transaction.js'
 
+const BYTES_MAX = 65_536
+
 /** A signed transaction. Its text is stored and sent unchanged: `JSON.stringify` would respell its numbers. */
 export class Signed {
   readonly text: string
@@ -43,5 +45,25 @@ export class Signed {
     if (!share) throw new PaymentError(`transaction ${this.id} has no output ${index}`, { code: 'INPUT_NOT_FOUND' })
     const owners = this.fields.outputs[index]?.public_keys
     return { ...share, owners, output: { transaction_id: this.id, output_index: index } }
+  }
+}
+
+/** Checks the size and the names in data and metadata, as a validator does. */
+export function checkLimits({ text, fields }: Signed): void {
+  const { length } = new TextEncoder().encode(text)
+  if (length > BYTES_MAX)
+    throw new PaymentError(`a transaction has at most ${BYTES_MAX} bytes, not ${length}`, { code: 'TX_TOO_LARGE' })
+  const { $cairn: _, ...metadata } = fields.metadata ?? {}
+  checkNames([fields.asset, metadata])
+}
+
+function checkNames(value: unknown): void {
+  if (typeof value !== 'object') return
+  for (const [name, it] of Object.entries(value ?? {})) {
+    if (/^\$|\./.test(name) || name.includes('\0')) {
+      const message = `the key ${JSON.stringify(name)} has a dot, a null character or a leading $`
+      throw new PaymentError(message, { code: 'KEY_NAME' })
+    }
+    checkNames(it)
   }
 }

@@ -32,6 +32,8 @@ export async function* stream(http: Http, subscription: Subscription): AsyncGene
     try {
       for await (const { id, event, data } of messages(http, url, { ...query, lastEventId: after }, headers)) {
         http.signal?.throwIfAborted()
+        lastMessage = performance.now()
+        if (id && after && !follows(id, after)) continue
         if (event === 'transaction' || event === 'block') {
           const parsed = parse(data) as StreamEvent
           http.advanceTo(parsed.height)
@@ -51,6 +53,13 @@ export async function* stream(http: Http, subscription: Subscription): AsyncGene
     http.failOver(url)
     await sleep(Math.min(50 * 2 ** failures, 2000), http.signal)
   }
+}
+
+/** Compares ids. The event of a block follows those of its transactions. */
+function follows(id: string, earlier: string): boolean {
+  const [height = 0, index = Infinity] = id.split(':').map(Number)
+  const [earlierHeight = 0, earlierIndex = Infinity] = earlier.split(':').map(Number)
+  return height > earlierHeight || (height === earlierHeight && index > earlierIndex)
 }
 
 /** The messages of one connection, until it ends or is silent. */

@@ -22,6 +22,7 @@ export function attachment(name: string, content: Uint8Array): Api['AttachedFile
 
 /** The key that `--idempotency-key` makes of a text. Without a text it is random. */
 export function idempotencyKey(payer: PublicKey, text = bytesToHex(randomBytes(32)), request?: string): IdempotencyKey {
+  if (typeof text !== 'string') throw new TypeError('an idempotency key must be a string')
   if (!text.trim()) throw new RangeError('an idempotency key must not be blank')
   const hash = (it: string) => bytesToHex(sha256(utf8ToBytes(it)))
   return { payer, key: hash(text), request: request && hash(request) }

@@ -17,9 +17,9 @@ test('certified reads have the verdicts of the vectors', async () => {
 
 test('a list and an absence are proven, and other answers are passed over', async () => {
   const [{ owner, asset }, how] = [await account(1n, 2n, 3n), { trust: new Trust(genesis) }]
-  const amounts = []
-  const query = { public_key: owner, limit: 2, filter: 'asset.a != "ü ~*+"' }
-  for await (const it of client.certifiedItems('outputs', query, how)) amounts.push(it.amount)
+  const [amounts, path] = [[], `/api/v2/outputs?public_key=${owner}`]
+  const query = { limit: 2, filter: 'asset.a != "ü ~*+"' }
+  for await (const it of client.certifiedItems(path, query, how)) amounts.push(it.amount)
   assert.deepEqual(amounts, [1n, 2n, 3n])
   const absent = await client.certified(`assets/${'0'.repeat(64)}`, {}, how)
   assert.equal(absent.value, null)

@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { test } from 'node:test'
-import { Client, Trust, Wallet } from 'cairn-client'
+import { Client, SigningKey, Trust, Wallet } from 'cairn-client'
 import { fetchWithCa } from 'cairn-client/node'
-import { account, client, genesis, newOwner, run, sparePort, urls } from './harness.mjs'
+import { account, client, genesis, newOwner, run, sparePort, until, urls } from './harness.mjs'
 
 const problem = (status, code, headers) => Response.json({ code }, { status, headers })
 
@@ -59,6 +59,41 @@ test('a false output, and the receipt of another transaction, are noticed', asyn
   await assert.rejects(liar.verify(asset, new Trust(genesis)), { name: 'InvalidAnswer' })
 })
 
+test('the first validator cannot make a committed payment look failed', async () => {
+  const [{ key, wallet, asset }, trust] = [await account(2n), new Trust(genesis)]
+  const payment = { asset, to: newOwner(), amount: 2n, idempotencyKey: 'once', until }
+  const { id } = await wallet.transfer(payment)
+  const copy = await client.certify(await client.transaction(id), trust)
+  const lie = ({ url }) => {
+    if (url.startsWith(`${urls[0]}/api/v2/idempotency-keys`)) return problem(404, 'NOT_FOUND')
+    return url.startsWith(urls[0]) && url.includes('/receipt') ? new Response(copy.text) : undefined
+  }
+  assert.equal((await through(lie).verify(id, trust)).proven.outcome, 'committed')
+  await assert.rejects(through(lie, [urls[0]]).verify(id, trust), { name: 'InvalidAnswer' })
+  assert.equal((await new Wallet(through(lie), key).transfer(payment)).id, id)
+})
+
+test('a false id of the chain fails one write only', async () => {
+  const status = { protocol: 3, chain_id: '0'.repeat(64) }
+  const misled = through(({ url }) => (url.startsWith(`${urls[0]}/api/v2/status`) ? Response.json(status) : undefined))
+  const wallet = new Wallet(misled, SigningKey.generate())
+  await assert.rejects(wallet.create({}), { code: 'CHAIN_MISMATCH' })
+  await wallet.create({})
+})
+
+test('metadata cannot set terms, and a balance needs its asset', async () => {
+  const { wallet, owner, asset } = await account(2n)
+  const metadata = { $cairn: { retire: 0 } }
+  await assert.rejects(wallet.transfer({ asset, to: owner, amount: 1n, metadata }), TypeError)
+  await assert.rejects(client.balance(owner, undefined), TypeError)
+})
+
+test('a stream drops events that a validator repeats', async () => {
+  const text = ['1:0', '1:0', '1', '1:1', '10:0'].map((id) => `id: ${id}\nevent: block\ndata: {"event_id":"${id}"}\n\n`)
+  const events = new Client(urls, { fetch: async () => new Response(text.join('')) }).stream()
+  for (const id of ['1:0', '1', '10:0']) assert.equal((await events.next()).value.event_id, id)
+})
+
 test('a false height fails one read only', async () => {
   const answer = (url) =>
     url.includes('min_height=99')
@@ -68,6 +103,9 @@ test('a false height fails one read only', async () => {
   misled.advanceTo(99)
   await assert.rejects(misled.status(), { code: 'HEIGHT_NOT_REACHED' })
   await misled.status()
+  misled.advanceTo(99)
+  await assert.rejects(misled.certified('assets', {}, { trust: new Trust(genesis) }), { code: 'HEIGHT_NOT_REACHED' })
+  assert.equal(misled.seenHeight, 7)
 })
 
 test('a stream that breaks before its first event resumes at its position', async () => {

@@ -19,14 +19,21 @@ test('the work is done once, and only with its transaction', { timeout: 300_000 
   chmodSync(data, 0o755)
   const line = `--output json dev --sql --validators 1 --data ${data} --base-port ${port}`
   const dev = spawn(process.env.CAIRN, line.split(' '), { stdio: ['ignore', 'pipe', 'inherit'] })
+  const exit = once(dev, 'exit')
+  let db
+  // A child that outlives a failed test keeps this process from ending.
+  t.after(async () => {
+    db?.on('error', () => {})
+    dev.kill()
+    await exit
+    rmSync(data, { recursive: true })
+  })
   let printed = ''
   for await (const text of createInterface(dev.stdout)) {
     printed += text
     if (text === '}') break
   }
-  const db = new pg.Client(JSON.parse(printed).database)
-  t.after(() => db.end().finally(() => dev.kill() && once(dev, 'exit')))
-  t.after(() => rmSync(data, { recursive: true }))
+  db = new pg.Client(JSON.parse(printed).database)
   await db.connect()
   const ready = "SELECT FROM cairn.position, cairn.outbox_settings WHERE resolvers <> '{}'"
   while (!(await db.query(ready).catch(() => {}))?.rowCount) await sleep(50, 0, t)
@@ -55,9 +62,14 @@ test('the work is done once, and only with its transaction', { timeout: 300_000 
     outbox.commitBoth(db, payment, () => outbox.add(db, payment)),
     /await that first/,
   )
+  for (const [code, metadata] of Object.entries({ KEY_NAME: [{ 'a.b': 1 }], TX_TOO_LARGE: 'x'.repeat(70_000) })) {
+    await assert.rejects(outbox.add(db, { ...payment, metadata: { metadata } }), { code })
+  }
+  const denied = new Client(client.http.url, { fetch: async () => new Response('', { status: 401 }) })
+  await assert.rejects(new Outbox(denied, shop).commitBoth(db, payment, work), { name: 'PaymentError' })
   // A busy machine can miss the deadline.
-  for (let error; error?.code !== 'DOUBLE_SPEND'; ) {
-    const twice = { ...payment, spend: [{ transaction_id: asset, output_index: 0 }], until: Date.now() + 1000 }
+  for (let error, ms = 1000; error?.code !== 'DOUBLE_SPEND'; ms *= 2) {
+    const twice = { ...payment, spend: [{ transaction_id: asset, output_index: 0 }], until: Date.now() + ms }
     const transactions = [(await (await client.prepareTransfer(twice, [shop.publicKey])).sign(shop)).signed()]
     error = await outbox.commitBoth(db, { idempotencyKey: 'rest', transactions }, work).catch((it) => it)
     assert.match(error.message, /neither side|deadline/)
@@ -67,7 +79,14 @@ test('the work is done once, and only with its transaction', { timeout: 300_000 
     await client.prepareCreate({}, [shop.publicKey]),
   ]
   const transactions = (await (await client.bind(members, Date.now() + 300_000)).sign(shop)).signed()
-  await outbox.commitBoth(db, { idempotencyKey: 'rest', transactions }, work)
+  // The first validator reports a commit, and drops the group.
+  const liar = `http://127.0.0.1:${port + 9}`
+  const lie = async () => Response.json(transactions.map(({ id }) => ({ id, status: 'committed', height: 999 })))
+  const misled = new Client([liar, client.http.url], {
+    fetch: (url, init) => (url.startsWith(liar) ? lie() : fetch(url, init)),
+  })
+  const { id } = await new Outbox(misled).commitBoth(db, { idempotencyKey: 'rest', transactions }, work)
+  assert.equal(misled.seenHeight, (await client.report(id)).height)
 
   const { rows } = await db.query('SELECT key FROM orders ORDER BY key')
   assert.deepEqual(

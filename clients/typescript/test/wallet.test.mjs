@@ -10,7 +10,7 @@ const trust = new Trust(genesis)
 test('the programs of the documentation run', async () => {
   assert.match(await run(process.execPath, 'readme.js'), /^25n\n\d+ CREATE\n\d+ TRANSFER\ncommitted\n$/)
   await client.currentHeight()
-  const euro = await client.uniqueAsset('eur', 'name', 'Euro')
+  const euro = await client.uniqueAsset('deposit', 'name', 'Euro')
   const { issued, retired } = await client.supply(euro)
   assert.deepEqual([issued, retired], [150n, 18n])
   assert.deepEqual((await client.holders(euro).toArray()).map((it) => it.amount).sort(), [3n, 59n, 70n])
