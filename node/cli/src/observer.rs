@@ -118,6 +118,8 @@ fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed
     let (own, before) =
         (library.member_name(member.public()).map_err(failure)?, admissions(client)?);
     let Some(key) = key_of(observer, &own, &before)? else {
+        let why = format!("no observer is named {observer}: `cairn observer list` shows them");
+        pasted::<PublicKey>(observer).map_err(|_| Failure::general(why))?;
         return Ok(changed(&format!("{observer} is no observer; nothing was sent"), &[], &before));
     };
     let sent =

@@ -74,11 +74,19 @@ fn admissions_follow_commands_and_files_and_outlive_their_member() {
     let page = nodes[0].asks(nodes[0].api, "/explorer/federation").unwrap().1;
     assert!(page.contains(&tax) && page.contains("any member may revoke it"), "{page}");
 
+    // File and command do not undo each other's changes.
+    shell.says(&["observer", "admit", "court", &key(3), stays]);
+    fs::write(&file, format!("[observers]\nc = '{}'\nd = '{}'", key(4), key(5))).unwrap();
+    lists(&nodes[0], &["validator-1/tax", "validator-0/court", "validator-0/c", "validator-0/d"]);
+    shell.says(&["observer", "revoke", "c", stays]);
+    reports(&nodes[0], "was revoked by command");
     fs::write(&file, "[observers]").unwrap();
-    lists(&nodes[0], &["validator-1/tax"]);
+    lists(&nodes[0], &["validator-1/tax", "validator-0/court"]);
     assert!(shell.fails(1, &["observer", "revoke", "tax", leaves]).contains("not the member key"));
-    for expected in ["tax is revoked", "tax is no observer"] {
-        assert!(shell.says(&["observer", "revoke", "tax", stays]).starts_with(expected));
-    }
-    lists(&nodes[0], &[]);
+    assert!(shell.says(&["observer", "revoke", "tax", stays]).starts_with("tax is revoked"));
+    assert!(shell.says(&["observer", "revoke", &tax, stays]).contains("is no observer"));
+    assert!(
+        shell.fails(1, &["observer", "revoke", "cuort", stays]).contains("no observer is named")
+    );
+    lists(&nodes[0], &["validator-0/court"]);
 }

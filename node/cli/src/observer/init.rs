@@ -85,7 +85,7 @@ fn peers_of(client: &Client) -> Result<Vec<(String, String)>, Failure> {
     if !status.rules().has_observers() {
         let has = status.rules();
         return Err(Failure::general(format!(
-            "observers need protocol 3, and the chain has {has}"
+            "observers need protocol 3, and the chain has {has}: `cairn federation upgrade` approves it"
         )));
     }
     if let Some(observer) = status.observer {

@@ -125,6 +125,7 @@ impl Duties<'_> {
             status: self.status.subscribe(),
         });
         let observers = ObserverAdmissions {
+            data: config.data.clone(),
             desired: config.desired_observers.clone(),
             desired_members: config.desired_members.clone(),
             member: node.member_key.clone(),

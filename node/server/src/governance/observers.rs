@@ -1,7 +1,9 @@
 //! The file in which a member lists its observers, and the changes that lead there.
 
+mod listed;
+
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -11,7 +13,7 @@ use cairn_api::NodeStatus;
 use cairn_base::{clock::Stopwatch, text, toml_text::parse_toml};
 use cairn_ledger::{
     federation::{Federation, Observer, ObserverAction, ObserverChange},
-    ids::PublicKey,
+    ids::{PublicKey, TransactionId},
     json::Strictness,
     refusal::Refusal,
     transaction,
@@ -22,6 +24,7 @@ use cairn_signer::{Draft, MemberKey};
 use serde::Deserialize;
 use tokio::{sync::watch, task::block_in_place, time::sleep};
 
+use self::listed::ListedKeys;
 use super::{ATTEMPT_EVERY, ElectionProblem, submit};
 
 /// The name of the file beside that of the members. It counts if the configuration names no other.
@@ -58,8 +61,9 @@ impl DesiredObservers {
     }
 }
 
-/// Keeps the admissions of this validator's member equal to its file.
+/// Admits the keys in the file of this validator's member, and revokes those that leave it.
 pub(crate) struct ObserverAdmissions {
+    pub(crate) data: PathBuf,
     pub(crate) desired: Option<PathBuf>,
     pub(crate) desired_members: Option<PathBuf>,
     pub(crate) member: MemberKey,
@@ -72,15 +76,23 @@ pub(crate) struct ObserverAdmissions {
 /// The last change that was submitted, and the time since.
 type Submitted = Option<(ObserverChange, Stopwatch)>;
 
+/// What one comparison leaves for the next.
+#[derive(Default)]
+struct LastComparison {
+    submitted: Submitted,
+    /// The member's admitted keys.
+    admitted: BTreeSet<PublicKey>,
+}
+
 impl ObserverAdmissions {
     /// Runs as long as an epoch lasts.
     pub(crate) async fn run(self) {
         let beside = self.desired_members.as_ref().map(|it| it.with_file_name(OBSERVERS_FILE));
         let Some(path) = self.desired.clone().or(beside) else { return };
-        let mut submitted = None;
+        let mut last = LastComparison::default();
         loop {
             sleep(ATTEMPT_EVERY).await;
-            let problem = block_in_place(|| self.compare(&path, &mut submitted)).err();
+            let problem = block_in_place(|| self.compare(&path, &mut last)).err();
             let problem = problem.map(|why| format!("{}: {why}", path.display()));
             let before = std::mem::replace(&mut *self.problem.lock(), problem.clone());
             if let Some(why) = problem.as_ref().filter(|_| problem != before) {
@@ -90,7 +102,7 @@ impl ObserverAdmissions {
     }
 
     /// Submits the first change that is possible. Fails for the first that is not, which holds up no other.
-    fn compare(&self, path: &Path, submitted: &mut Submitted) -> Result<(), String> {
+    fn compare(&self, path: &Path, last: &mut LastComparison) -> Result<(), String> {
         if self.desired.is_none() && !path.exists() {
             return Ok(());
         }
@@ -106,16 +118,47 @@ impl ObserverAdmissions {
                 "observers need protocol 3: `cairn federation upgrade` approves it".to_owned()
             );
         }
+        let previous = record.last_observer_change(&member);
+        let admitted = record.observers().iter().filter(|it| it.is_of(&own.name));
+        let listed =
+            self.remember(&desired, admitted.map(|it| it.key).collect(), previous, last)?;
         let mut result = Ok(());
-        for (action, key) in desired.changes(record.observers(), &own.name) {
-            let change =
-                ObserverChange { action, key, previous: record.last_observer_change(&member) };
+        let changes = desired.changes(record.observers(), &own.name);
+        for (action, key) in changes.into_iter().filter(|(_, key)| listed.contains(key)) {
+            if listed.revoked.contains(&key) {
+                let remedy = "remove its entry, or run `cairn observer admit`";
+                result =
+                    result.and(Err(format!("observer {key} was revoked by command: {remedy}")));
+                continue;
+            }
+            let change = ObserverChange { action, key, previous };
             match self.check(record, &change) {
-                Ok(()) => return self.send(record, change, submitted).and(result),
+                Ok(()) => return self.send(record, change, &mut last.submitted).and(result),
                 Err(why) => result = result.and(Err(format!("observer {key}: {why}"))),
             }
         }
         result
+    }
+
+    /// Stores the listed keys before any is admitted, and notes those that a command has revoked.
+    fn remember(
+        &self,
+        desired: &DesiredObservers,
+        admitted: BTreeSet<PublicKey>,
+        last_change: Option<TransactionId>,
+        last: &mut LastComparison,
+    ) -> Result<ListedKeys, String> {
+        let stored = ListedKeys::read(&self.data)?;
+        let mut listed = stored.clone();
+        let own = last.submitted.as_ref().filter(|(it, _)| it.action == ObserverAction::Revoke);
+        let ended = last.admitted.difference(&admitted);
+        listed.revoked.extend(ended.filter(|key| own.is_none_or(|(it, _)| it.key != **key)));
+        listed.update(&desired.observers.values().copied().collect(), &admitted, last_change);
+        if listed != stored {
+            listed.write(&self.data)?;
+        }
+        last.admitted = admitted;
+        Ok(listed)
     }
 
     /// Checks a change without asking the signer.
