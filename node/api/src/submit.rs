@@ -83,7 +83,7 @@ pub(super) fn check_open(api: &Api) -> Result<(), ApiError> {
 
 /// The number of validators, which limits the size of a group.
 pub(super) fn validators(api: &Api) -> usize {
-    api.query.electorate().voters().len()
+    api.query.history().epoch().set.validators().len()
 }
 
 /// A member that is past its deadline by the clock goes into a block, which alone can call it expired.

@@ -213,6 +213,8 @@ pub struct ChainStatus {
     pub tip: Tip,
     /// The round of the height in progress; `None` while the chain is idle.
     pub round: Option<u32>,
+    /// The highest block that this validator has stored or precommitted. It rises before a precommit is sent.
+    pub precommitted: Height,
     /// The height that the chain is known to have: by a certificate, or by connected peers with more than
     /// a third of the voting power.
     pub best_peer: Height,
@@ -270,6 +272,7 @@ impl Parts {
             ahead: reader::Ahead::default(),
             bodies: ProposedBodies::default(),
             direct: None,
+            status: None,
         };
         let start = ChainStart {
             history: self.history.clone(),
@@ -399,6 +402,7 @@ impl Shell {
         let mut chain = parts.chain(role, store.clone(), &inbox, runtime);
         let reports = chain.reports().clone();
         let (status_sender, status) = watch::channel(chain.status());
+        chain.host.status = Some(status_sender.clone());
         let newest_signatures = NewestSignatures::default();
         newest_signatures.remember_journal(chain.replay());
         let waiting = Arc::new(peers::QueuedMessages::default());
@@ -643,6 +647,11 @@ impl<H: Host> Chain<H> {
         let tip = self.machine.tip().clone();
         ChainStatus {
             round: self.machine.round(),
+            precommitted: if self.precommitted().is_empty() {
+                tip.height
+            } else {
+                tip.height.next()
+            },
             best_peer: self.best_height(),
             signing: self.signing.is_active(),
             not_signing_because: self.signing.held_because(),

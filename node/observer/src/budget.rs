@@ -1,7 +1,7 @@
 //! The limits of what a validator spends on observers. Most are for each admitting member, so that the
 //! observers of one member cannot starve those of another.
 
-use std::{sync::Arc, time::Duration};
+use std::{num::NonZeroU32, sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::PublicKey;
@@ -31,12 +31,14 @@ pub(crate) struct Budget {
     connected: Mutex<Vec<(PublicKey, Arc<MemberBudget>)>>,
     /// Reads of blocks and checks of signatures run one at a time, and at most half of the time.
     work: Arc<tokio::sync::Mutex<Throttle>>,
+    mib_per_second: NonZeroU32,
 }
 
 struct MemberBudget {
     member: String,
     answers: Arc<Semaphore>,
     requests: tokio::sync::Mutex<Throttle>,
+    bandwidth: tokio::sync::Mutex<Throttle>,
     /// A member has one place in the queue for [`Budget::work`].
     turn: tokio::sync::Mutex<()>,
 }
@@ -49,8 +51,8 @@ pub(crate) struct Allowance {
 }
 
 impl Budget {
-    pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { connected: Mutex::default(), work: Arc::default() })
+    pub(crate) fn new(mib_per_second: NonZeroU32) -> Arc<Self> {
+        Arc::new(Self { connected: Mutex::default(), work: Arc::default(), mib_per_second })
     }
 
     /// `None` if a limit of connections is reached.
@@ -64,9 +66,9 @@ impl Budget {
             return None;
         }
         let own = of_member.next().cloned().unwrap_or_else(|| {
-            let (requests, turn) = Default::default();
+            let (requests, bandwidth, turn) = Default::default();
             let answers = Arc::new(Semaphore::new(ANSWERS_PER_MEMBER));
-            Arc::new(MemberBudget { member: member.to_owned(), answers, requests, turn })
+            Arc::new(MemberBudget { member: member.to_owned(), answers, requests, bandwidth, turn })
         });
         connected.push((key, Arc::clone(&own)));
         Some(Allowance { key, all: Arc::clone(self), own })
@@ -79,6 +81,14 @@ impl Allowance {
         let mut requests = self.own.requests.lock().await;
         requests.wait().await;
         requests.spend(Instant::now(), REQUEST_COST);
+    }
+
+    /// Waits until so many bytes may be sent. They are paid first, so that a new connection gains nothing.
+    pub(crate) async fn send(&self, bytes: usize) {
+        let cost = Duration::from_secs(bytes as u64) / (1 << 20) / self.all.mib_per_second.get();
+        let mut bandwidth = self.own.bandwidth.lock().await;
+        bandwidth.spend(Instant::now(), cost);
+        bandwidth.wait().await;
     }
 
     /// The places for answers with blocks.
@@ -132,9 +142,19 @@ impl Throttle {
 mod tests {
     use super::*;
 
+    #[tokio::test(start_paused = true)]
+    async fn the_observers_of_one_member_share_its_bandwidth() {
+        let (budget, began) = (Budget::new(NonZeroU32::new(2).unwrap()), Instant::now());
+        let send = async |key, member| {
+            budget.connect(PublicKey([key; 32]), member).unwrap().send(6 << 20).await;
+            (began.elapsed() + BURST).as_secs()
+        };
+        assert_eq!(tokio::join!(send(0, "a"), send(1, "a"), send(2, "b")), (3, 6, 3));
+    }
+
     #[test]
     fn connections_are_limited_for_a_key_for_a_member_and_in_all() {
-        let (budget, mut held) = (Budget::new(), Vec::new());
+        let (budget, mut held) = (Budget::new(NonZeroU32::MIN), Vec::new());
         let mut connect = |keys: std::ops::Range<u8>, member: &str| {
             let before = held.len();
             let attempts = keys.flat_map(|key| [PublicKey([key; 32]); 100]);

@@ -50,7 +50,7 @@ pub use self::{
     follower::Follower,
     forwarding::forward,
     repair::repair,
-    serving::{ObserverPort, Writer},
+    serving::{ObserverPort, PortSettings, Writer},
     status::ObserverReporter,
     upstream::Upstream,
 };

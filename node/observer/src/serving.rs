@@ -1,6 +1,6 @@
 //! Answers observers at a validator. No request reaches the chain's thread or the queues of the mesh.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_base::clock::Stopwatch;
@@ -57,6 +57,15 @@ impl Writer {
     }
 }
 
+/// What a validator allows its observers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PortSettings {
+    /// The observers whose transactions it takes.
+    pub writers: Vec<Writer>,
+    /// The rate at which it sends blocks to the observers of one member.
+    pub mib_per_second: NonZeroU32,
+}
+
 /// The validator's side of all connections of observers. It outlives the epochs.
 pub struct ObserverPort {
     ledger: LocalLedger,
@@ -78,11 +87,11 @@ impl ObserverPort {
     pub fn new(
         ledger: LocalLedger,
         member_key: PublicKey,
-        writers: Vec<Writer>,
+        PortSettings { writers, mib_per_second }: PortSettings,
         peers: &BTreeMap<String, String>,
     ) -> Arc<Self> {
         let addresses = serde_json::to_vec(peers).expect("texts are JSON").into();
-        let (budget, epoch) = (Budget::new(), Mutex::default());
+        let (budget, epoch) = (Budget::new(mib_per_second), Mutex::default());
         Arc::new(Self { ledger, member_key, writers, addresses, budget, epoch })
     }
 
@@ -137,9 +146,14 @@ impl ObserverPort {
                 }
                 let place = from.answers().acquire_owned().await.expect("it is never closed");
                 let bytes = from.work(move || self.blocks(&key, first, most)).await?;
+                from.send(bytes.len()).await;
                 Ok(Bytes::from_owner(UnsentAnswer { bytes, _place: place }))
             }
-            Request::CertifiedHeader(height) => from.work(move || self.header(height)).await,
+            Request::CertifiedHeader(height) => {
+                let bytes = from.work(move || self.header(height)).await?;
+                from.send(bytes.len()).await;
+                Ok(bytes)
+            }
             Request::Addresses => Ok(self.addresses.clone()),
             Request::Forward(body) if self.takes_writes(&key) => {
                 from.work(move || self.submit(&body)).await.map(|()| Bytes::new())
@@ -153,7 +167,11 @@ impl ObserverPort {
     }
 
     fn report(&self, key: &PublicKey) -> Report {
-        let heard = self.epoch.lock().as_ref().and_then(|it| it.chain.borrow().highest_vote());
+        let heard = self.epoch.lock().as_ref().and_then(|it| {
+            let height = it.chain.borrow().highest_precommit();
+            // The status of an epoch that has ended says nothing about the next.
+            height.filter(|_| it.chain.has_changed().is_ok())
+        });
         let tip = self.ledger.query.tip();
         Report {
             height: tip.height,

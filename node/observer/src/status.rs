@@ -124,8 +124,9 @@ impl ObserverReporter {
         let answering = listed.iter().filter(|it| it.height.is_some()).count();
         let (state, why) = if refusing.len() > answering {
             let (names, key) = (refusing.join(", "), self.upstream.key());
+            let chain = sources.set.chain();
             let why = format!(
-                "it is not admitted, according to {names}: a member admits it with `cairn observer admit NAME {key}`, on a chain of protocol 3"
+                "it is not admitted, according to {names}: a member admits it with `cairn observer admit NAME {key}`, on a chain of protocol 3. Validators of another chain than {chain} refuse it too"
             );
             (ObserverState::NotAdmitted, why)
         } else if best > height {

@@ -111,19 +111,33 @@ impl Upstream {
     /// Whether the observer was current at most `age` ago, and has every block that it knows of. Waits
     /// shortly for that. With no age it has every block that was reported as committed before the call.
     pub async fn confirm(&self, age: Duration) -> bool {
-        let called = self.now();
-        let height = match age.is_zero() {
-            true => self.quorum_height().await,
-            false => Some(self.sources.lock().best_height()),
-        };
-        let Some(height) = height else { return false };
+        if age.is_zero() {
+            return timeout(2 * PROMPTLY, self.catch_up()).await.is_ok();
+        }
+        let (called, height) = (self.now(), self.sources.lock().best_height());
         let current = async {
-            while !age.is_zero() && !self.sources.lock().is_current(age, called) {
+            while !self.sources.lock().is_current(age, called) {
                 sleep(REPORT_EVERY / 4).await;
             }
         };
         self.ledger.query.reaches(height, PROMPTLY).await
             && timeout(PROMPTLY, current).await.is_ok()
+    }
+
+    /// Returns when every block is stored that was reported as committed before the call.
+    async fn catch_up(&self) {
+        let query = &self.ledger.query;
+        loop {
+            let epoch = query.history().epoch().made;
+            // The validators of one epoch cannot speak for the blocks of the next.
+            if let Some(height) = self.quorum_height().await
+                && query.reaches(height, PROMPTLY).await
+                && query.history().epoch().made == epoch
+            {
+                return;
+            }
+            sleep(REPORT_EVERY).await;
+        }
     }
 
     /// A height at or above every block that was reported as committed before this call. `None` if no

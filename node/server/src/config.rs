@@ -102,8 +102,8 @@ pub struct Config {
     pub name: String,
     /// Set if this process is an observer. `member_key` is the file with its admitted key then.
     pub observer: Option<ObserverConfig>,
-    /// The observers whose transactions this validator takes.
-    pub observer_writes: Vec<cairn_observer::Writer>,
+    /// What this validator allows its observers.
+    pub observer_port: cairn_observer::PortSettings,
     /// The directory of the configuration file. The running process writes its process id there, to
     /// the file `pid`.
     pub home: PathBuf,
@@ -272,6 +272,7 @@ struct FederationSection {
     recover: Option<Approval>,
     #[serde(default)]
     observer_writes: Vec<String>,
+    observer_mib_per_second: Option<u32>,
 }
 
 /// Who approves a change of the federation.
@@ -358,7 +359,7 @@ impl Config {
         let listen = listen.checked(overrides)?;
         let log = log_filter(overrides.log.clone().or(log))?;
         let observer = observer::checked(role, observer, federation != Default::default())?;
-        let writers = federation.observer_writes.iter().map(|text| observer::writer(text));
+        let observer_port = observer::port(&federation)?;
         // An observer has no log.
         let order = observer.map(|_| OrderKind::Direct).or(overrides.order).or(order);
         let order = order.unwrap_or(OrderKind::Raft);
@@ -376,7 +377,7 @@ impl Config {
         Ok(Self {
             name,
             observer,
-            observer_writes: writers.collect::<Result<_, _>>()?,
+            observer_port,
             home: base.to_owned(),
             data: file(&overrides.data, data),
             genesis: file(&overrides.genesis, genesis),
@@ -397,7 +398,7 @@ impl Config {
             accounts_always_current: accounts.always_current,
             snapshot_min_outputs: join.min_outputs(),
             trust: join.trust.map(|file| base.join(file)),
-            sinks: written.sinks.checked(base)?,
+            sinks: written.sinks.checked(base, observer.is_none_or(|it| it.forward_writes))?,
             traces: traces.checked(base, overrides)?,
             log,
             log_format: overrides.log_format.or(log_format).unwrap_or(LogFormat::Text),

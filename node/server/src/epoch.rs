@@ -151,9 +151,9 @@ impl EpochOpener {
             (node.config.data.clone(), (Arc::clone(&node.query), Arc::clone(&node.store)));
         let recovery =
             Arc::new(ChainRecovery::new(data, node.member_key.clone(), ledger, status.subscribe()));
-        let (key, writers) = (node.member_key.public(), node.config.observer_writes.clone());
+        let (key, settings) = (node.member_key.public(), node.config.observer_port.clone());
         Self {
-            observers: ObserverPort::new(node.ledger(), key, writers, &node.config.peers),
+            observers: ObserverPort::new(node.ledger(), key, settings, &node.config.peers),
             node,
             quorum_height: Arc::default(),
             mesh: MeshOpener::new(listener),

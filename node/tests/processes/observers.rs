@@ -1,6 +1,13 @@
 //! Observers as processes: set up, admitted, lied to, paused, cut off and revoked.
 
-use std::{fs, os::unix::fs::FileExt, sync::Arc, time::Duration};
+use std::{
+    fs,
+    io::{Read, Write},
+    net::TcpStream,
+    os::unix::fs::FileExt,
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use cairn_ledger::{
@@ -73,6 +80,15 @@ fn refuses_reads(observer: &Node, words: &str) {
     assert!(status == 503 && text.contains("NOT_CURRENT"), "{text}");
 }
 
+/// Reads from it time out before its next keep-alive message.
+fn open_stream(observer: &Node) -> Option<TcpStream> {
+    let (mut stream, mut status) = (TcpStream::connect(("127.0.0.1", observer.api)).ok()?, [0; 12]);
+    stream.set_read_timeout(Some(Duration::from_secs(14))).ok()?;
+    stream.write_all(b"GET /api/v2/stream HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n").ok()?;
+    stream.read_exact(&mut status).ok()?;
+    status.ends_with(b"200").then_some(stream)
+}
+
 /// Has the member key of the fourth validator and passes on its answers. It changes a signature of each
 /// block, and drops the transactions that it claims to take.
 struct Liar(PublicKey, SourceConnection);
@@ -131,7 +147,7 @@ fn observers_follow_and_write_despite_a_liar_and_answer_only_while_they_are_curr
     federation.start_all();
     all_vote(&federation.nodes);
     let [mut auditor, mut shop] = ["auditor", "shop"].map(|name| set_up(&federation, name, 1));
-    append(&auditor, "[observer]\nforward_writes = true\nmax_staleness_ms = 0\n");
+    append(&auditor, "[observer]\nforward_writes = true\n");
     auditor.start_and_serve();
     refuses_reads(&auditor, &format!("cairn observer admit NAME {}", key_of(&auditor).public()));
     admit(&federation, &auditor);
@@ -143,6 +159,7 @@ fn observers_follow_and_write_despite_a_liar_and_answer_only_while_they_are_curr
         &shop,
         &format!("validator-3 = \"127.0.0.1:{liar}\"\n[observer]\nforward_writes = true\n"),
     );
+    append(&shop, "max_staleness_ms = 1000\n");
     shop.start_and_serve();
     gets(&auditor, &written);
     gets(&shop, &written);
@@ -186,8 +203,10 @@ fn observers_follow_and_write_despite_a_liar_and_answer_only_while_they_are_curr
     run(&federation, 0, "observer revoke auditor --key validator-0/member.key");
     let secret = federation.nodes[0].commits();
     gets(&shop, &secret);
+    let mut stream = until("the shop streams", || open_stream(&shop));
     federation.nodes[1..3].iter_mut().for_each(Node::kill);
     refuses_reads(&shop, "no quorum of validators");
+    stream.read_to_end(&mut Vec::new()).expect("the stream ends");
     refuses_reads(&auditor, "not admitted");
     assert!(auditor.height() < shop.height());
     assert!(auditor.stop().success() && shop.stop().success());

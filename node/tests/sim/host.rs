@@ -48,6 +48,8 @@ pub(crate) struct SimulatedHost {
     pub(crate) bodies: ProposedBodies,
     /// Whether no log has the bodies, so that the journal must.
     pub(crate) has_direct_path: bool,
+    /// The height of the last precommit that the chain has announced.
+    pub(crate) announced: Height,
     pub(crate) outputs: Vec<Output>,
 }
 
@@ -86,7 +88,17 @@ impl SimulatedHost {
 
 impl Host for SimulatedHost {
     fn broadcast(&mut self, message: &Message) {
+        if let Some(signed) = signed_by(message, self.me)
+            && signed.kind == SignKind::Precommit
+            && signed.value.is_some()
+        {
+            assert_eq!(self.announced, signed.height, "reads could miss the block of {signed:?}");
+        }
         self.transmit(None, message);
+    }
+
+    fn will_precommit(&mut self, height: Height) {
+        self.announced = height;
     }
 
     fn send(&mut self, to: Peer, message: &Message) {

@@ -358,7 +358,9 @@ impl Node {
         };
         let (disk, bodies) = (self.disk.clone(), ProposedBodies::default());
         let (has_direct_path, outputs) = (history.rules().has_direct_path(), Vec::new());
-        Chain::new(start, role, SimulatedHost { me, power, disk, bodies, has_direct_path, outputs })
+        let announced = Height(0);
+        let host = SimulatedHost { me, power, disk, bodies, has_direct_path, announced, outputs };
+        Chain::new(start, role, host)
     }
 
     /// Asks the peers that have not answered for this validator's newest signature.

@@ -113,7 +113,7 @@ impl<H: Host> Chain<H> {
         Ok(())
     }
 
-    fn precommitted(&self) -> Vec<BlockId> {
+    pub(super) fn precommitted(&self) -> Vec<BlockId> {
         // A journal that lost its records still has its last signatures.
         let last =
             self.signing.journal.as_ref().and_then(|journal| journal.last(SignKind::Precommit));

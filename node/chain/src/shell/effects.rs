@@ -102,8 +102,8 @@ impl<H: Host> Chain<H> {
                 Effect::Journal(record) => self.append_to_journal(&record)?,
                 Effect::Broadcast(message) => {
                     self.sync_before_sending()?;
-                    self.host.broadcast(&message);
                     self.record_own_vote(&message);
+                    self.host.broadcast(&message);
                 }
                 Effect::Send { to, message } => {
                     self.sync_before_sending()?;
@@ -142,7 +142,7 @@ impl<H: Host> Chain<H> {
         Ok(())
     }
 
-    /// Records own votes, and the time of the vote for a block.
+    /// Records own votes before they are sent, and the time of the vote for a block.
     fn record_own_vote(&mut self, message: &Message) {
         let Message::Vote(vote @ SignedVote { kind, block, height, .. }) = message else { return };
         self.signing.precommits.add(vote);
@@ -151,7 +151,10 @@ impl<H: Host> Chain<H> {
             self.missed.voted(*height);
             let left = match kind {
                 VoteKind::Prevote => &mut self.times.decision.prevoted,
-                VoteKind::Precommit => &mut self.times.decision.precommitted,
+                VoteKind::Precommit => {
+                    self.host.will_precommit(*height);
+                    &mut self.times.decision.precommitted
+                }
             };
             *left = Some(Stopwatch::start());
         }

@@ -30,6 +30,10 @@ pub trait Host {
     /// Sends a message to all other validators.
     fn broadcast(&mut self, message: &Message);
 
+    /// Announces that a precommit for a block is about to be sent. Others may decide that block long before
+    /// this turn ends.
+    fn will_precommit(&mut self, height: Height);
+
     /// Sends a message to one validator.
     fn send(&mut self, to: Peer, message: &Message);
 

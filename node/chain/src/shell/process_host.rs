@@ -40,11 +40,19 @@ pub(super) struct ProcessHost {
     pub(super) bodies: ProposedBodies,
     /// Set if the chain has the direct path.
     pub(super) direct: Option<direct::tasks::DirectTasks>,
+    /// Set before the chain starts.
+    pub(super) status: Option<watch::Sender<ChainStatus>>,
 }
 
 impl Host for ProcessHost {
     fn broadcast(&mut self, message: &Message) {
         self.mesh.broadcast(Channel::Chain, message.encode().into());
+    }
+
+    fn will_precommit(&mut self, height: Height) {
+        if let Some(status) = &self.status {
+            status.send_modify(|it| it.precommitted = it.precommitted.max(height));
+        }
     }
 
     fn send(&mut self, to: Peer, message: &Message) {

@@ -120,10 +120,15 @@ pub fn highest_of_a_quorum(set: &ValidatorSet, answers: &[(Peer, Height)]) -> Op
 }
 
 impl ChainStatus {
-    /// The highest block that this validator may have precommitted; `None` if it does not vote.
-    pub fn highest_vote(&self) -> Option<Height> {
+    /// The highest block that this validator has stored or precommitted; `None` if it does not vote.
+    pub fn highest_precommit(&self) -> Option<Height> {
+        self.signing.then_some(self.precommitted)
+    }
+
+    /// As [`Self::highest_precommit`], or the height in progress.
+    fn highest_vote(&self) -> Option<Height> {
         let tip = self.tip.height;
-        self.signing.then_some(if self.round.is_some() { tip.next() } else { tip })
+        Some(self.highest_precommit()?.max(if self.round.is_some() { tip.next() } else { tip }))
     }
 }
 
@@ -170,20 +175,22 @@ mod tests {
     fn a_validator_reports_the_height_it_may_have_precommitted() {
         #[rustfmt::skip]
         let table = [
-            // round, signing, response
-            (None,    true,  Some(Height(0))),
-            (Some(0), true,  Some(Height(1))),
-            (Some(3), true,  Some(Height(1))),
-            (None,    false, None),
-            (Some(0), false, None),
+            // round, precommitted, signing, response
+            (None,    0, true,  Some(Height(0))),
+            (None,    1, true,  Some(Height(1))),
+            (Some(0), 0, true,  Some(Height(1))),
+            (Some(3), 2, true,  Some(Height(2))),
+            (None,    0, false, None),
+            (Some(0), 1, false, None),
         ];
-        for (round, signing, says) in table {
+        for (round, precommitted, signing, says) in table {
             let tip = Tip::genesis(ChainId([7; 32]));
             let status = ChainStatus {
                 passed_over: Vec::new(),
                 ordered_batches: 0,
                 tip,
                 round,
+                precommitted: Height(precommitted),
                 best_peer: Height(9),
                 signing,
                 not_signing_because: None,

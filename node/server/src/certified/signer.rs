@@ -66,7 +66,7 @@ impl ReadSigner {
     /// have signed more than this process knows.
     pub(super) fn voting(&self) -> Result<(Arc<Voter>, Height), String> {
         let voting = self.voter.read().clone().and_then(|voter| {
-            let height = voter.status.borrow().highest_vote()?;
+            let height = voter.status.borrow().highest_precommit()?;
             // The status of an epoch that has ended says nothing about the next.
             voter.status.has_changed().is_ok().then_some((voter, height))
         });

@@ -1,11 +1,11 @@
-//! The keys `role` and `federation.observer_writes`, and the section `[observer]`.
+//! The keys `role` and `federation.observer_*`, and the section `[observer]`.
 
-use std::time::Duration;
+use std::{num::NonZeroU32, time::Duration};
 
-use cairn_observer::Writer;
+use cairn_observer::{PortSettings, Writer};
 use serde::Deserialize;
 
-use super::is_dns_label;
+use super::{FederationSection, is_dns_label};
 
 /// The settings of an observer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub(super) fn checked(
 impl ObserverSection {
     fn checked(self) -> Result<ObserverConfig, String> {
         let Self { forward_writes, max_staleness_ms, stale_reads } = self;
-        match max_staleness_ms.unwrap_or(1000) {
+        match max_staleness_ms.unwrap_or(0) {
             ms @ (0 | 500..=86_400_000) => {
                 let max_staleness = Duration::from_millis(ms);
                 Ok(ObserverConfig { forward_writes, max_staleness, stale_reads })
@@ -62,7 +62,16 @@ impl ObserverSection {
     }
 }
 
-pub(super) fn writer(text: &str) -> Result<Writer, String> {
+pub(super) fn port(section: &FederationSection) -> Result<PortSettings, String> {
+    let writers = section.observer_writes.iter().map(|text| writer(text));
+    let rate = NonZeroU32::new(section.observer_mib_per_second.unwrap_or(32));
+    Ok(PortSettings {
+        writers: writers.collect::<Result<_, _>>()?,
+        mib_per_second: rate.ok_or("federation.observer_mib_per_second: must be at least 1")?,
+    })
+}
+
+fn writer(text: &str) -> Result<Writer, String> {
     let name = text.trim().to_lowercase();
     match text.trim().parse() {
         Ok(key) => Ok(Writer::Key(key)),

@@ -72,7 +72,10 @@ impl Fork {
             Stopped::Validator => {
                 ("validator", "member key, unless another process has replaced it")
             }
-            Stopped::Observer => ("observer", "key"),
+            Stopped::Observer => (
+                "observer",
+                "key; keep only the directory `sinks`, so that they notice the recovery",
+            ),
         };
         let (height, own, other) = (own.height, own.id(), other.id());
         match self {
