@@ -10,7 +10,7 @@
 //! | as | gain |
 //! |---|---|
 //! | collector | it refuses, or serves an earlier read with its true time |
-//! | validator that is asked | what it gains by silence, or a time that is a second too early |
+//! | validator that is asked | what it gains by silence, or a time that is a second too early; 30 s while the quorum needs it |
 //! | peer that asks | true statements, and its share of the computations |
 
 mod collector;

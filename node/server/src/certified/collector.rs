@@ -35,6 +35,10 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(25);
 /// A confirmation that is dated back further counts only if no quorum answers without it.
 const BACKDATED_MS: u64 = 1000;
 
+/// A confirmation that is dated back further never counts. Verifiers would reject the read, while the next
+/// attempt may find a quorum without it.
+const BACKDATED_MS_MAX: u64 = 30_000;
+
 #[async_trait::async_trait]
 impl Certify for Certifier {
     async fn certify(
@@ -137,6 +141,10 @@ impl Attempt<'_> {
             let read = SignedConfirmation::read(&mut Reader::new("confirmation", &bytes)).ok();
             read.filter(|it| it.is_by(&self.set, validator)).ok_or("its confirmation is invalid")?
         };
+        let age_ms = unix_ms().saturating_sub(confirmation.statement.time_ms);
+        if age_ms > BACKDATED_MS_MAX {
+            return Err(format!("its clock is {} s behind the one here", age_ms / 1000));
+        }
         let height = Height(confirmation.statement.height);
         match self.certifier.query.reaches(height, BLOCK_WITHIN).await {
             true => Ok(confirmation),
