@@ -4,8 +4,10 @@
 # mypy: allow-untyped-decorators
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any
 
+import psycopg
 import pytest
 from cairn_client import Client
 
@@ -26,8 +28,12 @@ def pgbouncer(postgres: Postgres) -> Iterator[PgBouncer]:
 
 
 @pytest.fixture
-def database(postgres: Postgres) -> Database:
-    return postgres.database()
+def database(postgres: Postgres) -> Iterator[Database]:
+    """It is dropped at once, because files that have reached the disk take long to delete."""
+    yield (made := postgres.database())
+    # A prepared transaction keeps it.
+    with suppress(psycopg.errors.ObjectInUse):
+        postgres.admin.rows(f"DROP DATABASE IF EXISTS {made.name} (FORCE)")
 
 
 @pytest.fixture(scope="session")

@@ -22,7 +22,9 @@ T = TypeVar("T")
 ROOT = Path(__file__).resolve().parents[2]
 CAIRN = os.environ["CAIRN"]
 BASE_PORT = int(os.environ.get("BASE_PORT", "14000"))
-_PORTS = 500
+# A new client would load all CAs. This one keeps no connection, because the servers are killed.
+HTTP = httpx.Client(timeout=120, limits=httpx.Limits(max_keepalive_connections=0))
+_PORTS = 250
 _offsets = itertools.cycle(range(_PORTS))
 _names = itertools.count()
 
@@ -140,14 +142,12 @@ class Federation(Stoppable):
             raise
 
     def wait_ready(self) -> None:
-        with httpx.Client() as http:
+        def is_ready() -> bool:
+            with suppress(httpx.TransportError):
+                return all(HTTP.get(f"{url}/readyz").is_success for url in self.admin_urls)
+            return False
 
-            def is_ready() -> bool:
-                with suppress(httpx.TransportError):
-                    return all(http.get(f"{url}/readyz").is_success for url in self.admin_urls)
-                return False
-
-            eventually(is_ready, "the validators")
+        eventually(is_ready, "the validators")
 
     def client(self) -> Client:
         """An overloaded machine can lack a quorum for a while, so it retries often."""
@@ -201,9 +201,12 @@ class _Server(Stoppable):
 
     process: Process
 
-    def __init__(self) -> None:
+    def __init__(self, is_durable: bool = False) -> None:
         self.port = ports()
-        self.directory = Path(tempfile.mkdtemp(prefix="cairn-sinks-"))
+        # Each database has hundreds of files, which a disk takes long to write and to delete.
+        has_room = os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free > 4 << 30
+        parent = "/dev/shm" if has_room and not is_durable else None
+        self.directory = Path(tempfile.mkdtemp(prefix="cairn-sinks-", dir=parent))
         self._options: dict[str, Any] = {"cwd": self.directory}
         if os.geteuid() == 0:
             user = pwd.getpwnam("nobody")
@@ -230,7 +233,7 @@ class Postgres(_Server):
     """It trusts every local role. Without fsync it still survives the death of its processes."""
 
     def __init__(self, **settings: object) -> None:
-        super().__init__()
+        super().__init__(is_durable="fsync" in settings)
         self.data = self.directory / "data"
         made = self._run("initdb", "-Upostgres", "-Atrust", "-EUTF8", "--no-locale", "--no-sync", self.data)
         assert made.wait() == 0, made.log()

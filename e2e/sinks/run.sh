@@ -23,4 +23,12 @@ mkdir -p "$(dirname "$venv")"
 PYTHONPATH=$(realpath ../../clients/python/src)
 export PYTHONPATH CAIRN=$cairn PYTHONPYCACHEPREFIX=$venv/bytecode no_proxy=127.0.0.1,localhost
 [ "${1-}" != measure.py ] || exec "$venv/bin/python" "$@"
-exec "$venv/bin/pytest" --quiet -p no:cacheprovider "$@"
+pytest=("$venv/bin/pytest" --quiet -p no:cacheprovider)
+[ $# = 0 ] || exec "${pytest[@]}" "$@"
+
+# The other tests mostly wait, so they run during the minute of kills.
+BASE_PORT=$((${BASE_PORT:-14000} + 250)) "${pytest[@]}" test_kills.py &
+status=0
+"${pytest[@]}" --ignore test_kills.py || status=$?
+wait $!
+exit $status
