@@ -18,7 +18,7 @@ from cloudevents.core.bindings.http import HTTPMessage, from_http_event
 from nats.js import JetStreamContext
 from standardwebhooks import Webhook, WebhookVerificationError
 
-from harness import Process, Stoppable, listens, ports, program
+from harness import HTTP, Process, Stoppable, listens, ports, program
 
 Event = dict[str, Any]
 SECRET, OTHER_SECRET = "whsec_" + "AbCd" * 8, "whsec_" + "EfGh" * 8
@@ -41,7 +41,7 @@ class Issuer:
         assets = [Create({"number": len(self.ids) + it}) for it in range(count)]
         signed = [self.client.prepare_create(it, self.key.public).sign(self.key).signed() for it in assets]
         route = f"{self.url}/api/v2/transactions?wait=committed"
-        httpx.post(route, json=list(map(json.loads, signed)), timeout=120).raise_for_status()
+        HTTP.post(route, json=list(map(json.loads, signed))).raise_for_status()
         self.ids += [json.loads(it)["id"] for it in signed]
         return self.ids[-count:]
 
@@ -107,6 +107,28 @@ class Receiver(Stoppable):
         self.server.server_close()
 
 
+class FaultySource(Stoppable):
+    """Relays the API of a node, and answers the paths that begin with `route` with `status`."""
+
+    def __init__(self, url: str, route: str, status: int) -> None:
+        class Handler(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                is_faulty = self.path.startswith(route)
+                with suppress(OSError, httpx.TransportError):
+                    answer = httpx.Response(status) if is_faulty else HTTP.get(url + self.path)
+                    self.send_response_only(answer.status_code)
+                    self.end_headers()
+                    self.wfile.write(answer.content)
+
+        self.server = ThreadingHTTPServer(("127.0.0.1", ports()), Handler)
+        threading.Thread(target=self.server.serve_forever, args=[0.02]).start()
+        self.url = f"http://127.0.0.1:{self.server.server_port}"
+
+    def stop(self) -> None:
+        self.server.shutdown()
+        self.server.server_close()
+
+
 class Nats(Stoppable):
     def __init__(self, directory: Path, config: str = "") -> None:
         self.port, file = ports(), directory / "nats.conf"
@@ -141,7 +163,8 @@ class Nats(Stoppable):
 
         async def read(jetstream: JetStreamContext) -> list[Any]:
             state = (await jetstream.stream_info("CAIRN")).state
-            return [await jetstream.get_msg("CAIRN", state.first_seq + it) for it in range(state.messages)]
+            asked = [jetstream.get_msg("CAIRN", state.first_seq + it) for it in range(state.messages)]
+            return list(await asyncio.gather(*asked))
 
         return [json.loads(it.data) | {"at": it.subject} for it in self.call(read) if it.data]
 

@@ -33,5 +33,7 @@ def test_both_sinks_stop_and_rewind_with_a_notice(tmp_path: Path, federation: Fe
             assert (recovery["data"]["height"], recovery["data"]["index"]) == (height + 1, 0)
             assert ids(events) == kept + void + new
             assert len({it["id"] for it in events}) == len(events)
+        receiver.sink[receiver.sink.index(receiver.url)] = f"{receiver.url}/second-chain"
         for target in receiver, nats:
             assert "each chain its own" in cairn(*target.sink, "--url", federation.url, check=False).stderr
+        assert "second-chain" not in (receiver.state / "endpoint.json").read_text()

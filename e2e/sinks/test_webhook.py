@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from cairn_client import Client, Create, SigningKey, Transfer
 
-from events import OTHER_SECRET, SECRET, Event, Issuer, Receiver, certificates, ids
+from events import OTHER_SECRET, SECRET, Event, FaultySource, Issuer, Receiver, certificates, ids
 from harness import Federation, Process, cairn, eventually
 
 
@@ -122,6 +122,32 @@ def test_a_class_selects_what_the_stream_does_also_for_earlier_assets(
         from_=sold[0].height, class_="webhook-bike", include="transaction", events="transaction"
     )
     assert [it["data"] for it in receiver.accepted] == [next(stream)]
+
+
+def test_a_source_that_hides_the_create_of_assets_holds_up_no_event(
+    receiver: Receiver, issuer: Issuer, client: Client
+) -> None:
+    to = {SigningKey.generate().public: 1}
+    sold = [client.transfer(Transfer(it, to=to), issuer.key).id for it in issuer.create_many(3)]
+    with FaultySource(issuer.url, "/api/v2/transactions/", 200) as liar:
+        cairn(
+            *receiver.sink,
+            *["--url", liar.url, *issuer.flags, "--once", "--operation=transfer", "--include=asset"],
+        )
+    assert ids(receiver.accepted) == sold
+
+
+def test_a_source_that_is_behind_neither_defines_now_nor_lets_once_succeed(
+    receiver: Receiver, issuer: Issuer, spawn: Callable[..., Process]
+) -> None:
+    issuer.create()
+    with FaultySource(issuer.url, "/api/v2/status?current=true", 503) as behind:
+        sink = spawn(*receiver.sink, "--url", behind.url, "--from=now")
+        sink.until(lambda: "no source confirms" in sink.log())
+        sink.kill()
+        ended = cairn(*receiver.sink, "--url", behind.url, *issuer.flags[2:], "--once", check=False)
+    assert ids(receiver.accepted) == issuer.ids
+    assert ended.returncode == 1 and "no source confirms" in ended.stderr
 
 
 def test_a_private_ca_must_be_named(issuer: Issuer, tmp_path: Path) -> None:

@@ -25,8 +25,17 @@ impl Start {
     pub(crate) async fn cursor(self, ledger: &Ledger) -> Result<Cursor, SinkError> {
         Ok(Cursor::after(&match self {
             Self::First => ledger.beginning(),
-            Self::Now => ledger.tip().await?,
-            Self::At(height) => before(Height(height), ledger).await?,
+            Self::Now => {
+                ledger.require_current().await?;
+                ledger.tip().await?
+            }
+            Self::At(height) => match ledger.tip().await?.height {
+                last if last.next() < Height(height) => {
+                    let why = format!("`from` is {height}, and the last block is {last}");
+                    return Err(SinkError::retry(why));
+                }
+                _ => before(Height(height), ledger).await?,
+            },
         }))
     }
 }
@@ -74,8 +83,7 @@ impl Cursor {
         serde_json::to_string(&self).expect("it has only texts and numbers")
     }
 
-    /// The position after the last complete block. Fails unless the chain has the cursor's block.
-    pub(crate) async fn verify(&self, ledger: &Ledger) -> Result<Position, SinkError> {
+    pub(crate) fn check_chain(&self, ledger: &Ledger) -> Result<(), SinkError> {
         if self.chain != ledger.chain() {
             return Err(SinkError::config(format!(
                 "the earlier events are of the chain {}, and this is the chain {}; give each chain its own state directory or stream",
@@ -83,6 +91,12 @@ impl Cursor {
                 ledger.chain()
             )));
         }
+        Ok(())
+    }
+
+    /// The position after the last complete block. Fails unless the chain has the cursor's block.
+    pub(crate) async fn verify(&self, ledger: &Ledger) -> Result<Position, SinkError> {
+        self.check_chain(ledger)?;
         if self.height == Height(0) {
             return Ok(ledger.beginning());
         }

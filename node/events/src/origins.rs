@@ -57,14 +57,10 @@ fn origin(transaction: &Parsed, earlier: Option<AssetOrigin>) -> AssetOrigin {
 
 /// A certified block has named the id, which is the hash of the CREATE. So the source cannot change it.
 async fn fetch(asset: TransactionId, height: Height, ledger: &Ledger) -> Result<Parsed, SinkError> {
-    let answer = ledger.get(&format!("/api/v2/transactions/{asset}?min_height={height}")).await?;
-    let text = serde_json::from_slice::<Report>(&answer.body).ok().and_then(|it| it.transaction);
-    let parsed =
-        text.and_then(|it| transaction::parse(it.get().as_bytes().into(), Strictness::Strict).ok());
-    parsed.filter(|it| it.id() == asset).ok_or_else(|| {
-        let (url, status) = (&answer.url, answer.status);
-        SinkError::retry(format!(
-            "{url} answered with status {status}, and without the CREATE of the asset {asset}"
-        ))
-    })
+    let verify = |body: &[u8]| {
+        let text = serde_json::from_slice::<Report>(body).ok()?.transaction?;
+        let parsed = transaction::parse(text.get().as_bytes().into(), Strictness::Strict);
+        parsed.ok().filter(|it| it.id() == asset)
+    };
+    ledger.get_verified(&format!("/api/v2/transactions/{asset}?min_height={height}"), verify).await
 }

@@ -54,6 +54,8 @@ pub async fn run(settings: &Settings, context: &Context) -> Result<(), SinkError
             )
         })?;
     let position = PositionFile::open(directory, settings.from, &context.ledger).await?;
+    // The dead letters of another chain must not get this endpoint.
+    position.cursor().check_chain(&context.ledger)?;
     let letters = &DeadLetters::create(directory, &target).await?;
     let mut sender = WebhookSender { settings, context, endpoint, position, letters };
     let ended = tokio::select! {

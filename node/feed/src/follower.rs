@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use crate::{
     Batch, Context, LOG_TARGET, Ledger, Position, Reporter, SinkError,
     error::Fault,
-    ledger::Tips,
+    ledger::{NOT_CURRENT, Tips},
     position::Branch,
     source::{PAGE_TIMEOUT, WAIT},
     verify::Voters,
@@ -25,6 +25,9 @@ const DELIVERY_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// The pause after all sources have failed, and after an answer without blocks that came at once.
 const PAUSE: Duration = Duration::from_millis(250);
+
+/// While no source is current, they are asked again after this time.
+const CUT_OFF_WAIT: Duration = Duration::from_secs(2);
 
 /// A source that is further behind another one is passed over.
 const LAG_BLOCKS_MAX: u64 = 3;
@@ -82,7 +85,7 @@ impl Follower {
 
     /// The next blocks; `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Batch>, SinkError> {
-        let mut failures = 0;
+        let (mut failures, mut is_cut_off) = (0, false);
         loop {
             self.judge_tips().await?;
             // Without a source that has served the last request, the end is not known.
@@ -91,10 +94,14 @@ impl Follower {
             }
             let (at, asked) = (self.choose(), Instant::now());
             let waits = self.current == Some(at) && self.end().is_none();
-            match self.fetch(at, if waits { WAIT } else { Duration::ZERO }).await {
+            let wait = if is_cut_off { CUT_OFF_WAIT } else { WAIT };
+            match self.fetch(at, if waits { wait } else { Duration::ZERO }).await {
                 Ok(batch) => {
                     self.was_on_chain = true;
-                    self.reporter.sources(None);
+                    // A source that is cut off looks like an idle chain.
+                    is_cut_off =
+                        waits && batch.blocks.is_empty() && !self.ledger.is_current().await;
+                    self.reporter.sources(is_cut_off.then(|| NOT_CURRENT.to_owned()));
                     if !batch.blocks.is_empty() {
                         return self.accept(batch).map(Some);
                     }
@@ -169,6 +176,12 @@ impl Follower {
             voters.federation = Some(source.federation_before(change).await?);
         }
         let (voters, blocks) = source.verify(voters, page).await?;
+        // A source can show the tip of one branch, and send the blocks of another.
+        if let Some((best, last)) = ledger.known_tip().zip(blocks.last())
+            && best.has_abandoned(&last.position)
+        {
+            return Err(Fault::OtherBranch);
+        }
         (self.voters, self.current, self.faults[at]) = (voters, Some(at), None);
         if !is_full && known.0 >= next.0 + LAG_BLOCKS_MAX {
             self.pass_over(at, Fault::Lagging(next));
@@ -255,9 +268,7 @@ impl Follower {
         let Some((tip, best)) = self.ledger.tip_of(at).zip(self.ledger.known_tip()) else {
             return false;
         };
-        self.position.branch_of(&tip) == Branch::Abandoned
-            || matches!(tip.branch_of(&best), Branch::Recovered(_))
-            || best.has_replaced_validators_of(&tip)
+        self.position.branch_of(&tip) == Branch::Abandoned || best.has_abandoned(&tip)
     }
 
     /// Looks for a restored chain, and names faulty sources, also those that are not in use.
@@ -299,7 +310,7 @@ impl Follower {
         let is_restored = match branch {
             Branch::Same | Branch::Abandoned => false,
             Branch::Recovered(_) => true,
-            Branch::Forked => !self.is_kept_by_another(at).await,
+            Branch::Forked => self.is_lost_by_most(at).await,
         };
         if is_restored {
             let common = Some(self.ledger.last_common_with(&self.position).await?.height);
@@ -309,14 +320,19 @@ impl Follower {
         Ok(())
     }
 
-    async fn is_kept_by_another(&self, except: usize) -> bool {
-        for at in (0..except).chain(except + 1..self.faults.len()) {
-            let theirs = self.ledger.sources[at].position_at(self.position.height).await;
-            if theirs.is_ok_and(|it| it.block == self.position.block) {
-                return true;
+    /// Whether more sources have replaced the position's block, as `forked` has, than have kept it. So one
+    /// source with the old blocks cannot hide a restore.
+    async fn is_lost_by_most(&self, forked: usize) -> bool {
+        let (mut lost, mut kept) = (1, 0);
+        for at in (0..self.faults.len()).filter(|at| *at != forked) {
+            let branch = self.ledger.tip_of(at).map(|tip| self.position.branch_of(&tip));
+            match self.ledger.sources[at].position_at(self.position.height).await {
+                Ok(theirs) if theirs.block == self.position.block => kept += 1,
+                Ok(_) => lost += 1,
+                Err(_) => lost += usize::from(branch == Some(Branch::Forked)),
             }
         }
-        false
+        lost > kept
     }
 
     fn pass_over(&mut self, at: usize, fault: Fault) {

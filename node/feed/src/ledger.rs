@@ -20,7 +20,7 @@ use cairn_ledger::{
 use tokio::{
     sync::watch,
     task::JoinSet,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use crate::{
@@ -37,8 +37,14 @@ const TIP_INTERVAL: Duration = Duration::from_millis(500);
 /// How long the other sources are awaited after the first has answered.
 const GRACE: Duration = Duration::from_secs(2);
 
+/// After a verified read that took longer, the next one begins with another source.
+const SLOW_READ: Duration = Duration::from_millis(250);
+
 /// Longer than a validator waits for a decision.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(35);
+
+pub(crate) const NOT_CURRENT: &str = "no source confirms that its last block is the latest: each is \
+    down, behind or without a quorum, as `cairn status` shows";
 
 /// For each source its verified last block, or why there is none; `None` before its first answer.
 pub(crate) type Tips = Vec<Option<Result<Position, Fault>>>;
@@ -61,6 +67,8 @@ pub struct Ledger {
     recoveries: Recoveries,
     /// Counts requests to other routes, which go to the sources in turns.
     turn: Arc<AtomicUsize>,
+    /// The source with which a verified read begins.
+    preferred: Arc<AtomicUsize>,
     /// Keeps `tips` current until the last clone is dropped.
     _watchers: Arc<JoinSet<()>>,
 }
@@ -75,7 +83,8 @@ impl Ledger {
         let watchers =
             (0..sources.len()).map(|at| watch_tip(Arc::clone(&sources), at, tips.clone()));
         let _watchers = Arc::new(watchers.collect());
-        Self { trust, sources, tips, recoveries, turn: Arc::default(), _watchers }
+        let (turn, preferred) = Default::default();
+        Self { trust, sources, tips, recoveries, turn, preferred, _watchers }
     }
 
     /// The genesis of the sources that answer.
@@ -129,6 +138,11 @@ impl Ledger {
         self.confirm(&tip).map(|()| tip)
     }
 
+    /// Fails unless a source says that it has every block that a quorum has. A node that catches up does not.
+    pub async fn require_current(&self) -> Result<(), SinkError> {
+        self.is_current().await.then_some(()).ok_or_else(|| SinkError::retry(NOT_CURRENT))
+    }
+
     /// The position after the block at a height.
     pub async fn position_at(&self, height: Height) -> Result<Position, SinkError> {
         let position = self.read_position(height).await?;
@@ -177,6 +191,32 @@ impl Ledger {
         self.send(request(path, None)).await
     }
 
+    /// GETs a route from one source after the other, until `verify` accepts a body.
+    pub async fn get_verified<T>(
+        &self,
+        path: &str,
+        verify: impl Fn(&[u8]) -> Option<T>,
+    ) -> Result<T, SinkError> {
+        let mut faults = Vec::new();
+        for at in self.sources_from(self.preferred.load(Relaxed)) {
+            let (source, asked) = (&self.sources[at], Instant::now());
+            let why = match source.transport.send(request(path, None)).await {
+                Ok((200, body)) => match verify(&body) {
+                    Some(verified) => {
+                        let is_slow = asked.elapsed() > SLOW_READ;
+                        self.preferred.store(at + usize::from(is_slow), Relaxed);
+                        return Ok(verified);
+                    }
+                    None => "an invalid answer".to_owned(),
+                },
+                Ok((status, _)) => format!("status {status}"),
+                Err(why) => why,
+            };
+            faults.push(format!("{}: {why}", source.transport.name()));
+        }
+        Err(SinkError::retry(format!("no source serves {path}: {}", faults.join("; "))))
+    }
+
     /// POSTs a request that may be sent twice. Each call begins with the next source, so that no source
     /// can swallow all of them.
     pub async fn post(
@@ -188,12 +228,17 @@ impl Ledger {
         self.send(request(path, Some((kind, body)))).await
     }
 
-    async fn send(&self, request: Request) -> Result<Answer, SinkError> {
+    /// All sources in a circle; those without a known tip are last.
+    fn sources_from(&self, first: usize) -> Vec<usize> {
         let mut order: Vec<_> = (0..self.sources.len()).collect();
-        order.rotate_left(self.turn.fetch_add(1, Relaxed) % self.sources.len());
+        order.rotate_left(first % self.sources.len());
         order.sort_by_cached_key(|at| self.tip_of(*at).is_none());
+        order
+    }
+
+    async fn send(&self, request: Request) -> Result<Answer, SinkError> {
         let (mut unserved, mut silent) = (None, Vec::new());
-        for at in order {
+        for at in self.sources_from(self.turn.fetch_add(1, Relaxed)) {
             let transport = &self.sources[at].transport;
             let url = transport.name().to_owned();
             match transport.send(request.clone()).await {
@@ -209,8 +254,18 @@ impl Ledger {
 
     /// Whether a source says that it has every block that a quorum has, after it has fetched them.
     pub(crate) async fn is_current(&self) -> bool {
-        let answer = timeout(GRACE * 2, self.get("/api/v2/status?current=true")).await;
-        matches!(answer, Ok(Ok(Answer { status: 200, .. })))
+        let ask = |source: &Source| {
+            let transport = Arc::clone(&source.transport);
+            let question = request("/api/v2/status?current=true", None);
+            timeout(GRACE * 2, async move { transport.send(question).await })
+        };
+        let mut asked: JoinSet<_> = self.sources.iter().map(ask).collect();
+        while let Some(answer) = asked.join_next().await {
+            if matches!(answer, Ok(Ok(Ok((200, _))))) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Fails if a position rests on a recovery that does not count.
@@ -274,6 +329,9 @@ impl Ledger {
                 None => Err(Fault::Unreachable("its last block is not known".to_owned())),
             };
             match found {
+                Ok(found) if best.has_abandoned(&found) => {
+                    faults.push(self.sources[at].describe(&Fault::OtherBranch));
+                }
                 Ok(found) => return Ok(found),
                 Err(fault) => faults.push(self.sources[at].describe(&fault)),
             }

@@ -119,8 +119,14 @@ impl Position {
         }
     }
 
+    /// Whether this chain has taken back the block of `other`, whose certificate stays valid.
+    pub(crate) fn has_abandoned(&self, other: &Self) -> bool {
+        matches!(other.branch_of(self), Branch::Recovered(_))
+            || self.has_replaced_validators_of(other)
+    }
+
     /// Whether the validators of `other` have signed on after this chain replaced them.
-    pub(crate) fn has_replaced_validators_of(&self, other: &Self) -> bool {
+    fn has_replaced_validators_of(&self, other: &Self) -> bool {
         let (ours, theirs) = (&*self.membership, &*other.membership);
         (theirs.changed.next()..=other.height).contains(&ours.changed)
             && theirs.validators != ours.validators

@@ -252,3 +252,42 @@ async fn rewind_does_not_cover_a_later_restore() {
     node.chain.send_replace(kept.recovered());
     assert!(matches!(timeout(MINUTE, feed.next()).await, Ok(Err(SinkError::Stop(_)))));
 }
+
+#[tokio::test(start_paused = true)]
+async fn one_source_with_the_old_blocks_does_not_hide_a_restore_without_a_recovery() {
+    let kept = Chain::new(3).grown(2);
+    let old = kept.grown(2);
+    for blocks in [1, 2, 9] {
+        let new = Node::honest(&kept.later().grown(blocks));
+        let sink = TestSink::of(&[&Node::honest(&old), &new, &new]);
+        let restored = SinkError::Restored { height: Height(4), common: Some(Height(2)) };
+        assert_eq!(sink.read(Some(&end_of(&old).await)).await.1, Some(restored), "{blocks}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_that_shows_the_new_tip_delivers_no_abandoned_block() {
+    let kept = Chain::new(3).grown(2);
+    let (old, new) = (kept.grown(3), kept.recovered().grown(2));
+    let sink = TestSink::of(&[&Node::with_blocks_of(&new, &old), &Node::honest(&new)]);
+    sink.assert_reads(None, &new).await;
+    let position = sink.context.ledger.position_at(Height(4)).await.unwrap();
+    assert_eq!(position.block, new.blocks[3].header.id());
+}
+
+#[tokio::test(start_paused = true)]
+async fn it_fails_while_all_sources_are_cut_off() {
+    let chain = Chain::new(3).grown(1);
+    let (first, second) = (Node::honest(&chain), Node::honest(&chain));
+    let sink = TestSink::of(&[&first, &second]);
+    let mut feed = sink.context.follow(&end_of(&chain).await);
+    for (node, is_cut_off, state) in [
+        (&first, true, SinkState::Running),
+        (&second, true, SinkState::Failing),
+        (&first, false, SinkState::Running),
+    ] {
+        *node.is_cut_off.lock() = is_cut_off;
+        assert!(timeout(Duration::from_secs(11), feed.next()).await.is_err());
+        assert_eq!(sink.context.reporter.status().state, state);
+    }
+}

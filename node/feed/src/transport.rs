@@ -14,7 +14,7 @@ use crate::{Secret, SinkError, secret};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of characters of a source's text in a message.
-const DETAIL_CHARS_MAX: usize = 200;
+const DETAIL_CHARS_MAX: usize = 400;
 
 /// The API of one node, over the network or in this process.
 #[async_trait::async_trait]

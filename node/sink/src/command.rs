@@ -114,6 +114,12 @@ async fn run_sinks<C: Args>(
         Port { reporters: reporters.clone(), metrics }.open(address, stop.clone()).await?;
     }
     let ledger = unless_stopped(stop, open(access, &reporters[0], flags.once)).await?;
+    // Without a current source a single run delivers the blocks that it gets, and fails afterwards.
+    let mut current = Ok(());
+    if flags.once {
+        let asked = retry(&reporters[0], true, || ledger.require_current());
+        current = unless_stopped(stop, asked).await;
+    }
     let mut running = JoinSet::new();
     for (sink, reporter) in sinks.into_iter().zip(&reporters) {
         let mut context = Context::new(ledger.clone(), reporter.clone(), stop.clone());
@@ -131,7 +137,7 @@ async fn run_sinks<C: Args>(
     if *stop.borrow() {
         return Err(interrupted());
     }
-    Ok(summary(&reporters[0]))
+    current.map(|()| summary(&reporters[0]))
 }
 
 fn summary(reporter: &Reporter) -> SinkReport {

@@ -144,7 +144,10 @@ pub(super) type Lie = fn(Vec<Block>) -> Option<Vec<Block>>;
 pub(super) struct Node {
     pub(super) chain: watch::Sender<Chain>,
     pub(super) requests: Mutex<Vec<String>>,
+    pub(super) is_cut_off: Mutex<bool>,
     lie: Lie,
+    /// The chain from which it answers, except for its tip and the changes of the federation.
+    other: Option<Chain>,
 }
 
 impl Node {
@@ -153,7 +156,22 @@ impl Node {
     }
 
     pub(super) fn lying(chain: &Chain, lie: Lie) -> Arc<Self> {
-        Arc::new(Self { chain: watch::Sender::new(chain.clone()), requests: Mutex::default(), lie })
+        Self::new(chain, lie, None)
+    }
+
+    pub(super) fn with_blocks_of(chain: &Chain, other: &Chain) -> Arc<Self> {
+        Self::new(chain, Some, Some(other.clone()))
+    }
+
+    fn new(chain: &Chain, lie: Lie, other: Option<Chain>) -> Arc<Self> {
+        let chain = watch::Sender::new(chain.clone());
+        Arc::new(Self {
+            chain,
+            requests: Mutex::default(),
+            is_cut_off: Mutex::default(),
+            lie,
+            other,
+        })
     }
 }
 
@@ -164,6 +182,9 @@ impl Transport for Node {
     }
 
     async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), String> {
+        if request.path == "/api/v2/status?current=true" {
+            return Ok((if *self.is_cut_off.lock() { 503 } else { 200 }, Vec::new()));
+        }
         let query = request.path.strip_prefix("/api/v2/feed?").ok_or("no such route")?;
         self.requests.lock().push(query.to_owned());
         let number = |name, default: usize| {
@@ -173,7 +194,9 @@ impl Transport for Node {
             (number("from=", 1), Duration::from_millis(number("wait_ms=", 0) as u64));
         let mut chain = self.chain.subscribe();
         drop(timeout(wait, chain.wait_for(|it| it.blocks.len() >= from)).await);
-        let mut all = chain.borrow().blocks.clone();
+        let is_for_tip = query.contains("from=") && query.contains("blocks=");
+        let other = self.other.as_ref().filter(|_| !is_for_tip);
+        let mut all = other.unwrap_or(&chain.borrow()).blocks.clone();
         all.truncate(number("to=", usize::MAX));
         let wanted = all
             .iter()
