@@ -25,11 +25,11 @@ Spawn = Callable[..., Process]
 VALUES = {
     r'"a\u0000b"': True,
     r'"a\\u0000b \ud83d\udc8e \uffff \n\\.\n"': False,
-    "1e-16383": False,
-    "1e-16384": True,
+    "1e-400": False,
+    "1e-401": True,
     "1.5e-16383": True,
     "0e-20000": True,
-    "0e16383": False,
+    "0e400": False,
     "0e99999999999999999999": True,
     "0." + "1" * 16383: False,
     "0." + "1" * 16384: True,
@@ -78,7 +78,7 @@ def test_no_value_stops_the_sink(federation: Federation, database: Database) -> 
         ]
     check(federation.url, database, "--schema", "copied")
     values = [database.value("SELECT data->'value' FROM cairn.assets WHERE id = %s", it) for it in ids[:4]]
-    assert values == ["a\ufffdb", json.loads(list(VALUES)[1]), 0, "1e-16384"]
+    assert values == ["a\ufffdb", json.loads(list(VALUES)[1]), 0, "1e-401"]
     days = database.rows("SELECT cairn.as_date(data->'value') FROM cairn.assets")
     assert set(days) == {(None,), (date(2024, 2, 29),)}
 
@@ -220,7 +220,6 @@ def test_a_database_that_cannot_hold_every_text_is_refused(
 def test_a_silent_server_is_passed_over(federation: Federation, database: Database) -> None:
     with socket.create_server(("127.0.0.1", port := ports())):
         both = f"postgresql://postgres@127.0.0.1:{port},127.0.0.1:{database.port}/{database.name}"
-        cairn(
-            "sink", "postgres", "--once", "--url", federation.url, "--database", f"{both}?connect_timeout=1"
-        )
+        line = ["sink", "postgres", "--once", "--no-resolve", "--url", federation.url]
+        cairn(*line, "--database", f"{both}?connect_timeout=1")
     assert height(database) > 0

@@ -100,7 +100,14 @@ fn describe(error: &tokio_postgres::Error) -> String {
         (Some(error), _) => {
             let message: String =
                 error.message().chars().filter(|it| !it.is_control()).take(300).collect();
-            format!("{message} (SQLSTATE {})", error.code().code())
+            let remedy = match *error.code() {
+                SqlState::INSUFFICIENT_PRIVILEGE => "; GRANT it to the role of `database`",
+                SqlState::UNDEFINED_TABLE => {
+                    "; if it was dropped, restore the database, or load the ledger into another `schema`"
+                }
+                _ => "",
+            };
+            format!("{message} (SQLSTATE {}){remedy}", error.code().code())
         }
         (None, Some(cause)) => format!("{error}: {cause}"),
         (None, None) => error.to_string(),

@@ -7,7 +7,11 @@ use cairn_ledger::json::Value;
 /// The most digits after the point in PostgreSQL's `numeric`. No transaction has room for too many before it.
 const SCALE_MAX: i64 = 16_383;
 
-/// Replaces NUL by U+FFFD, and a number beyond `numeric` by its text. Returns whether anything was replaced.
+/// Every double has a smaller exponent. PostgreSQL prints numbers without one, so `1e-16383` would take 16 kB in
+/// each result and dump.
+const EXPONENT_MAX: i64 = 400;
+
+/// Replaces NUL by U+FFFD, and a number beyond these limits by its text. Returns whether anything was replaced.
 pub(crate) fn make_storable(value: &mut Value<'_>) -> bool {
     let mut is_lossy = false;
     match value {
@@ -44,5 +48,6 @@ fn replace_nul(text: &mut Cow<'_, str>) -> bool {
 fn is_numeric(number: &str) -> bool {
     let (digits, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let decimals = digits.split_once('.').map_or(0, |(_, it)| it.len()) as i64;
-    exponent.parse().is_ok_and(|exponent| (decimals - SCALE_MAX..=SCALE_MAX).contains(&exponent))
+    let least = (decimals - SCALE_MAX).max(-EXPONENT_MAX);
+    exponent.parse().is_ok_and(|exponent| (least..=EXPONENT_MAX).contains(&exponent))
 }
