@@ -14,7 +14,7 @@ import pytest
 from cairn_client import Client, Create, SigningKey
 
 from events import certificates
-from harness import Database, Federation, Postgres, Process, cairn, eventually, listens, ports
+from harness import HTTP, Database, Federation, Postgres, Process, cairn, eventually, listens, ports
 
 Spawn = Callable[..., Process]
 HEIGHT = "SELECT height FROM cairn.position"
@@ -27,7 +27,7 @@ def create(client: Client) -> int:
 
 
 def sinks(url: str) -> dict[str, Any]:
-    return {it["name"]: it for it in httpx.get(f"{url}/status").json().get("sinks", [])}
+    return {it["name"]: it for it in HTTP.get(f"{url}/status").json().get("sinks", [])}
 
 
 def test_the_command_passes_over_a_dead_source_and_reports_its_lag_while_the_target_is_down(
@@ -39,7 +39,7 @@ def test_the_command_passes_over_a_dead_source_and_reports_its_lag_while_the_tar
     own, secret = f"http://127.0.0.1:{port}", {"CAIRN_DATABASE": database.url.replace("@", ":hunter2@")}
     assert json.loads(cairn(*line, "--once", "-o", "json", env=secret).stdout)["height"] >= height
     sink = spawn(*line, "--listen", port, env=secret)
-    sink.until(lambda: listens(port) and httpx.get(f"{own}/readyz").is_success)
+    sink.until(lambda: listens(port) and HTTP.get(f"{own}/readyz").is_success)
     sink.until(lambda: f"{dead} does not serve blocks" in sink.log())
     assert cairn(*line, "--listen", port, env=secret, check=False).returncode == 13
 
@@ -49,7 +49,7 @@ def test_the_command_passes_over_a_dead_source_and_reports_its_lag_while_the_tar
     )
     height = create(client)
     sink.until(lambda: (it := sinks(own)["postgres"])["behind_seconds"] and it["state"] == "failing")
-    metrics, ready = (httpx.get(f"{own}/{it}") for it in ("metrics", "readyz"))
+    metrics, ready = (HTTP.get(f"{own}/{it}") for it in ("metrics", "readyz"))
     assert 'cairn_sink_behind_blocks{sink="postgres"} 1' in metrics.text
     assert "cairn_quorum" not in metrics.text
     assert ready.status_code == 503
@@ -105,6 +105,7 @@ def test_sinks_in_a_node_need_no_key_never_stop_it_and_rewind_when_told(
         shown = cairn("status", "--url", url, "--ca", ca, "--api-key", key["key"]).stdout
         assert f"sink postgres is running at block {lost}" in shown
         assert "sink webhook.shop is stopped" in shown
+        assert "missing" in sinks(admin)["webhook.shop"]["error"] and "missing" not in shown
 
         tls, other = ssl.create_default_context(cafile=ca), postgres.database()
         assert httpx.get(f"{url}/api/v2/feed", verify=tls).status_code == 401
@@ -143,6 +144,8 @@ def test_dev_starts_a_database_that_ends_with_it_and_keeps_its_data(tmp_path: Pa
             database.connect()
         database.url = (tmp_path / "database.url").read_text().strip()
         assert f"psql {database.url}" in dev.log()
+        _, sink = json.loads((tmp_path / "prometheus.json").read_text())
+        assert "cairn_sink_failing" in HTTP.get(f"http://{sink['targets'][0]}/metrics").text
         assert database.value("SHOW listen_addresses") == "127.0.0.1"
         assert database.value("SHOW max_prepared_transactions") != "0"
         with Client(f"http://127.0.0.1:{port}", retries=100) as client:

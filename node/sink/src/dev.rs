@@ -11,6 +11,7 @@ use std::{
 };
 
 use cairn_base::exit::{ExitCode, Failure};
+use serde_json::{Value, json};
 
 use self::{child::Child, postgres::Installation};
 
@@ -71,7 +72,19 @@ impl DevSql {
         let urls: Vec<_> =
             api_ports.take(8).map(|port| format!("http://127.0.0.1:{port}")).collect();
         self.start_sink(&urls.join(","))
+            .and_then(|()| self.add_target())
             .map_err(|error| Failure::general(format!("the sink does not start: {error}")))
+    }
+
+    /// Adds the sink to the targets of Prometheus, which each start writes anew.
+    fn add_target(&self) -> io::Result<()> {
+        let file = self.directory.join("prometheus.json");
+        let mut targets: Vec<Value> = serde_json::from_slice(&fs::read(&file)?)?;
+        targets.push(json!({
+            "targets": [format!("127.0.0.1:{}", self.sink_port)],
+            "labels": { "namespace": "dev", "cairndb_io_cluster": "dev", "cairndb_io_sink": "postgres" },
+        }));
+        fs::write(file, format!("{:#}\n", Value::Array(targets)))
     }
 
     fn start_sink(&mut self, urls: &str) -> io::Result<()> {

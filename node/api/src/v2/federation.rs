@@ -161,6 +161,11 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     // The status is updated periodically, but a response must have the current height.
     let tip = api.query.tip();
     let genesis = api.query.genesis();
+    // The error of a sink can name hosts, roles and files of its operator.
+    let mut sinks = current.sinks;
+    for error in sinks.iter_mut().filter_map(|sink| sink.error.as_mut()) {
+        "the cause is in the log, and in /status of the admin port".clone_into(error);
+    }
     let answer = Status {
         chain_id: genesis.chain().to_string(),
         chain: genesis.name().to_owned(),
@@ -170,7 +175,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         no_election_because: current.no_election_because,
         observers_problem: current.observers_problem,
         signer_problem: current.signer_problem,
-        sinks: current.sinks,
+        sinks,
         validator,
         height: tip.height,
         block_id: tip.block.to_string(),
