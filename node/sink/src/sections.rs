@@ -30,13 +30,19 @@ pub struct SinksConfig {
 }
 
 impl SinkSections {
-    /// Checks the names, and makes paths relative to `base`.
+    /// Checks the names, and makes paths relative to `base`. The resolver needs a node that takes writes.
     ///
     /// # Errors
     /// A sentence that names the section.
-    pub fn checked(self, base: &Path) -> Result<SinksConfig, String> {
+    pub fn checked(self, base: &Path, takes_writes: bool) -> Result<SinksConfig, String> {
         let Self { postgres, resolve, no_resolve, webhook, nats, rewind_to } = self;
-        let resolve = resolve.or(postgres.clone()).filter(|_| !no_resolve);
+        let resolve = resolve.or(postgres.clone().filter(|_| takes_writes)).filter(|_| !no_resolve);
+        if resolve.is_some() && !takes_writes {
+            return Err(
+                "sinks.resolve sends transactions: set `forward_writes = true` in [observer]"
+                    .to_owned(),
+            );
+        }
         let single = postgres.map(Sink::Postgres).into_iter().chain(resolve.map(Sink::Resolve));
         let mut sinks: Vec<_> = single.map(|sink| (sink.kind().to_owned(), sink)).collect();
         let webhooks = webhook.into_iter().map(|(name, it)| (name, Sink::Webhook(it.into())));
@@ -70,5 +76,20 @@ pub(crate) fn checked_name(name: &str) -> Result<String, String> {
     match (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
         true => Ok(name.to_owned()),
         false => Err(format!("must be 1 to {NAME_BYTES_MAX} letters, digits, -, _ or .")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_takes_no_writes_runs_no_resolver() {
+        let count = |section: &str, takes_writes| {
+            let sections = SinkSections::deserialize(serde_json::json!({ section: {} })).unwrap();
+            sections.checked(Path::new(""), takes_writes).map(|it| it.sinks.len())
+        };
+        assert_eq!((count("postgres", true), count("postgres", false)), (Ok(2), Ok(1)));
+        assert!(count("resolve", false).unwrap_err().contains("forward_writes"));
     }
 }
