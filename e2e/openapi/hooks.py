@@ -7,13 +7,16 @@ import schemathesis
 STORED = 4
 
 # The greatest valid value of each parameter for which the API waits.
-WAITING = dict.fromkeys(["min_height", "checkpoint", "as_of"], 2**63 - 1) | {"wait_ms": 30_000}
+WAITING = dict.fromkeys(["min_height", "checkpoint", "as_of"], 2**63 - 1)
+WAITING["wait_ms"] = 30_000
 
 waited: set[str] = set()
 
 
 @schemathesis.hook
-def before_call(_context: schemathesis.HookContext, case: schemathesis.Case, **_: Any) -> None:
+def before_call(
+    _context: schemathesis.HookContext, case: schemathesis.Case, **_: Any
+) -> None:
     """Lowers all but the first high value of each height. Invalid values stay."""
     query = case.query if isinstance(case.query, dict) else {}
     for name, greatest in WAITING.items():
