@@ -186,11 +186,6 @@ impl Ledger {
         Ok(common)
     }
 
-    /// GETs any route.
-    pub async fn get(&self, path: &str) -> Result<Answer, SinkError> {
-        self.send(request(path, None)).await
-    }
-
     /// GETs a route from one source after the other, until `verify` accepts a body.
     pub async fn get_verified<T>(
         &self,
