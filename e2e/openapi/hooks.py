@@ -13,7 +13,6 @@ WAITING["wait_ms"] = 30_000
 waited: set[str] = set()
 
 
-@schemathesis.hook
 def before_call(
     _context: schemathesis.HookContext, case: schemathesis.Case, **_: Any
 ) -> None:
@@ -25,3 +24,6 @@ def before_call(
             if name in waited or name == "wait_ms":
                 query[name] = type(query[name])(STORED)
             waited.add(name)
+
+
+schemathesis.hook(before_call)
