@@ -224,3 +224,11 @@ impl Fingerprint {
         }
     }
 }
+
+/// Whether `uri` is the [`Fingerprint::uri`] of the condition that `key` signs.
+pub(crate) fn is_uri_of_key(uri: &str, key: &PublicKey) -> bool {
+    uri.strip_prefix("ni:///sha-256;")
+        .and_then(|rest| rest.strip_suffix("?fpt=ed25519-sha-256&cost=131072"))
+        .and_then(|hash| der::from_base64url(hash.as_bytes(), true))
+        .is_some_and(|hash| hash == Fingerprint::of_key(key).sha256)
+}

@@ -28,7 +28,7 @@ macro_rules! hash_id {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&hex::encode(self.0))
+                write_hash(&self.0, f)
             }
         }
 
@@ -42,9 +42,7 @@ macro_rules! hash_id {
             type Err = IdError;
 
             fn from_str(text: &str) -> Result<Self, IdError> {
-                let mut bytes = [0; 32];
-                hex::decode_to_slice(text, &mut bytes).map_err(|_| IdError::Hash)?;
-                Ok(Self(bytes))
+                read_hash(text).map(Self).ok_or(IdError::Hash)
             }
         }
 
@@ -80,6 +78,20 @@ hash_id!(
     /// Any other SHA-256 hash, such as a Merkle root or a state root.
     Hash
 );
+
+fn write_hash(bytes: &[u8; 32], f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let mut digits = [0; 64];
+    hex::encode_to_slice(bytes, &mut digits).expect("32 bytes are 64 digits");
+    f.write_str(str::from_utf8(&digits).expect("digits are ASCII"))
+}
+
+/// Decodes 64 hexadecimal digits. It does not branch on them, because a processor cannot predict a hash.
+fn read_hash(text: &str) -> Option<[u8; 32]> {
+    let digits: &[u8; 64] = text.as_bytes().try_into().ok()?;
+    let value = |at: usize| (digits[at] & 15) + 9 * (digits[at] >> 6);
+    let is_valid = digits.iter().fold(true, |all, digit| all & digit.is_ascii_hexdigit());
+    is_valid.then(|| std::array::from_fn(|at| value(2 * at) << 4 | value(2 * at + 1)))
+}
 
 /// The base58 form of 32 bytes, as in keys.
 pub fn base58(bytes: &[u8; 32]) -> String {

@@ -13,6 +13,7 @@ use std::borrow::Cow;
 
 pub use canonical::{Spelling, write_canonical, write_canonical_text, write_spelled};
 pub use parser::{parse, parse_nested};
+pub(crate) use parser::{parse_prefix, plain_bytes};
 
 /// Which rules apply to JSON and transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

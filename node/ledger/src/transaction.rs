@@ -13,6 +13,7 @@ pub mod prepared;
 mod proposal;
 mod protocol_1;
 mod reserved;
+mod scan;
 mod schema;
 mod spelling;
 mod sponge;
@@ -22,7 +23,9 @@ mod tests;
 use std::sync::Arc;
 
 use crate::{
+    block::{DataSpans, PartHashes},
     condition::{Condition, Fingerprint},
+    execution::Outcome,
     idempotency::IdempotencyKey,
     ids::{Hash, OutputReference, PublicKey, TransactionId},
     json::{self, Spelling, Strictness, Value},
@@ -44,7 +47,7 @@ pub use spelling::{RespelledNumber, respelled_number, written_output_index};
 
 /// Number of transactions that are parsed together. Their hashes are computed in parallel in the
 /// lanes of SIMD registers, and their texts fit into the processor's cache.
-const PARSED_TOGETHER: usize = 4;
+const PARSED_TOGETHER: usize = 8;
 
 /// An input of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,7 +74,7 @@ pub struct Output {
 
 /// A transaction whose id, shape and conditions are valid. Its signatures are not verified. Only
 /// [`parse`] and [`parse_all`] create it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Parsed {
     bytes: Arc<[u8]>,
     id: TransactionId,
@@ -82,6 +85,8 @@ pub struct Parsed {
     claims: Vec<OwnedClaim>,
     /// The message that the owners of each input sign.
     messages: Vec<[u8; 32]>,
+    /// Known if the transaction was scanned.
+    data_spans: Option<DataSpans>,
     proposed_power: Option<u64>,
     reserved: Option<Box<Reserved>>,
     strictness: Strictness,
@@ -90,7 +95,7 @@ pub struct Parsed {
     pub(crate) needs_protocol_2: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 struct OwnedClaim {
     /// The index of the signed input.
     input: usize,
@@ -187,12 +192,25 @@ impl Parsed {
     pub fn unsigned_input(&self) -> Option<usize> {
         self.unsigned_input
     }
+    fn part_hashes(&self) -> PartHashes {
+        match &self.data_spans {
+            Some(spans) => PartHashes::at(&self.bytes, spans),
+            None => PartHashes::of(&self.bytes, &Outcome::Committed),
+        }
+    }
 }
 
 /// A transaction whose signatures are valid. Only [`admit`] creates it, so the type proves the
 /// verification.
 #[derive(Clone, Debug)]
-pub struct Admitted(Parsed);
+pub struct Admitted(Parsed, PartHashes);
+
+impl Admitted {
+    /// Its [leaf](crate::block::leaf_of_parts) if a block commits it at `index`. [`admit`] has hashed the text.
+    pub fn leaf(&self, index: u32) -> Hash {
+        self.1.leaf(index, &Outcome::Committed)
+    }
+}
 
 impl std::ops::Deref for Admitted {
     type Target = Parsed;
@@ -212,25 +230,56 @@ pub fn parse(bytes: Arc<[u8]>, strictness: Strictness) -> Result<Parsed, Refusal
 /// Does the same as [`parse`] for many transactions, in less time per transaction. The results are
 /// in the order of `many`.
 pub fn parse_all(many: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, Refusal>> {
-    many.chunks(PARSED_TOGETHER).flat_map(|some| parse_some(some, strictness)).collect()
+    let (mut parsed, mut scratch) = (Vec::with_capacity(many.len()), Vec::new());
+    for some in many.chunks(PARSED_TOGETHER) {
+        let documents = some.iter().map(|bytes| {
+            let scanned = scan::scan(bytes, strictness, &mut scratch);
+            scanned.map_or_else(|| read(bytes, strictness), Ok)
+        });
+        parsed.append(&mut check_all(some, documents.collect(), strictness));
+    }
+    parsed
 }
 
-fn parse_some(some: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, Refusal>> {
-    let texts: Vec<_> = some.iter().map(|bytes| read(bytes, strictness)).collect();
-    let canonical: Vec<_> = texts.iter().flatten().map(|(_, canonical)| canonical).collect();
+/// For tests and fuzzing: panics unless [`parse`] has the same result without its scanner.
+#[doc(hidden)]
+pub fn assert_scanner_agrees(bytes: &[u8]) {
+    let comparable = |parsed: Parsed| (parsed.part_hashes(), Parsed { data_spans: None, ..parsed });
+    for strictness in [Strictness::Strict, Strictness::Lenient] {
+        let plain = check_all(&[bytes.into()], vec![read(bytes, strictness)], strictness).remove(0);
+        assert_eq!(parse(bytes.into(), strictness).map(comparable), plain.map(comparable));
+    }
+}
+
+/// The JSON of a transaction.
+struct Document<'t> {
+    /// The tree. That of a scanned transaction has only `asset.data`, `id` and `metadata`.
+    value: Value<'t>,
+    canonical: Canonical<'t>,
+    scanned: Option<scan::Scanned>,
+}
+
+fn check_all(
+    some: &[Arc<[u8]>],
+    documents: Vec<Result<Document<'_>, Refusal>>,
+    strictness: Strictness,
+) -> Vec<Result<Parsed, Refusal>> {
+    let canonical: Vec<_> = documents.iter().flatten().map(|it| &it.canonical).collect();
     let mut hashes = canonical::hash(&canonical);
     let mut signed = Vec::with_capacity(some.len());
-    let check = |(bytes, text): (&Arc<[u8]>, Result<(Value<'_>, _), Refusal>)| {
-        let (value, _) = text?;
+    let check = |(bytes, document): (&Arc<[u8]>, Result<Document<'_>, Refusal>)| {
+        let document = document?;
         let (mut id, mut signing) = hashes.next().expect("one hash per text");
-        let is_respelled = match check_id(&value, id) {
+        let is_respelled = match check_id(&document.value, id) {
             Ok(()) => false,
+            // Canonical text was hashed as it is written.
+            Err(refusal) if document.scanned.is_some() => return Err(refusal),
             Err(refusal) => {
-                (id, signing) = hash_as_written(&value).ok_or(refusal)?;
+                (id, signing) = hash_as_written(&document.value).ok_or(refusal)?;
                 true
             }
         };
-        let mut parsed = check(bytes, &value, (id, &signing), strictness)?;
+        let mut parsed = check(bytes, document, (id, &signing), strictness)?;
         if is_respelled && parsed.group().is_some() {
             return Err(group::respelled());
         }
@@ -238,7 +287,7 @@ fn parse_some(some: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, 
         signed.extend(parsed.inputs.iter().map(|input| (signing.clone(), input.spends)));
         Ok(parsed)
     };
-    let mut parsed: Vec<_> = some.iter().zip(texts).map(check).collect();
+    let mut parsed: Vec<_> = some.iter().zip(documents).map(check).collect();
     let mut messages = canonical::messages(signed.into_iter()).into_iter();
     for parsed in parsed.iter_mut().flatten() {
         parsed.messages = messages.by_ref().take(parsed.inputs.len()).collect();
@@ -249,29 +298,33 @@ fn parse_some(some: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, 
     parsed
 }
 
-fn read(bytes: &[u8], strictness: Strictness) -> Result<(Value<'_>, Canonical), Refusal> {
+/// Reads any JSON into a whole tree.
+fn read(bytes: &[u8], strictness: Strictness) -> Result<Document<'_>, Refusal> {
     // The size is checked first, so that nobody can make a validator parse and hash large input.
     if bytes.len() > TRANSACTION_BYTES_MAX {
         return Err(Refusal::TooLarge { size: bytes.len() });
     }
     let value = json::parse(bytes, strictness).map_err(Refusal::Json)?;
     let canonical = Canonical::of(&value);
-    Ok((value, canonical))
+    Ok(Document { value, canonical, scanned: None })
 }
 
 fn check(
     bytes: &Arc<[u8]>,
-    value: &Value<'_>,
+    document: Document<'_>,
     (id, signing): (TransactionId, &SigningHash),
     strictness: Strictness,
 ) -> Result<Parsed, Refusal> {
-    let operation = schema::check(value)?;
+    let (value, scanned) = (&document.value, document.scanned);
+    let operation = scanned.as_ref().map_or_else(|| schema::check(value), |it| Ok(it.operation))?;
     let reserved = match free_form::check_names(value) {
         Ok(()) => None,
         Err(_) => free_form::check_other_names(value).map(|()| reserved::member(value))?,
     };
-    let body::TransactionBody { asset, inputs, outputs, claims } =
-        body::read(value, operation, strictness)?;
+    let (body::TransactionBody { asset, inputs, outputs, claims }, data_spans) = match scanned {
+        Some(scanned) => (scanned.body, Some(scanned.data_spans)),
+        None => (body::read(value, operation, strictness)?, None),
+    };
     let proposed_power = match operation {
         Operation::ValidatorElection => operation::proposed_power(value),
         Operation::Create
@@ -288,6 +341,7 @@ fn check(
         outputs,
         claims,
         messages: Vec::new(),
+        data_spans,
         proposed_power,
         reserved: None,
         strictness,
@@ -357,7 +411,8 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
                 if holds { first } else { first.or(Some(claim.input)) }
             });
             if bad.is_none() {
-                Ok(Admitted(transaction))
+                let parts = transaction.part_hashes();
+                Ok(Admitted(transaction, parts))
             } else {
                 transaction.unsigned_input = bad;
                 Err(transaction)

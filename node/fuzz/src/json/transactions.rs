@@ -71,7 +71,11 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let ballot = Spend::of(payer, OutputReference { transaction: asset, index: 0 });
     let vote = build::vote(asset, &[ballot], &[Share::vote_for(asset, 4)], &[bob]).expect(VALID);
 
-    let signed = [vec![create, transfer.expect(VALID), election, vote], with_terms(asset)].concat();
+    let own = [0, 1].map(|index| Spend::of(payer, OutputReference { transaction: asset, index }));
+    let payment = build::transfer(asset, "null", &own, &shares[..1], &[bob]).expect(VALID);
+
+    let plain = vec![create, transfer.expect(VALID), election, vote, payment];
+    let signed = [plain, with_terms(asset)].concat();
     for seed in &signed {
         transaction::parse(seed.as_slice().into(), Strictness::Strict).expect(VALID);
     }
@@ -127,6 +131,7 @@ fn check_prepared(input: &[u8]) {
 
 /// Returns the id of a transaction that the strict rules accept.
 fn check_signed(input: &[u8]) -> Result<TransactionId, Refusal> {
+    transaction::assert_scanner_agrees(input);
     let parse = |strictness| bounded(input, || transaction::parse(input.into(), strictness));
     let lenient = parse(Strictness::Lenient);
     let strict = parse(Strictness::Strict)?;

@@ -1,5 +1,7 @@
 //! The leaves of the Merkle tree over the transactions of a block.
 
+use std::ops::Range;
+
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
@@ -27,11 +29,7 @@ pub fn leaf(index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
 /// The Merkle leaf of a transaction from protocol 2 on. It commits to the [`Parts`] of the transaction
 /// by a hash each, so that a receipt is valid without the data.
 pub fn leaf_of_parts(index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
-    let Parts { rest, data } = Parts::of(bytes, outcome);
-    let mut leaf = Writer::tagged(&[merkle::LEAF_PREFIX]);
-    leaf.raw(TAG_2).u32(index).raw(&Sha256::digest(rest)).raw(&Sha256::digest(data));
-    write_outcome(&mut leaf, outcome);
-    Hash(Sha256::digest(leaf.finish()).into())
+    PartHashes::of(bytes, outcome).leaf(index, outcome)
 }
 
 /// A transaction in two parts.
@@ -50,24 +48,73 @@ impl Parts {
         if *outcome != Outcome::Committed {
             return Self { rest: Vec::new(), data: transaction.to_vec() };
         }
-        // A committed transaction is an object with unique keys.
-        let FreeForm { asset, metadata } = serde_json::from_slice(transaction).unwrap_or_default();
-        let values = [asset.data, metadata].map(|Member(value)| value.unwrap_or_default());
-        let mut data = Writer::default();
-        for value in values {
-            data.bytes(value.as_bytes());
+        let spans = data_spans(transaction);
+        let (mut rest, mut data) = (Vec::with_capacity(transaction.len()), Vec::new());
+        write_rest(transaction, &spans, |piece| rest.extend_from_slice(piece));
+        write_data(transaction, &spans, |piece| data.extend_from_slice(piece));
+        Self { rest, data }
+    }
+}
+
+/// The positions of `asset.data` and `metadata` in a transaction. That of a missing member is empty.
+pub(crate) type DataSpans = [Range<usize>; 2];
+
+/// The SHA-256 of each of the [`Parts`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PartHashes {
+    rest: [u8; 32],
+    data: [u8; 32],
+}
+
+impl PartHashes {
+    pub(crate) fn of(transaction: &[u8], outcome: &Outcome) -> Self {
+        if *outcome == Outcome::Committed {
+            return Self::at(transaction, &data_spans(transaction));
         }
-        let start = transaction.as_ptr().addr();
-        let mut places = values.map(|value| (value.as_ptr().addr().wrapping_sub(start), value));
-        places.sort_unstable_by_key(|(at, _)| *at);
-        let (mut rest, mut from) = (Vec::with_capacity(transaction.len()), 0);
-        for (at, value) in places.into_iter().filter(|(_, value)| !value.is_empty()) {
-            rest.extend_from_slice(&transaction[from..at]);
-            rest.extend_from_slice(b"null");
-            from = at + value.len();
-        }
-        rest.extend_from_slice(&transaction[from..]);
-        Self { rest, data: data.finish() }
+        Self { rest: Sha256::digest([]).into(), data: Sha256::digest(transaction).into() }
+    }
+
+    /// The hashes of a committed transaction.
+    pub(crate) fn at(transaction: &[u8], spans: &DataSpans) -> Self {
+        let (mut rest, mut data) = (Sha256::new(), Sha256::new());
+        write_rest(transaction, spans, |piece| rest.update(piece));
+        write_data(transaction, spans, |piece| data.update(piece));
+        Self { rest: rest.finalize().into(), data: data.finalize().into() }
+    }
+
+    pub(crate) fn leaf(&self, index: u32, outcome: &Outcome) -> Hash {
+        let mut leaf = Writer::with_capacity(96);
+        leaf.u8(merkle::LEAF_PREFIX).raw(TAG_2).u32(index).raw(&self.rest).raw(&self.data);
+        write_outcome(&mut leaf, outcome);
+        Hash(Sha256::digest(leaf.finish()).into())
+    }
+}
+
+fn data_spans(transaction: &[u8]) -> DataSpans {
+    // A committed transaction is an object with unique keys.
+    let FreeForm { asset, metadata } = serde_json::from_slice(transaction).unwrap_or_default();
+    let span = |value: &str| {
+        let start = value.as_ptr().addr() - transaction.as_ptr().addr();
+        start..start + value.len()
+    };
+    [asset.data, metadata].map(|Member(value)| value.map_or(0..0, span))
+}
+
+fn write_rest(transaction: &[u8], spans: &DataSpans, mut write: impl FnMut(&[u8])) {
+    let (mut spans, mut from) = (spans.each_ref(), 0);
+    spans.sort_unstable_by_key(|span| span.start);
+    for span in spans.into_iter().filter(|span| span.start < span.end) {
+        write(&transaction[from..span.start]);
+        write(b"null");
+        from = span.end;
+    }
+    write(&transaction[from..]);
+}
+
+fn write_data(transaction: &[u8], spans: &DataSpans, mut write: impl FnMut(&[u8])) {
+    for span in spans {
+        write(&u32::try_from(span.len()).expect("a transaction is far below 4 GiB").to_be_bytes());
+        write(&transaction[span.clone()]);
     }
 }
 

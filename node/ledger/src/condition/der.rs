@@ -116,25 +116,20 @@ pub(super) fn to_base64url(bytes: &[u8]) -> String {
 /// Decodes base64url without padding. With `exact` the unused bits at the end must be zero;
 /// otherwise the same bytes have several spellings, and each gives the transaction another id.
 pub(super) fn from_base64url(text: &[u8], exact: bool) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(text.len() / 4 * 3 + 2);
-    for chunk in text.chunks(4) {
-        if chunk.len() == 1 {
-            return None;
-        }
-        let mut word = 0;
-        for at in 0..4 {
-            let digit = chunk.get(at).map_or(0, |character| DIGITS[usize::from(*character)]);
-            if digit == NOT_A_DIGIT {
-                return None;
-            }
-            word = word << 6 | u32::from(digit);
-        }
-        let [_, decoded @ ..] = word.to_be_bytes();
-        let (kept, left) = decoded.split_at(chunk.len() - 1);
-        if exact && left.iter().any(|byte| *byte != 0) {
-            return None;
-        }
-        bytes.extend_from_slice(kept);
-    }
-    Some(bytes)
+    let (groups, rest) = text.as_chunks::<4>();
+    let mut last = [ALPHABET[0]; 4];
+    last[..rest.len()].copy_from_slice(rest);
+    // `NOT_A_DIGIT` has all bits set, so it shows in the union of all digits.
+    let mut union = 0;
+    let mut decode = |group: &[u8; 4]| {
+        let [a, b, c, d] = group.map(|character| DIGITS[usize::from(character)]);
+        union |= a | b | c | d;
+        [a << 2 | b >> 4, b << 4 | c >> 2, c << 6 | d]
+    };
+    let mut decoded = Vec::with_capacity(groups.len() + 1);
+    decoded.extend(groups.iter().map(&mut decode));
+    decoded.push(decode(&last));
+    let (mut bytes, length) = (decoded.into_flattened(), groups.len() * 3 + rest.len() * 3 / 4);
+    let is_exact = bytes.drain(length..).all(|byte| byte == 0);
+    (union != NOT_A_DIGIT && rest.len() != 1 && (is_exact || !exact)).then_some(bytes)
 }

@@ -39,6 +39,13 @@ pub fn parse_nested(
     Ok(value)
 }
 
+/// The value at the start of `text` by the strict rules, and its length in bytes.
+pub(crate) fn parse_prefix(text: &str, depth_max: usize) -> Option<(Value<'_>, usize)> {
+    let (bytes, strictness) = (text.as_bytes(), Strictness::Strict);
+    let mut parser = Parser { text, bytes, at: 0, depth: 0, depth_max, strictness };
+    Some((parser.value().ok()?, parser.at))
+}
+
 /// A parse error before its position is converted to line and column.
 enum ParseFault {
     Syntax { at: usize, expected: &'static str },
@@ -277,6 +284,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a string, from the opening quote to after the closing one.
+    #[inline]
     fn string(&mut self) -> Result<Text<'a>, ParseFault> {
         self.at += 1;
         let start = self.at;
@@ -286,6 +294,12 @@ impl<'a> Parser<'a> {
             self.at += 1;
             return Ok(Cow::Borrowed(text));
         }
+        self.escaped_string(start)
+    }
+
+    /// Parses the rest of the string that begins at `start`, from its first special byte.
+    #[inline(never)]
+    fn escaped_string(&mut self, start: usize) -> Result<Text<'a>, ParseFault> {
         let mut owned = self.text[start..self.at].to_owned();
         loop {
             match self.peek() {
@@ -367,7 +381,7 @@ fn path_key(key: &str) -> String {
 
 /// The number of bytes before the first quote, backslash or control character. It tests eight bytes
 /// at a time, because most of a transaction is text within strings.
-fn plain_bytes(bytes: &[u8]) -> usize {
+pub(crate) fn plain_bytes(bytes: &[u8]) -> usize {
     const ONES: u64 = 0x0101_0101_0101_0101;
     const HIGH: u64 = 0x8080_8080_8080_8080;
     let mut count = 0;

@@ -1,5 +1,6 @@
 //! Reads inputs, outputs and signatures from a transaction's JSON, whose shape is already checked.
 //! By the strict rules it also checks the fields that BigchainDB accepts without comparing them.
+//! [`super::scan`] makes the same checks for the usual transaction.
 
 use super::{Input, Operation, Output, OwnedClaim, schema::python_str};
 use crate::{

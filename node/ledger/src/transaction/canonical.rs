@@ -4,7 +4,7 @@
 //! all fulfillments null too, and the reference to the spent output appended. Both hashes are
 //! computed from one text, and their common prefix is hashed once.
 
-use std::{iter::once, ops::Range};
+use std::{borrow::Cow, io::Write, iter::once, ops::Range};
 
 use super::sponge::{Sponge, absorb, digests};
 use crate::{
@@ -13,8 +13,8 @@ use crate::{
 };
 
 /// The canonical JSON of a transaction, with the positions of the values that are hashed as null.
-pub(super) struct Canonical {
-    text: Vec<u8>,
+pub(super) struct Canonical<'t> {
+    text: Cow<'t, [u8]>,
     /// Empty when there is no id.
     id: Range<usize>,
     fulfillments: Vec<Range<usize>>,
@@ -31,7 +31,16 @@ impl SigningHash {
     }
 }
 
-impl Canonical {
+impl<'t> Canonical<'t> {
+    /// A text that is canonical already.
+    pub(super) fn in_place(
+        text: &'t [u8],
+        id: Range<usize>,
+        fulfillments: Vec<Range<usize>>,
+    ) -> Self {
+        Self { text: text.into(), id, fulfillments }
+    }
+
     /// Writes the canonical JSON of any value. Only objects have an id and fulfillments.
     pub(super) fn of(value: &Value<'_>) -> Self {
         Self::spelled(value, Spelling::Python)
@@ -46,7 +55,7 @@ impl Canonical {
             None => writer.value(value),
         }
         let CanonicalWriter { text, spelling: _, id, fulfillments } = writer;
-        Self { text, id, fulfillments }
+        Self { text: text.into(), id, fulfillments }
     }
 
     /// The computed id, and the state of the signed hash.
@@ -107,7 +116,7 @@ impl Canonical {
 
 /// Computes the result of [`Canonical::hash`] for several transactions at once.
 pub(super) fn hash(
-    all: &[&Canonical],
+    all: &[&Canonical<'_>],
 ) -> impl Iterator<Item = (TransactionId, SigningHash)> + use<> {
     let mut ids = vec![Sponge::default(); all.len()];
     absorb(ids.iter_mut().zip(all).map(|(id, one)| (id, one.shared())));
@@ -122,10 +131,19 @@ pub(super) fn hash(
 pub(super) fn messages(
     inputs: impl Iterator<Item = (SigningHash, Option<OutputReference>)>,
 ) -> Vec<[u8; 32]> {
-    let spent = |spends: OutputReference| format!("{}{}", spends.transaction, spends.index);
+    // An id has 64 digits, and an index up to 10.
+    let mut text = Vec::with_capacity(74 * inputs.size_hint().0);
+    let mut append = |spends| {
+        let start = text.len();
+        if let Some(OutputReference { transaction, index }) = spends {
+            write!(text, "{transaction}{index}").expect("a vector takes all bytes");
+        }
+        start..text.len()
+    };
     let (mut sponges, spent): (Vec<_>, Vec<_>) =
-        inputs.map(|(signing, spends)| (signing.0, spends.map_or_else(String::new, spent))).unzip();
-    absorb(sponges.iter_mut().zip(&spent).map(|(it, text)| (it, once(text.as_bytes()))));
+        inputs.map(|(signing, spends)| (signing.0, append(spends))).unzip();
+    let spending = sponges.iter_mut().zip(spent).filter(|(_, span)| !span.is_empty());
+    absorb(spending.map(|(it, span)| (it, once(&text[span]))));
     digests(&mut sponges).collect()
 }
 

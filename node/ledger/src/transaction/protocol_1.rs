@@ -1,7 +1,7 @@
 //! What protocol 1 refuses, as BigchainDB does, and later protocols accept: an id over numbers that
 //! are not spelled as in Python, and a `language` that MongoDB does not know.
 
-use super::{check_id, free_form, read, schema};
+use super::{Document, check_id, free_form, read, schema};
 use crate::{json::Strictness, refusal::Refusal};
 
 /// The refusal that a chain of protocol 1 has for these bytes in place of the result of
@@ -9,7 +9,7 @@ use crate::{json::Strictness, refusal::Refusal};
 ///
 /// Blocks contain the first refusal, so the checks are in the order of version 0.1.0.
 pub(crate) fn refusal_in_protocol_1(bytes: &[u8]) -> Option<Refusal> {
-    let (value, canonical) = read(bytes, Strictness::Strict).ok()?;
+    let Document { value, canonical, .. } = read(bytes, Strictness::Strict).ok()?;
     if let Err(refusal) = check_id(&value, canonical.hash().0) {
         return Some(refusal);
     }

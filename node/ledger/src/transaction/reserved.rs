@@ -4,8 +4,8 @@
 mod syntax;
 
 use super::{
-    Operation, Parsed, canonical::SigningHash, check_id, free_form, group, hash_as_written, read,
-    schema,
+    Document, Operation, Parsed, canonical::SigningHash, check_id, free_form, group,
+    hash_as_written, read, schema,
 };
 use crate::{
     class::{Class, unique_form},
@@ -25,7 +25,7 @@ use crate::{
 pub(crate) const RESERVED: &str = "$cairn";
 
 /// The reserved member of a transaction, and what follows from it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Reserved {
     pub(crate) terms: Terms,
     pub(crate) idempotency_key: Option<IdempotencyKey>,
@@ -43,7 +43,7 @@ pub(crate) struct Reserved {
 }
 
 /// The content of a declaration.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Declaration {
     /// A version of a class.
     Class(Box<Class>),
@@ -61,7 +61,8 @@ pub(super) fn member<'v, 'a>(transaction: &'v Value<'a>) -> Option<&'v Value<'a>
 }
 
 impl Reserved {
-    /// Reads `reserved`, the member of `value`. `transaction` has the rest of that.
+    /// Reads `reserved`, the member of `value`. Outside a group, `value` may have only the free-form data:
+    /// `transaction` has the rest.
     pub(super) fn read(
         reserved: &Value<'_>,
         value: &Value<'_>,
@@ -236,7 +237,7 @@ fn check_combination(
 /// The refusal that a chain without the reserved name has for these bytes in place of the result of
 /// [`super::parse`]. `None` if that result applies.
 pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
-    let (value, canonical) = read(bytes, Strictness::Strict).ok()?;
+    let Document { value, canonical, .. } = read(bytes, Strictness::Strict).ok()?;
     member(&value)?;
     if check_id(&value, canonical.hash().0).is_err() {
         hash_as_written(&value)?;

@@ -122,11 +122,19 @@ fn check_hash(value: &Value<'_>) -> CheckResult {
     let text = string(value)?;
     // BigchainDB's pattern is not anchored. Longer text would not be a transaction's id, so it is
     // refused here.
-    let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
-    if text.len() == 64 && text.bytes().all(is_digit) {
+    if is_hash(text) {
         return Ok(());
     }
     Err(no_match(SchemaFault::Value, value, "[0-9a-f]{64}"))
+}
+
+pub(super) fn is_hash(text: &str) -> bool {
+    text.len() == 64 && all_fit(text, |byte| byte.is_ascii_digit() | matches!(byte, b'a'..=b'f'))
+}
+
+/// Whether all bytes fit. Without branches, here and in `fits`, the loop compiles to vector instructions.
+fn all_fit(text: &str, fits: impl Fn(u8) -> bool) -> bool {
+    text.bytes().fold(true, |all, byte| all & fits(byte))
 }
 
 fn check_metadata(metadata: &Value<'_>) -> CheckResult {
@@ -158,7 +166,7 @@ fn check_input(input: &Value<'_>) -> CheckResult {
     check_public_keys(field("owners_before"))?;
     let fulfillment = field("fulfillment");
     let fine = match fulfillment.as_str() {
-        Some(text) => text.bytes().all(is_base64url),
+        Some(text) => all_fit(text, is_base64url),
         None => details_fault(fulfillment, 0).is_none(),
     };
     if !fine {
@@ -172,7 +180,7 @@ fn check_input(input: &Value<'_>) -> CheckResult {
 }
 
 fn is_base64url(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')
+    byte.is_ascii_alphanumeric() | (byte == b'-') | (byte == b'_')
 }
 
 fn is_output_reference(value: &Value<'_>) -> bool {
@@ -198,8 +206,9 @@ fn check_public_keys(value: &Value<'_>) -> CheckResult {
 /// happens later.
 fn key_fault(value: &Value<'_>) -> Option<SchemaFault> {
     let Some(text) = value.as_str() else { return Some(SchemaFault::Type) };
-    let fits = |byte: &u8| matches!(byte, b'1'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' | b'^');
-    let longest = text.as_bytes().split(|byte| !fits(byte)).map(<[u8]>::len).max();
+    let fits = |byte: u8| matches!(byte, b'1'..=b'9') | byte.is_ascii_alphabetic() | (byte == b'^');
+    let runs = text.as_bytes().split(|byte| !fits(*byte));
+    let longest = if all_fit(text, fits) { Some(text.len()) } else { runs.map(<[u8]>::len).max() };
     (longest < Some(KEY_CHARACTERS_MIN)).then_some(SchemaFault::Key)
 }
 
@@ -282,7 +291,7 @@ fn is_condition_uri(uri: &str) -> bool {
         rest = after.strip_prefix('&').unwrap_or(after);
         parameters += 1;
     }
-    hash.len() <= 86 && hash.bytes().all(is_base64url) && (2..=3).contains(&parameters)
+    hash.len() <= 86 && all_fit(hash, is_base64url) && (2..=3).contains(&parameters)
 }
 
 fn after_cost(text: &str) -> Option<&str> {

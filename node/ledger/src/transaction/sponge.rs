@@ -5,13 +5,6 @@ use keccak::{Backend, BackendClosure, Keccak, ParState1600, State1600};
 
 /// Bytes that are absorbed between two permutations.
 const RATE: usize = 136;
-/// The padding for a text that ends at a block border. For other texts zeros in the middle are left
-/// out.
-const PADDING: [u8; RATE] = {
-    let mut padding = [0; RATE];
-    (padding[0], padding[RATE - 1]) = (0x06, 0x80);
-    padding
-};
 
 /// A hash computation in progress.
 #[derive(Clone, Default)]
@@ -31,13 +24,7 @@ pub(super) fn absorb<'s, 't, T: Iterator<Item = &'t [u8]>>(
 
 /// Completes each hash.
 pub(super) fn digests(sponges: &mut [Sponge]) -> impl Iterator<Item = [u8; 32]> {
-    absorb(sponges.iter_mut().map(|sponge| {
-        let (first, rest) = match sponge.filled + 1 {
-            RATE => (&[0x86][..], &[][..]),
-            next => (&PADDING[..1], &PADDING[next..]),
-        };
-        (sponge, [first, rest].into_iter())
-    }));
+    Keccak::new().with_backend(Finish(sponges));
     sponges.iter().map(|sponge| {
         let mut digest = [0; 32];
         for (bytes, lane) in digest.chunks_exact_mut(8).zip(sponge.state) {
@@ -60,6 +47,11 @@ impl<'t, T: Iterator<Item = &'t [u8]>> PendingText<'_, 't, T> {
     fn fill(&mut self, state: &mut State1600) -> bool {
         loop {
             let filled = self.sponge.filled;
+            if let (0, Some((block, rest))) = (filled, self.rest.split_first_chunk::<RATE>()) {
+                mix_words(state, block.as_chunks().0);
+                self.rest = rest;
+                return true;
+            }
             let (now, rest) = self.rest.split_at(self.rest.len().min(RATE - filled));
             mix(state, filled, now);
             (self.sponge.filled, self.rest) = (filled + now.len(), rest);
@@ -76,21 +68,45 @@ impl<'t, T: Iterator<Item = &'t [u8]>> PendingText<'_, 't, T> {
 /// XORs bytes into a state, starting at byte `from`.
 fn mix(state: &mut State1600, from: usize, bytes: &[u8]) {
     let (begun, bytes) = bytes.split_at(bytes.len().min(from.next_multiple_of(8) - from));
-    let word = |bytes: &[u8]| {
-        let mut word = [0; 8];
-        word[..bytes.len()].copy_from_slice(bytes);
-        u64::from_le_bytes(word)
-    };
+    let word = |bytes: &[u8]| bytes.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte));
     if !begun.is_empty() {
         state[from / 8] ^= word(begun) << (from % 8 * 8);
     }
     let state = &mut state[from.div_ceil(8)..];
     let (whole, last) = bytes.as_chunks();
-    for (lane, bytes) in state.iter_mut().zip(whole) {
-        *lane ^= u64::from_le_bytes(*bytes);
-    }
+    mix_words(state, whole);
     if !last.is_empty() {
         state[whole.len()] ^= word(last);
+    }
+}
+
+#[inline]
+fn mix_words(lanes: &mut [u64], words: &[[u8; 8]]) {
+    for (lane, word) in lanes.iter_mut().zip(words) {
+        *lane ^= u64::from_le_bytes(*word);
+    }
+}
+
+/// Pads and permutes the last block of each sponge.
+struct Finish<'s>(&'s mut [Sponge]);
+
+impl BackendClosure for Finish<'_> {
+    fn call_once<B: Backend>(self) {
+        let mut states = ParState1600::<B>::default();
+        for sponges in self.0.chunks_mut(states.len()) {
+            for (state, sponge) in states.iter_mut().zip(&*sponges) {
+                *state = sponge.state;
+                state[sponge.filled / 8] ^= 0x06 << (sponge.filled % 8 * 8);
+                state[RATE / 8 - 1] ^= 0x80 << 56;
+            }
+            match sponges {
+                [_] => B::get_f1600()(&mut states[0]),
+                _ => B::get_par_f1600()(&mut states),
+            }
+            for (state, sponge) in states.iter().zip(sponges) {
+                sponge.state = *state;
+            }
+        }
     }
 }
 
