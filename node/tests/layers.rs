@@ -11,7 +11,8 @@ use std::{
 /// The crates below `node/`, from the inside to the outside. A crate may depend on those of
 /// earlier lines.
 const LAYERS: &[&[&str]] = &[
-    &["base", "ledger", "metrics", "testing", "verifier"],
+    &["simd"],
+    &["base", "heap", "ledger", "metrics", "testing", "verifier"],
     &["api-types", "consensus", "keys", "mesh", "tables", "telemetry", "tikv"],
     &["client", "direct", "monitor", "order", "signer", "store"],
     &["history", "mempool"],
@@ -30,7 +31,8 @@ const LINES_MAX: usize = 15_000;
 /// Crates that are deterministic, and all that they may depend on.
 #[rustfmt::skip]
 const PURE: &[(&str, &[&str])] = &[
-    ("ledger", &["blake3", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
+    ("simd", &["blake3", "curve25519-dalek", "fearless_simd"]),
+    ("ledger", &["blake3", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
     ("consensus", &["cairn-ledger", "malachite-core", "malachite-types", "thiserror"]),
     ("direct", &["blake3", "bytes", "cairn-consensus", "cairn-ledger", "foldhash"]),
 ];

@@ -10,12 +10,14 @@ mod key_cache;
 #[cfg(test)]
 mod tests;
 
-use std::{borrow::Borrow, collections::HashMap};
+use std::{borrow::Borrow, cell::OnceCell, collections::HashMap};
 
+use cairn_simd::Term;
 use curve25519_dalek::{
+    constants::{ED25519_BASEPOINT_COMPRESSED, ED25519_BASEPOINT_POINT},
     edwards::{CompressedEdwardsY, EdwardsPoint},
     scalar::Scalar,
-    traits::{IsIdentity, VartimeMultiscalarMul},
+    traits::VartimeMultiscalarMul,
 };
 use sha2::{Digest, Sha512};
 
@@ -25,12 +27,11 @@ use crate::ids::PublicKey;
 /// Maximum number of claims that one batch equation covers. Larger batches are not faster.
 const LARGE_BATCH: usize = 1024;
 
-/// From this number of claims on, one large batch is faster than many small ones: the library
-/// switches to Pippenger's algorithm for multiscalar multiplication.
-const LARGE_BATCH_MIN: usize = 96;
-
-/// Number of claims in a small batch. Larger ones are not faster below [`LARGE_BATCH_MIN`].
+/// A large batch that fails is checked again in batches of this size, and those that fail one by one.
 const SMALL_BATCH: usize = 16;
+
+/// From this number of claims on, `cairn_simd` is faster than `curve25519_dalek`.
+const SIMD_BATCH_MIN: usize = 8;
 
 /// A signature to verify: the claim that `key` signed `message`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,23 +44,22 @@ pub struct Claim<'a> {
     pub signature: [u8; 64],
 }
 
-/// A claim with its parts decoded. Only the equation remains to be checked.
+/// A claim with its scalars decoded. The points and the equation remain to be checked.
 struct Equation {
     key: PublicKey,
-    a: EdwardsPoint,
-    r: EdwardsPoint,
+    r: CompressedEdwardsY,
+    /// Decoded on first use, because `cairn_simd` decodes points itself.
+    r_point: OnceCell<Option<EdwardsPoint>>,
     s: Scalar,
     k: Scalar,
 }
 
 impl Equation {
-    /// `None` when `s` is not canonical or a point does not decode; the signature is invalid then.
+    /// `None` when `s` is not canonical; the signature is invalid then.
     fn of(claim: &Claim<'_>) -> Option<Self> {
         let (r_bytes, s_bytes) = claim.signature.split_first_chunk::<32>()?;
         let s_bytes: [u8; 32] = s_bytes.try_into().ok()?;
         let s = Option::<Scalar>::from(Scalar::from_canonical_bytes(s_bytes))?;
-        let r = CompressedEdwardsY(*r_bytes).decompress()?;
-        let a = decode_key(&claim.key)?.point;
         // The hash covers the key and R as received, because other encodings decode to the same
         // points.
         let hash = Sha512::new()
@@ -68,12 +68,19 @@ impl Equation {
             .chain_update(claim.message)
             .finalize();
         let k = Scalar::from_bytes_mod_order_wide(&hash.into());
-        Some(Self { key: claim.key, a, r, s, k })
+        let r = CompressedEdwardsY(*r_bytes);
+        Some(Self { key: claim.key, r, r_point: OnceCell::new(), s, k })
+    }
+
+    fn r_point(&self) -> Option<EdwardsPoint> {
+        *self.r_point.get_or_init(|| self.r.decompress())
     }
 
     fn holds(&self) -> bool {
-        let sum = EdwardsPoint::vartime_double_scalar_mul_basepoint(&self.k, &-self.a, &self.s);
-        (sum - self.r).mul_by_cofactor().is_identity()
+        let Some(r) = self.r_point() else { return false };
+        let Some(key) = decode_key(&self.key) else { return false };
+        let sum = EdwardsPoint::vartime_double_scalar_mul_basepoint(&self.k, &-key.point, &self.s);
+        (sum - r).is_small_order()
     }
 }
 
@@ -83,7 +90,7 @@ pub fn holds(claim: &Claim<'_>) -> bool {
 }
 
 /// Verifies many signatures; each result equals that of [`holds`]. Takes less than half the time
-/// when all are valid.
+/// when all are valid. A batch can only accept: each rejection comes from the single check.
 pub fn all_hold(claims: &[Claim<'_>]) -> Vec<bool> {
     let mut answers = vec![false; claims.len()];
     let equations: Vec<(usize, Equation)> = claims
@@ -92,7 +99,7 @@ pub fn all_hold(claims: &[Claim<'_>]) -> Vec<bool> {
         .filter_map(|(at, claim)| Some((at, Equation::of(claim)?)))
         .collect();
     for large in equations.chunks(LARGE_BATCH) {
-        let all = large.len() >= LARGE_BATCH_MIN && batch_holds(large);
+        let all = large.len() > SMALL_BATCH && batch_holds(large);
         for small in large.chunks(SMALL_BATCH) {
             let all = all || small.len() > 1 && batch_holds(small);
             for (at, equation) in small {
@@ -106,43 +113,54 @@ pub fn all_hold(claims: &[Claim<'_>]) -> Vec<bool> {
 /// Whether a random linear combination of the equations holds. If all are valid, it always does; if
 /// one is not, it does with a probability below 2⁻¹²⁴.
 fn batch_holds(equations: &[(usize, Equation)]) -> bool {
-    let mut scalars = Vec::with_capacity(2 * equations.len() + 1);
-    let mut points = Vec::with_capacity(2 * equations.len() + 1);
-    let mut base = Scalar::ZERO;
-    let mut by_key: HashMap<PublicKey, usize> = HashMap::new();
-    let mut coefficients = coefficients(equations);
-    for (_, equation) in equations {
-        let mut bytes = [0; 32];
-        coefficients.fill(&mut bytes[..16]);
-        let z = Scalar::from_bytes_mod_order(bytes);
-        base -= z * equation.s;
-        scalars.push(z);
-        points.push(equation.r);
-        let zk = z * equation.k;
-        match by_key.get(&equation.key) {
-            Some(at) => scalars[*at] += zk,
-            None => {
-                by_key.insert(equation.key, scalars.len());
-                scalars.push(zk);
-                points.push(equation.a);
-            }
-        }
+    let terms = combination(equations);
+    if equations.len() >= SIMD_BATCH_MIN
+        && let Some(holds) = cairn_simd::sum_is_small_order(&terms)
+    {
+        return holds;
     }
-    scalars.push(base);
-    points.push(curve25519_dalek::constants::ED25519_BASEPOINT_POINT);
-    EdwardsPoint::vartime_multiscalar_mul(&scalars, &points).mul_by_cofactor().is_identity()
+    portable_sum(equations, &terms).is_some_and(|sum| sum.is_small_order())
+}
+
+/// The terms of the linear combination: the base point, each R, then each distinct key once.
+fn combination(equations: &[(usize, Equation)]) -> Vec<Term> {
+    let coefficients = coefficients(equations);
+    let mut terms = Vec::with_capacity(2 * equations.len() + 1);
+    terms.push((Scalar::ZERO, ED25519_BASEPOINT_COMPRESSED));
+    terms.extend(coefficients.iter().zip(equations).map(|(z, (_, equation))| (*z, equation.r)));
+    let mut by_key = HashMap::with_capacity(equations.len());
+    for (z, (_, equation)) in coefficients.iter().zip(equations) {
+        let at = *by_key.entry(&equation.key).or_insert_with(|| {
+            terms.push((Scalar::ZERO, CompressedEdwardsY(equation.key.0)));
+            terms.len() - 1
+        });
+        terms[at].0 += z * equation.k;
+        terms[0].0 -= z * equation.s;
+    }
+    terms
+}
+
+/// The sum of a [`combination`], on any processor. `None` when a point does not decode.
+fn portable_sum(equations: &[(usize, Equation)], terms: &[Term]) -> Option<EdwardsPoint> {
+    let keys = &terms[1 + equations.len()..];
+    let points = std::iter::once(Some(ED25519_BASEPOINT_POINT))
+        .chain(equations.iter().map(|(_, equation)| equation.r_point()))
+        .chain(keys.iter().map(|(_, key)| Some(decode_key(&PublicKey(key.0))?.point)));
+    EdwardsPoint::optional_multiscalar_mul(terms.iter().map(|(scalar, _)| scalar), points)
 }
 
 /// The coefficients of the linear combination. They are a hash over the whole batch, so no claim
 /// can be chosen to fit them, and no random numbers are needed.
-fn coefficients(equations: &[(usize, Equation)]) -> blake3::OutputReader {
-    let mut hasher = blake3::Hasher::new_derive_key("cairn ledger: ed25519 batch coefficients v1");
-    for (_, equation) in equations {
-        // `k` is a hash over R, A and the message.
-        hasher.update(equation.k.as_bytes());
-        hasher.update(equation.s.as_bytes());
-    }
-    hasher.finalize_xof()
+fn coefficients(equations: &[(usize, Equation)]) -> Vec<Scalar> {
+    // `k` is a hash over R, A and the message. BLAKE3 is fastest with all bytes in one call.
+    let scalars: Vec<_> =
+        equations.iter().map(|(_, it)| [it.k.to_bytes(), it.s.to_bytes()]).collect();
+    let mut numbers = vec![[0; 16]; equations.len()];
+    blake3::Hasher::new_derive_key("cairn ledger: ed25519 batch coefficients v1")
+        .update(scalars.as_flattened().as_flattened())
+        .finalize_xof()
+        .fill(numbers.as_flattened_mut());
+    numbers.into_iter().map(|bytes| u128::from_le_bytes(bytes).into()).collect()
 }
 
 /// Whether a key is the canonical encoding of a point that is not of small order, as every key

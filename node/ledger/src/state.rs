@@ -10,6 +10,8 @@ use crate::{
 
 /// Domain tag of an encoded row.
 const ROW_TAG: &[u8] = b"cairn/row/1";
+/// Length of an encoded row without its owners.
+const ROW_BYTES: usize = 132;
 /// Domain tag of the state root.
 const STATE_TAG: &[u8] = b"cairn/state/1";
 /// Number of 16-bit lanes. These are the parameters of LtHash16 in Lewi et al., who argue for 200
@@ -91,6 +93,16 @@ impl StateHash {
         }
         self.rows += other.rows;
     }
+    /// Removes all rows of a subset.
+    ///
+    /// # Panics
+    /// When that has more rows.
+    pub fn subtract(&mut self, other: &Self) {
+        for (lane, other) in self.lanes.iter_mut().zip(other.lanes.iter()) {
+            *lane = lane.wrapping_sub(*other);
+        }
+        self.rows = self.rows.checked_sub(other.rows).expect("a removed row was added before");
+    }
     /// The number of rows.
     pub fn rows(&self) -> u64 {
         self.rows
@@ -127,8 +139,8 @@ impl StateHash {
 pub fn encode_row(at: &OutputReference, row: &OutputRow) -> Vec<u8> {
     let OutputReference { transaction, index } = at;
     let OutputRow { asset, amount, condition, owners } = row;
-    let mut writer = Writer::tagged(ROW_TAG);
-    writer.raw(&transaction.0).u32(*index).raw(&asset.0).u64(*amount);
+    let mut writer = Writer::with_capacity(ROW_BYTES + 32 * owners.len());
+    writer.raw(ROW_TAG).raw(&transaction.0).u32(*index).raw(&asset.0).u64(*amount);
     writer.u8(condition.threshold.into()).raw(&condition.sha256).u64(condition.cost);
     writer.u32(u32::try_from(owners.len()).expect("limits bound the number of owners"));
     for owner in owners {
@@ -139,7 +151,7 @@ pub fn encode_row(at: &OutputReference, row: &OutputRow) -> Vec<u8> {
 
 fn expand(at: &OutputReference, row: &OutputRow) -> [u8; 2 * LANES] {
     let mut expanded = [0; 2 * LANES];
-    blake3::Hasher::new().update(&encode_row(at, row)).finalize_xof().fill(&mut expanded);
+    cairn_simd::blake3_expand(&encode_row(at, row), &mut expanded);
     expanded
 }
 

@@ -12,8 +12,8 @@ use curve25519_dalek::edwards::{CompressedEdwardsY, EdwardsPoint};
 
 use crate::ids::PublicKey;
 
-/// Maximum number of cached keys, about three megabytes.
-const KEYS_MAX: usize = 16_384;
+/// Maximum number of cached keys, about three megabytes. With one more, the map would double.
+const KEYS_MAX: usize = 16_384 / 8 * 7;
 
 /// A decoded key. Keys that do not decode are not cached.
 #[derive(Clone, Copy, Debug)]

@@ -7,11 +7,35 @@ fn bytes<const N: usize>(digits: &str) -> [u8; N] {
     hex::decode(digits).unwrap().try_into().unwrap()
 }
 
+/// The equation as ZIP-215 writes it.
+fn plainly_holds(claim: &Claim<'_>) -> bool {
+    let difference = Equation::of(claim).and_then(|Equation { key, r, s, k, .. }| {
+        Some(
+            EdwardsPoint::mul_base(&s)
+                - r.decompress()?
+                - k * CompressedEdwardsY(key.0).decompress()?,
+        )
+    });
+    difference.is_some_and(|point| point.is_small_order())
+}
+
+/// Asserts that all ways to verify agree. The batch equations are also called directly, because
+/// [`all_hold`] hides one that rejects valid signatures.
+fn verdicts(claims: &[Claim<'_>]) -> Vec<bool> {
+    let plain: Vec<bool> = claims.iter().map(plainly_holds).collect();
+    assert_eq!(claims.iter().map(holds).collect::<Vec<_>>(), plain);
+    assert_eq!(all_hold(claims), plain);
+    let equations: Vec<_> =
+        claims.iter().enumerate().filter_map(|(at, it)| Some((at, Equation::of(it)?))).collect();
+    let (terms, all) = (combination(&equations), equations.iter().all(|(at, _)| plain[*at]));
+    assert_eq!(portable_sum(&equations, &terms).is_some_and(|sum| sum.is_small_order()), all);
+    assert_ne!(cairn_simd::sum_is_small_order(&terms), Some(!all));
+    plain
+}
+
 fn both(claim: &Claim<'_>) -> bool {
-    let alone = holds(claim);
     // Two claims, so that the batch equation is used.
-    assert_eq!(all_hold(&[*claim, *claim]), [alone, alone]);
-    alone
+    verdicts(&[*claim, *claim])[0]
 }
 
 /// Every encoding, canonical or not, that decodes to a point of small order.
@@ -156,8 +180,7 @@ proptest! {
             let (key, signature) = crafted(*kind, *seed);
             Claim { key, message, signature }
         }).collect();
-        let alone: Vec<bool> = claims.iter().map(holds).collect();
-        prop_assert_eq!(all_hold(&claims), alone);
+        verdicts(&claims);
     }
 }
 
@@ -176,8 +199,21 @@ fn large_batches_agree_with_single_verification() {
             })
             .collect();
         let expected: Vec<bool> = (0..300).map(|at| Some(at) != bad).collect();
-        assert_eq!(all_hold(&claims), expected);
+        assert_eq!(verdicts(&claims), expected);
     }
+}
+
+#[test]
+fn a_key_is_multiplied_once_and_errors_of_its_signatures_do_not_cancel() {
+    let signer = SigningKey::from_seed([7; 32]);
+    let mut claims =
+        [Claim { key: signer.public(), message: b"", signature: signer.sign(b"") }; 20];
+    let equations: Vec<_> = claims.iter().filter_map(Equation::of).enumerate().collect();
+    assert_eq!(combination(&equations).len(), 1 + 20 + 1);
+    for (at, error) in [(3, Scalar::ONE), (4, -Scalar::ONE)] {
+        claims[at].signature[32..].copy_from_slice((equations[at].1.s + error).as_bytes());
+    }
+    assert_eq!(verdicts(&claims), (0..20).map(|at| at != 3 && at != 4).collect::<Vec<_>>());
 }
 
 #[test]

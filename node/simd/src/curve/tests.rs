@@ -1,0 +1,70 @@
+//! Comparisons with `curve25519-dalek`. They need a processor with AVX-512 IFMA.
+
+use curve25519_dalek::{EdwardsPoint, constants::EIGHT_TORSION, traits::VartimeMultiscalarMul};
+
+use super::*;
+
+/// Seeded bytes. Half of the results have long runs of the bytes at which carries change.
+fn bytes(random: &mut blake3::OutputReader) -> [u8; 32] {
+    let (mut bytes, mut choices) = ([0; 32], [0; 3]);
+    random.fill(&mut bytes);
+    random.fill(&mut choices);
+    let [kind, from, length] = choices.map(usize::from);
+    if let Some(run) = [0, 0x77, 0x88, 0xFF].get(kind % 8) {
+        bytes[from % 20..32.min(from % 20 + length % 48)].fill(*run);
+    }
+    bytes
+}
+
+fn plain_sum(terms: &[Term]) -> Option<EdwardsPoint> {
+    let points = terms.iter().map(|(_, point)| point.decompress());
+    EdwardsPoint::optional_multiscalar_mul(terms.iter().map(|(scalar, _)| scalar), points)
+}
+
+#[test]
+fn sums_are_those_of_the_library() {
+    let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
+    let mut random = blake3::Hasher::new().finalize_xof();
+    for round in 0..400 {
+        let term = || {
+            let scalar = Scalar::from_bytes_mod_order(bytes(&mut random));
+            (scalar, CompressedEdwardsY(bytes(&mut random)))
+        };
+        let decodes = |(_, point): &Term| point.decompress().is_some();
+        let mut terms: Vec<Term> =
+            std::iter::repeat_with(term).filter(decodes).take(round % 27).collect();
+        terms.extend_from_within(..terms.len().min(round % 2));
+        let sum = plain_sum(&terms).unwrap() + EIGHT_TORSION[round % 8];
+        terms.push((-Scalar::ONE, sum.compress()));
+        assert!(sum_is_small_order(avx512, &terms), "round {round}");
+
+        let (at, bit) = (round / 3 % terms.len(), round % 256);
+        let (mut other_scalar, mut other_point) = (terms.clone(), terms);
+        let mut power = [0; 32];
+        power[bit / 8] = 1 << (bit % 8);
+        other_scalar[at].0 += Scalar::from_bytes_mod_order(power);
+        other_point[at].1.0[bit / 8] ^= power[bit / 8];
+        for terms in [other_scalar, other_point] {
+            let expected = plain_sum(&terms).is_some_and(|sum| sum.is_small_order());
+            assert_eq!(sum_is_small_order(avx512, &terms), expected, "round {round}");
+        }
+    }
+}
+
+#[test]
+fn encodings_around_zero_and_p_decode_as_in_the_library_in_every_lane() {
+    let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
+    for (rest, last) in [(0, 0), (0, 0x80), (0xFF, 0x7F), (0xFF, 0xFF)] {
+        for (distance, lane) in (0..24).flat_map(|it| (0..8).map(move |lane| (it, lane))) {
+            let mut point = CompressedEdwardsY([rest; 32]);
+            (point.0[0], point.0[31]) = (rest ^ distance, last);
+            let mut terms = vec![(Scalar::ONE, CompressedEdwardsY::identity()); lane];
+            let decoded = point.decompress();
+            match decoded {
+                Some(it) => terms.extend([(Scalar::ONE, point), (Scalar::ONE, (-it).compress())]),
+                None => terms.push((Scalar::ZERO, point)),
+            }
+            assert_eq!(sum_is_small_order(avx512, &terms), decoded.is_some(), "{point:?}");
+        }
+    }
+}

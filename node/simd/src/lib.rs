@@ -1,0 +1,39 @@
+//! Vector code for two computations of the ledger, where it is much faster than the libraries.
+//!
+//! The instructions are chosen at run time, and no compiler flag is needed. The results are those of
+//! `curve25519-dalek` and `blake3`, with which the tests compare. Nothing here runs in constant
+//! time, so no input may be secret.
+
+#[cfg(target_arch = "x86_64")]
+mod curve;
+#[cfg(target_arch = "x86_64")]
+mod xof;
+
+use curve25519_dalek::{Scalar, edwards::CompressedEdwardsY};
+
+/// A multiple of a point of edwards25519. The point may be in any encoding, as ZIP-215 allows.
+pub type Term = (Scalar, CompressedEdwardsY);
+
+/// Whether all points decode and the sum of the terms is of small order. `None` when the processor
+/// lacks AVX-512 with IFMA.
+pub fn sum_is_small_order(terms: &[Term]) -> Option<bool> {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(avx512) = fearless_simd::Level::new().as_avx512() {
+        return Some(curve::sum_is_small_order(avx512, terms));
+    }
+    let _ = terms;
+    None
+}
+
+/// Writes the first 2,048 bytes of the extended BLAKE3 hash of `input`.
+pub fn blake3_expand(input: &[u8], output: &mut [u8; 2048]) {
+    // The library computes several blocks of output at a time only with AVX-512.
+    #[cfg(target_arch = "x86_64")]
+    if !is_x86_feature_detected!("avx512vl")
+        && input.len() <= blake3::CHUNK_LEN
+        && let Some(avx2) = fearless_simd::Level::new().as_avx2()
+    {
+        return xof::expand(avx2, input, output);
+    }
+    blake3::Hasher::new().update(input).finalize_xof().fill(output);
+}
