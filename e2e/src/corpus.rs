@@ -34,8 +34,11 @@ pub(crate) struct Signed {
 /// number of inputs that a workload uses.
 pub(crate) const OUTPUTS_EACH: usize = 200;
 
-/// How many keys own outputs. The cost of a signature check does not depend on how many there are.
-const KEYS: usize = 1000;
+/// How many keys sign and own outputs by default. Most signatures of a batch then have different keys.
+pub(crate) const SIGNERS: u32 = 1000;
+
+/// The keys, which sign in turns.
+static KEYS: OnceLock<Vec<SigningKey>> = OnceLock::new();
 
 /// Size of a TRANSFER of one output without metadata, in bytes, approximately.
 const TRANSFER_BYTES: usize = 862;
@@ -67,6 +70,14 @@ impl Label {
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         Self(format!("{}-{number}", std::process::id()))
     }
+}
+
+/// Sets how many keys sign and own outputs.
+///
+/// # Panics
+/// When a transaction was made before.
+pub(crate) fn set_signers(count: u32) {
+    assert!(KEYS.set(make_keys(count)).is_ok(), "the keys are already in use");
 }
 
 /// Makes `count` CREATEs of one output each, with a payload of about `payload` bytes.
@@ -205,13 +216,17 @@ pub(crate) fn on_all_cores<T: Send>(
 }
 
 fn key(index: usize) -> &'static SigningKey {
-    static ALL: OnceLock<Vec<SigningKey>> = OnceLock::new();
+    let keys = KEYS.get_or_init(|| make_keys(SIGNERS));
+    &keys[index % keys.len()]
+}
+
+fn make_keys(count: u32) -> Vec<SigningKey> {
     let make = |index: usize| {
         let mut seed = [3; 32];
         seed[..8].copy_from_slice(&(index as u64).to_be_bytes());
         SigningKey::from_seed(seed)
     };
-    &ALL.get_or_init(|| (0..KEYS).map(make).collect())[index % KEYS]
+    (0..count as usize).map(make).collect()
 }
 
 fn signed(bytes: Vec<u8>) -> Signed {

@@ -34,11 +34,14 @@ Examples:
   cairn-bench --full --report docs/internals/bench  everything: half an hour at most; raw data and plots
   cairn-bench --workload W3,W5 --per-request 100 --loads '' --live-outputs 1000000
   cairn-bench --cairn ./new --against ./old --rounds 5 --workload W3 --per-request 100
+  cairn-bench --against ./old --against-defaults --search one --order direct
+  cairn-bench --memory 5000,100000
+  cairn-bench --signers 1 --per-request 100         one key signs everything
   cairn-bench --grow validators,payload --workload ''
   cairn-bench --links sites,rtt:30,slow,cut,dead,drop --workload W1 --per-request 100
   cairn-bench --links sites --order direct --workload ''    only the lone clients
   cairn-bench --observers 3 --workload W1 --rounds 3
-  cairn-bench --output json | jq '.windows[] | [.workload, .per_request, .rate, .latency.p99_ms]'
+  cairn-bench --output json | jq '.runs[].windows[] | [.workload, .per_request, .rate, .latency.p99_ms]'
 
 What is reported: a transaction counts when its answer is committed; latency is measured from the
 moment that a request was due; a window is measured again if the host took more than 3 % of a core's
@@ -120,6 +123,11 @@ pub(crate) struct Flags {
     /// over all of them.
     #[arg(long, default_value_t = 0, value_name = "N")]
     live_outputs: usize,
+    /// Keys that sign and own outputs, in turns: 1 is like an import; 100000 are more than a
+    /// validator caches.
+    #[arg(long, default_value_t = crate::corpus::SIGNERS, value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) signers: u32,
     /// Bytes of payload in each CREATE.
     #[arg(long, default_value_t = 765, value_name = "BYTES")]
     payload: usize,
@@ -135,6 +143,16 @@ pub(crate) struct Flags {
     /// Where the ordered log is: raft or tikv; direct has no log.
     #[arg(long, default_value = "raft", value_parser = ["raft", "tikv", "direct"])]
     order: String,
+    /// Which validators keep the search index.
+    #[arg(long, default_value = "all", value_parser = ["all", "one"])]
+    search: String,
+    /// --order and --search apply only to --cairn: the other program runs with its defaults.
+    #[arg(long, requires = "against")]
+    pub(crate) against_defaults: bool,
+    /// Measures nothing but the memory of validators when their ledger has so many CREATEs.
+    #[arg(long, value_name = "N,...", value_delimiter = ',')]
+    #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "report"])]
+    pub(crate) memory: Vec<usize>,
     /// Where blocks are stored: embedded or tikv.
     #[arg(long, default_value = "embedded", value_parser = ["embedded", "tikv"])]
     store: String,
@@ -314,6 +332,7 @@ impl Flags {
                 order: self.order.clone(),
                 store: self.store.clone(),
                 pd: self.pd.clone(),
+                search_on_one: self.search == "one",
             },
             size: Size {
                 transactions: 0,

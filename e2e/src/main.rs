@@ -26,6 +26,7 @@ mod latency;
 mod links;
 mod load;
 mod machine;
+mod memory;
 mod observers;
 mod pairing;
 mod peers;
@@ -69,6 +70,7 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
             bail!("there is no program {}: `make bench` builds it", program.display());
         }
     }
+    corpus::set_signers(flags.signers);
     let data = flags.data.clone().unwrap_or_else(|| {
         std::env::temp_dir().join(format!("cairn-bench-{}", std::process::id()))
     });
@@ -84,6 +86,9 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
         interrupt::watch(data.clone())?;
         if let Some(count) = flags.observers {
             return observers::measure(flags, &plan, &data, count).await.map(|()| None);
+        }
+        if !flags.memory.is_empty() {
+            return memory::measure(flags, plan, &data).await.map(|()| None);
         }
         match flags.join {
             Some(outputs) => joining::measure(flags, plan, &data, outputs).await.map(|()| None),
@@ -121,8 +126,7 @@ async fn bench(flags: &Flags, plan: Plan, data: &Path) -> anyhow::Result<Report>
     if !suite.plan.links.is_empty() {
         report.links = Some(links::measure(&mut suite, &flags.cairn).await?);
     } else if let Some(against) = &flags.against {
-        (report.runs, report.compared) =
-            pairing::measure(&mut suite, &flags.cairn, against, flags.rounds).await?;
+        (report.runs, report.compared) = pairing::measure(&mut suite, flags, against).await?;
     } else if !rows.is_empty() {
         report.runs.push(suite.run(&flags.cairn, &rows).await?);
     }
