@@ -56,6 +56,9 @@ pub use self::{
 /// metadata, and a full disk is noticed before a vote needs the space.
 const GROW_BYTES: u64 = 1 << 20;
 
+/// The buffer has this much room for records other than bodies, and keeps no more after a sync.
+const RECORDS_BYTES: usize = 64 * 1024;
+
 /// Why the journal cannot be opened. Each message begins with a stable code.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
@@ -409,6 +412,8 @@ impl Journal {
 
     /// Appends a body that came from a peer, so that it is on this disk before this validator votes for it.
     pub fn append_body(&mut self, block: BlockId, transactions: &Body) {
+        let bytes: usize = transactions.iter().map(|it| size_of::<u32>() + it.len()).sum();
+        self.pending.reserve(bytes + RECORDS_BYTES);
         self.record(KIND_BODY, |writer| {
             let count = u32::try_from(transactions.len()).expect("limits keep a body far below");
             writer.raw(&block.0).u32(count);
@@ -441,6 +446,7 @@ impl Journal {
         self.write(AREA + self.synced, &pending)?;
         self.pending = pending;
         self.pending.clear();
+        self.pending.shrink_to(RECORDS_BYTES);
         self.sync_disk()?;
         self.synced = end;
         self.attest()

@@ -39,6 +39,8 @@ pub fn run(config: Config) -> Result<(), Failure> {
         store = %config.store,
         "starts"
     );
+    cairn_heap::trim_while_quiet()
+        .map_err(|error| Failure::general(format!("a thread does not start: {error}")))?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
