@@ -99,6 +99,8 @@ mod recovery;
 mod released;
 #[path = "processes/repair.rs"]
 mod repair;
+#[path = "processes/search_off.rs"]
+mod search_off;
 #[path = "processes/signers.rs"]
 mod signers;
 #[path = "processes/start_errors.rs"]

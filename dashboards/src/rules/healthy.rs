@@ -32,6 +32,7 @@ const ALWAYS: &[Values] = &[
             "cairn_log_recoveries_total",
             "cairn_duplicate_identity",
             "cairn_order_absent",
+            "cairn_search_off",
             "cairn_clock_offset_seconds",
         ],
     ),

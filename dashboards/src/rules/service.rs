@@ -12,11 +12,13 @@ const WINDOWS: [&str; 7] = ["5m", "30m", "1h", "2h", "6h", "1d", "3d"];
 /// Error ratios over the windows of the alerts.
 pub(super) fn recordings() -> Vec<Recording> {
     // Before the first error there is no series of errors. Then the ratio is 0, if there are requests.
+    // 501 answers a list of transactions on a node without the search index.
     let errors = |window: &str| {
         let all = format!(
             "sum by (CLUSTER) (rate(cairn_http_requests_total{{SCOPE, cairndb_io_observer=\"\", route=~\"v1/transactions|v2/transactions\"}}[{window}]))"
         );
-        let failed = all.replace("transactions\"}", "transactions\", status=~\"5..\"}");
+        let failed =
+            all.replace("transactions\"}", "transactions\", status=~\"5..\", status!=\"501\"}");
         format!("(\n  {failed}\n  or 0 * {all}\n)\n/ {all}")
     };
     // The label of the bucket is `1` or `1.0`, depending on the exposition format.
@@ -125,7 +127,7 @@ const WRITE_ERRORS_BURN_FAST: Alert = Alert {
           cairn:write_errors:ratio_rate6h{SCOPE} > 6 * 0.001 and cairn:write_errors:ratio_rate30m{SCOPE} > 6 * 0.001
         )
         and on (CLUSTER) sum by (CLUSTER) (
-          increase(cairn_http_requests_total{SCOPE, cairndb_io_observer=\"\", route=~\"v1/transactions|v2/transactions\", status=~\"5..\"}[1h])
+          increase(cairn_http_requests_total{SCOPE, cairndb_io_observer=\"\", route=~\"v1/transactions|v2/transactions\", status=~\"5..\", status!=\"501\"}[1h])
         ) > 10
     ",
     cluster_expression: None,
@@ -197,7 +199,7 @@ const WRITE_ERRORS_BURN_SLOW: Alert = Alert {
           cairn:write_errors:ratio_rate3d{SCOPE} > 0.001 and cairn:write_errors:ratio_rate6h{SCOPE} > 0.001
         )
         and on (CLUSTER) sum by (CLUSTER) (
-          increase(cairn_http_requests_total{SCOPE, cairndb_io_observer=\"\", route=~\"v1/transactions|v2/transactions\", status=~\"5..\"}[1d])
+          increase(cairn_http_requests_total{SCOPE, cairndb_io_observer=\"\", route=~\"v1/transactions|v2/transactions\", status=~\"5..\", status!=\"501\"}[1d])
         ) > 10
     ",
     cluster_expression: None,

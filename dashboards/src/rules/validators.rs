@@ -349,6 +349,7 @@ const SEARCH_BEHIND: Alert = Alert {
     hold: "15m",
     expression: "
         max by (VALIDATOR) (cairn_height{SCOPE} offset 15m) - on (VALIDATOR) max by (VALIDATOR) (cairn_search_height{SCOPE}) > 0
+        unless on (VALIDATOR) cairn_search_off{SCOPE} == 1
     ",
     cluster_expression: None,
     summary: "The search index of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is more than 15 minutes behind",
@@ -360,6 +361,13 @@ const SEARCH_BEHIND: Alert = Alert {
             series: &[("cairn_height{alice}", "100+10x60"), ("cairn_search_height{alice}", "100+0x60")],
             at: "40m",
             fires: &[alice("250")],
+        },
+        AlertTest {
+            why: "the validator keeps no index",
+            step: "1m",
+            series: &[("cairn_height{alice}", "100+10x60"), ("cairn_search_height{alice}", "0+0x60"), ("cairn_search_off{alice}", "1+0x60")],
+            at: "40m",
+            fires: &[],
         },
         AlertTest {
             why: "a minute behind under load",

@@ -163,6 +163,9 @@ codes! {
         RequestTimeout = "REQUEST_TIMEOUT", 503,
             "The request took longer than `api.limits.request_timeout_s`",
             "Query the result of a write by its id; repeat a read";
+        SearchOff = "SEARCH_OFF", 501,
+            "The request needs the search index, which this node does not keep",
+            "Ask the node that `detail` names; `search_off` in the status names it too";
         Stopping = "STOPPING", 503,
             "This validator is shutting down",
             "Send the request to another validator";

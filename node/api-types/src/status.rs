@@ -336,6 +336,9 @@ pub struct Status {
     /// built.
     #[schema(value_type = u64)]
     pub search_height: Height,
+    /// Present if this node keeps no search index. `search_height` is 0 then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub search_off: Option<crate::SearchOff>,
     /// Number of transactions that are pending here.
     pub pending: usize,
     /// Present if this process is an observer. `validator` is its name then.

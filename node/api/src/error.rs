@@ -10,7 +10,7 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use cairn_api_types::{ErrorCode, Problem, Reason, TransactionStatus, codes::Code};
+use cairn_api_types::{ErrorCode, Problem, Reason, SearchOff, TransactionStatus, codes::Code};
 use cairn_ledger::{
     ids::{Height, OutputReference, TransactionId},
     refusal::{RecordedRefusal, Refusal},
@@ -164,6 +164,8 @@ pub enum ApiError {
     UnknownParameter { name: String, known: String },
     #[error("text_search cannot be empty")]
     SearchEmpty,
+    #[error("{0}")]
+    SearchOff(SearchOff),
     #[error(
         "this path is a WebSocket: connect as in RFC 6455, version 13, with `Upgrade: websocket`"
     )]
@@ -274,6 +276,7 @@ impl ApiError {
                 ErrorCode::ParamInvalid
             }
             Self::Filter { .. } => ErrorCode::FilterSyntax,
+            Self::SearchOff(_) => ErrorCode::SearchOff,
             Self::Cursor => ErrorCode::CursorInvalid,
             Self::HeightNotReached { .. } => ErrorCode::HeightNotReached,
             Self::IndexBehind { .. } => ErrorCode::IndexBehind,
@@ -414,6 +417,7 @@ impl ApiError {
         // Behind a load balancer, only a new connection leads to another validator.
         if matches!(self, Self::StorageFull | Self::NotAValidator | Self::Undecided { .. })
             || matches!(self, Self::ObserverBehind(_) | Self::ObserverReadsOnly(_))
+            || matches!(self, Self::SearchOff(_))
         {
             headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }

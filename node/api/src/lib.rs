@@ -316,6 +316,11 @@ impl Api {
         Ok(self.read(move |_| Ok(At { height, found: read(&accounts)? })).await?.found)
     }
 
+    /// Fails if this node keeps no search index.
+    fn require_search(&self) -> Result<(), ApiError> {
+        self.search.off().map_or(Ok(()), |off| Err(ApiError::SearchOff(off.clone())))
+    }
+
     /// Runs a read of the store on a thread that may block.
     pub async fn read<T: Send + 'static>(
         self: &Arc<Self>,

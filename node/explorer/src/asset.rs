@@ -120,7 +120,7 @@ fn origin(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
                         @if page.next.is_some() { a href={ "/explorer/assets?parent=" (asset.id) } { "All of them" } }
                     }
                 }
-                None => { dt { "Made into" } dd.muted { "not known until the index is built" } }
+                None => { dt { "Made into" } dd.muted { "not known without the search index" } }
             }
         }
     })

@@ -59,7 +59,7 @@ pub(super) fn section(
     }
     let all = catalog::statements(vec![Label::About(subject)], reader.height);
     let Some(page) = reader.select(Selection { after, most: ROWS, ..all })? else {
-        return Ok(reader::not_indexed("Statements about it"));
+        return Ok(reader.not_searched("Statements about it"));
     };
     let about = match subject {
         Subject::Asset(id) => id.to_string(),

@@ -82,7 +82,7 @@ async fn classes(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
                     }
                 }
                 @if let Some(Mark(mark)) = page.next { p.pages { a href={ "?after=" (hex::encode(mark)) } rel="next" { "Older" } } }
-            } @else { (reader::not_indexed("Classes")) }
+            } @else { (reader.not_searched("Classes")) }
             (policy(reader)?)
         };
         Ok(Page::new("Classes", reader.height, content))

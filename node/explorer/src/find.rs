@@ -72,6 +72,9 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
     if let [asset] = named.await?.found[..] {
         return Ok(Found::Path(format!("{PATH}/assets/{asset}")));
     }
+    if let Some(height) = api.search.off().and(block_named(&asked, api.query.height())) {
+        return Ok(Found::Path(format!("{PATH}/blocks/{height}")));
+    }
     newest(api).await?;
     reader::page(api, api.query.height(), move |reader| listed(reader, asked))
         .await
@@ -83,8 +86,7 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
     // The search of words has no height, so it can find later transactions.
     reader.height = places.iter().map(|it| it.height).fold(reader.height, Height::max);
     let (height, found) = (reader.height, lines_of(reader, &places)?);
-    let block = asked.trim_start_matches(['#', ' ', 'b', 'B', 'l', 'o', 'c', 'k']);
-    let block = number(block).map(Height).filter(|it| it.0 > 0 && *it <= height);
+    let block = block_named(&asked, height);
     let class = reader.query().class(&asked.to_lowercase(), None, height)?;
     let content = html! {
         h1 { "Search" }
@@ -114,6 +116,11 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
         }
     };
     Ok(Page { asked, ..Page::new("Search", height, content) })
+}
+
+fn block_named(asked: &str, tip: Height) -> Option<Height> {
+    let digits = asked.trim_start_matches(['#', ' ', 'b', 'B', 'l', 'o', 'c', 'k']);
+    number(digits).map(Height).filter(|it| it.0 > 0 && *it <= tip)
 }
 
 fn lines_of(reader: &Reader, places: &[Place]) -> Result<Vec<Markup>, ApiError> {

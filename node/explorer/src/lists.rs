@@ -87,7 +87,7 @@ pub(super) fn newest(
 ) -> Result<Markup, ApiError> {
     let has_assets = selection.rows == Rows::Assets;
     let Some(page) = reader.select(Selection { descending: true, ..selection })? else {
-        return Ok(reader::not_indexed("Lists"));
+        return Ok(reader.not_searched("Lists"));
     };
     Ok(html! {
         @if page.rows.is_empty() { p { "There are none" @if page.next.is_some() { " on this page" } "." } }

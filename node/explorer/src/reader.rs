@@ -60,7 +60,9 @@ pub(super) async fn page(
 /// The answer of an index; `None` while the index is not complete.
 pub(super) fn available<T>(answer: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
     match answer {
-        Err(ApiError::IndexBehind { .. } | ApiError::StoreUnavailable(_)) => Ok(None),
+        Err(
+            ApiError::IndexBehind { .. } | ApiError::StoreUnavailable(_) | ApiError::SearchOff(_),
+        ) => Ok(None),
         other => other.map(Some),
     }
 }
@@ -86,12 +88,28 @@ impl Reader {
         selection: Selection,
     ) -> Result<Option<cairn_search::Page>, ApiError> {
         self.has_searched.set(true);
-        let Some(as_of) = self.indexed else { return Ok(None) };
+        let stored = (!selection.needs_index()).then_some(self.height);
+        let Some(as_of) = self.indexed.or(stored) else { return Ok(None) };
         let answer = self.api.search.select(&Selection { as_of, ..selection });
         available(answer.map(|it| it.found).map_err(ApiError::from))
     }
 
+    /// Replaces a part of a page for which [`Self::select`] has no rows. `what` is a plural.
+    pub(super) fn not_searched(&self, what: &str) -> Markup {
+        let Some(off) = self.api.search.off() else { return not_indexed(what) };
+        html! { p.notice {
+            (what) " are not shown, because " (off) "."
+            @if let Some(url) = &off.url { " " a href={ (url) "/explorer" } { "Open its explorer" } }
+        } }
+    }
+
     fn notice(&self) -> Option<String> {
+        if let Some(off) = self.api.search.off() {
+            return self
+                .has_searched
+                .get()
+                .then(|| format!("Keys have no names here, because {off}."));
+        }
         let lack = match self.indexed {
             Some(indexed) if indexed == self.height => return None,
             Some(indexed) => format!("names, statements and lists are those of block {indexed}"),

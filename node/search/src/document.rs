@@ -30,7 +30,7 @@ impl Root {
 
 /// A committed transaction, parsed as JSON.
 #[derive(Debug)]
-pub(super) struct Transaction<'a>(Value<'a>, Terms);
+pub(super) struct Transaction<'a>(Value<'a>, Terms, TransactionId);
 
 impl<'a> Transaction<'a> {
     /// Parses a committed transaction. `None` if it is not a transaction, which cannot happen in a
@@ -38,12 +38,12 @@ impl<'a> Transaction<'a> {
     pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
         let value = json::parse(bytes, Strictness::Lenient).ok()?;
         let terms = terms_in(value.get("metadata"));
-        let read = Self(value, terms);
-        read.id().is_some().then_some(read)
+        let id = value.get("id")?.as_str()?.parse().ok()?;
+        Some(Self(value, terms, id))
     }
 
-    pub(super) fn id(&self) -> Option<TransactionId> {
-        self.0.get("id")?.as_str()?.parse().ok()
+    pub(super) fn id(&self) -> TransactionId {
+        self.2
     }
 
     pub(super) fn terms(&self) -> &Terms {
@@ -76,7 +76,7 @@ impl<'a> Transaction<'a> {
     pub(super) fn asset(&self) -> Option<TransactionId> {
         match self.0.get("asset")?.get("id") {
             Some(id) => id.as_str()?.parse().ok(),
-            None => self.terms().issue.or_else(|| self.id()),
+            None => Some(self.terms().issue.unwrap_or(self.id())),
         }
     }
 

@@ -1,7 +1,8 @@
 //! The search index: a tantivy index that follows the stored blocks, separately from the commit
 //! path.
 //!
-//! * [`schema`]: the document for a transaction; [`columns`]: which paths have a column.
+//! * [`schema`]: the document for a transaction; [`columns`]: which paths have a column; [`paths`]:
+//!   the terms of its fields; [`writer`]: writes it.
 //! * [`feed`]: the thread that indexes blocks; [`checkpoint`]: the position and the checksums of the
 //!   index on disk; [`scrub`]: the thread that compares them; [`merges`]: compares them before a merge.
 //! * [`conditions`]: translates filters to queries; [`first`]: finds the first documents in an
@@ -17,10 +18,12 @@ mod conditions;
 mod feed;
 mod first;
 mod merges;
+mod paths;
 mod schema;
 mod scrub;
 #[cfg(test)]
 mod tests;
+mod writer;
 
 use std::{
     ops::RangeInclusive,

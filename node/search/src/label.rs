@@ -92,7 +92,7 @@ impl Transaction<'_> {
         let earlier = || made.map(|made| made.origin(None)).unwrap_or_default();
         let labels = self.labels((!self.makes()).then(earlier));
         wanted.iter().all(|label| match label {
-            Label::Id(prefix) => self.id().is_some_and(|id| id.to_string().starts_with(&prefix.0)),
+            Label::Id(prefix) => self.id().to_string().starts_with(&prefix.0),
             label => labels.contains(label),
         })
     }

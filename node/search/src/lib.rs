@@ -7,6 +7,7 @@
 
 use std::{ops::RangeInclusive, path::Path as FilePath, sync::Arc, time::Duration};
 
+use cairn_api_types::SearchOff;
 use cairn_ledger::{
     block::Place,
     ids::{Height, PublicKey, TransactionId},
@@ -211,8 +212,9 @@ pub enum IndexProblem {
 /// Searches for assets, metadata and outputs.
 pub struct Search {
     store: Arc<dyn StoreReader>,
-    /// Without an index, every search reads all blocks.
+    /// Without an index, a search reads all blocks, unless searches are off.
     index: Option<index::Index>,
+    off: Option<SearchOff>,
 }
 
 impl std::fmt::Debug for Search {
@@ -224,7 +226,18 @@ impl std::fmt::Debug for Search {
 impl Search {
     /// Searches without an index, by reading all blocks. This is correct and slow.
     pub fn over(store: Arc<dyn StoreReader>) -> Self {
-        Self { store, index: None }
+        Self { store, index: None, off: None }
+    }
+
+    /// Keeps no index, and finds only the outputs of an owner or an asset. Other searches fail with
+    /// [`StoreError::Unreachable`].
+    pub fn switched_off(store: Arc<dyn StoreReader>, off: SearchOff) -> Self {
+        Self { store, index: None, off: Some(off) }
+    }
+
+    /// The nodes to ask instead, if searches are off.
+    pub fn off(&self) -> Option<&SearchOff> {
+        self.off.as_ref()
     }
 
     /// Opens the index in a directory, which belongs to it alone. The index continues after the
@@ -254,7 +267,7 @@ impl Search {
         let options = index::Options::default();
         let index =
             index::Index::open(directory, Arc::clone(&store), metrics, options, findings.clone())?;
-        Ok(Self { store, index: Some(index) })
+        Ok(Self { store, index: Some(index), off: None })
     }
 
     /// The height up to which answers are complete.
@@ -262,18 +275,18 @@ impl Search {
     /// # Errors
     /// [`StoreError::Unreachable`] while the index is not complete.
     pub fn height(&self) -> Result<Height, StoreError> {
-        match &self.index {
+        match self.index()? {
             Some(index) => Ok(index.snapshot()?.height),
             None => Ok(self.store.tip().0.height),
         }
     }
 
     /// The height that [`Search::reaches`] can soon reach: the last block that the index has read.
-    /// `None` while the index is checked at the start.
+    /// `None` while the index is checked at the start, and if searches are off.
     pub fn nearly(&self) -> Option<Height> {
         match &self.index {
             Some(index) => index.has_read(),
-            None => Some(self.store.tip().0.height),
+            None => self.height().ok(),
         }
     }
 
@@ -314,7 +327,7 @@ impl Search {
         words: &str,
         most: usize,
     ) -> Result<At<Matches>, StoreError> {
-        if let Some(index) = &self.index {
+        if let Some(index) = self.index()? {
             return index.text(collection, words, most);
         }
         let height = self.store.tip().0.height;
@@ -324,7 +337,9 @@ impl Search {
 
     /// Finds a page of rows. Blocks the thread.
     pub fn select(&self, selection: &Selection) -> Result<At<Page>, SearchError> {
-        if let Some(index) = &self.index {
+        let reads_all_blocks = self.index.is_none() && self.off.is_none();
+        if !reads_all_blocks {
+            let index = if selection.needs_index() { self.index()? } else { None };
             return select::page(&*self.store, index, selection);
         }
         let height = self.store.tip().0.height;
@@ -359,6 +374,13 @@ impl Search {
     pub fn stop(&self) {
         if let Some(index) = &self.index {
             index.stop();
+        }
+    }
+
+    fn index(&self) -> Result<Option<&index::Index>, StoreError> {
+        match &self.off {
+            Some(off) => Err(StoreError::Unreachable(off.to_string())),
+            None => Ok(self.index.as_ref()),
         }
     }
 }

@@ -107,7 +107,7 @@ impl<'s> Scan<'s> {
 
     fn take(&mut self, place: Place, bytes: &Arc<[u8]>) {
         let Some(read) = Transaction::read(bytes) else { return };
-        let (Some(id), Some(asset)) = (read.id(), read.asset()) else { return };
+        let (id, Some(asset)) = (read.id(), read.asset()) else { return };
         if read.makes() {
             self.assets.insert(id, Arc::clone(bytes));
         }

@@ -31,23 +31,22 @@ const BODIES_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 pub(super) type Placed = (Position, Row);
 
-/// A page of rows.
+/// A page of rows. `index` is `None` for the outputs of an owner or an asset, which are found in the store.
 pub(super) fn page(
     store: &dyn StoreReader,
-    index: &Index,
+    index: Option<&Index>,
     selection: &Selection,
 ) -> Result<At<Page>, SearchError> {
     let order = Order { sort: &selection.sort, descending: selection.descending };
     let after = selection.after.as_ref().map(|mark| Position::read(mark, &order)).transpose()?;
-    // Outputs of an owner or an asset are found in the store.
-    let snapshot = if selection.needs_index() { Some(index.snapshot()?) } else { None };
+    let snapshot = index.map(Index::snapshot).transpose()?;
     let height = snapshot.as_ref().map_or_else(|| store.tip().0.height, |read| read.height);
     let mut reading = Reading { after, ..Reading::new(store, selection, height) };
-    let mut rows = match snapshot {
+    let mut rows = match index.zip(snapshot) {
         _ if selection.most == 0 => Vec::new(),
         None if selection.sort == super::SortBy::Chain => reading.walk()?,
         None => reading.named()?,
-        Some(snapshot) => {
+        Some((index, snapshot)) => {
             let filtered = selection.filter.is_some() || selection.sort != super::SortBy::Chain;
             reading.explained.index = if filtered { "fields" } else { "chain" };
             reading.explained.steps = index.explain(&snapshot, selection)?;
@@ -234,7 +233,7 @@ impl<'s> Reading<'s> {
         self.explained.examined += 1;
         let Some(bytes) = self.store.transaction(place)? else { return Ok(Vec::new()) };
         let Some(read) = Transaction::read(&bytes) else { return Ok(Vec::new()) };
-        let (Some(id), Some(asset)) = (read.id(), read.asset()) else { return Ok(Vec::new()) };
+        let (id, Some(asset)) = (read.id(), read.asset()) else { return Ok(Vec::new()) };
         let selection = self.selection;
         let outputs: Vec<Option<u32>> = match (selection.rows, only) {
             (Rows::Assets, _) if !read.makes() => return Ok(Vec::new()),

@@ -114,6 +114,11 @@ impl Language {
 /// The words of a text in order, without delimiters and stop words, in lower case, stemmed, and
 /// without diacritics.
 pub(super) fn words(text: &str, language: Language) -> impl Iterator<Item = String> + '_ {
+    borrowed_words(text, language).map(Cow::into_owned)
+}
+
+/// The same as [`words`], without copies of the words that no rule changes.
+pub(super) fn borrowed_words(text: &str, language: Language) -> impl Iterator<Item = Cow<'_, str>> {
     let stemmer = language.algorithm().map(Stemmer::create);
     let stop_words = language.stop_words();
     let mut rest = text;
@@ -125,6 +130,11 @@ pub(super) fn words(text: &str, language: Language) -> impl Iterator<Item = Stri
     });
     pieces.filter_map(move |piece| {
         let word = lower(piece, language);
+        // Not every stemmer leaves numbers as they are.
+        let is_number = language == Language::English && word.bytes().all(|b| b.is_ascii_digit());
+        if is_number || (word.len() > STEMMED_BYTES_MAX && word.is_ascii()) {
+            return Some(word);
+        }
         // Diacritics are removed last, because stop words and stemming rules contain them.
         if stop_words.is_some_and(|stop_words| stop_words.contains(&*word)) {
             return None;
@@ -133,7 +143,8 @@ pub(super) fn words(text: &str, language: Language) -> impl Iterator<Item = Stri
             Some(stemmer) if word.len() <= STEMMED_BYTES_MAX => stemmer.stem(&word),
             Some(_) | None => Cow::Borrowed(&*word),
         };
-        Some(without_diacritics(&stemmed).into_owned())
+        let folded = without_diacritics(&stemmed);
+        Some(if folded == piece { piece.into() } else { folded.into_owned().into() })
     })
 }
 
@@ -183,6 +194,9 @@ fn lower(text: &str, language: Language) -> Cow<'_, str> {
     // There is no early exit, so that the compiler can use vector instructions.
     if text.bytes().fold(true, |all, b| all & b.is_ascii() & !b.is_ascii_uppercase()) {
         return Cow::Borrowed(text);
+    }
+    if text.is_ascii() && language != Language::Turkish {
+        return Cow::Owned(text.to_ascii_lowercase());
     }
     let one = |c: char| match (c, language) {
         ('I', Language::Turkish) => 'ı',
@@ -332,6 +346,12 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn english_has_no_rule_for_numbers(number in "[0-9]{1,12}") {
+            prop_assert!(!Language::English.stop_words().unwrap().contains(&*number));
+            prop_assert!(Stemmer::create(Algorithm::English).stem(&number) == number);
+        }
+
         // The stemmers are a library, and their input is arbitrary.
         #[test]
         fn any_text_has_words_in_every_language(text in "\\PC{0,60}", near in "[a-zıİßéêñöüőіїяёйщ'’ ]{0,60}") {

@@ -21,6 +21,7 @@ use cairn_telemetry::traces::TraceSettings;
 
 mod api;
 mod observer;
+mod search;
 mod tikv;
 mod traces;
 
@@ -139,6 +140,8 @@ pub struct Config {
     pub streams: usize,
     /// The time in which everything that this validator keeps is read once, to find damage.
     pub scrub_every: Duration,
+    /// Set if this node keeps no search index.
+    pub search_off: Option<cairn_api_types::SearchOff>,
     /// Whether the index of accounts follows the chain also while nothing reads it.
     pub accounts_always_current: bool,
     /// The number of outputs from which a ledger is joined from a snapshot; `None` if it never is.
@@ -188,6 +191,16 @@ pub struct Overrides {
     /// Where blocks and the state after them are
     #[arg(long, env = "CAIRN_STORE", ignore_case = true)]
     pub store: Option<StoreKind>,
+    /// Whether this node keeps the search index [default: true]
+    #[arg(long, env = "CAIRN_SEARCH", value_name = "BOOL")]
+    #[arg(value_parser = clap::builder::BoolishValueParser::new())]
+    pub search: Option<bool>,
+    /// Only the nodes of these names keep the search index
+    #[arg(long, env = "CAIRN_SEARCH_ON", value_name = "NAME,…")]
+    pub search_on: Option<String>,
+    /// The API that a node without the search index names to its clients
+    #[arg(long, env = "CAIRN_SEARCH_URL", value_name = "URL")]
+    pub search_url: Option<String>,
     /// What is logged: error, warn, info, debug, trace, or directives like "info,cairn_node=debug"
     #[arg(long, env = "CAIRN_LOG", value_name = "LEVEL")]
     pub log: Option<String>,
@@ -249,6 +262,9 @@ struct ConfigFile {
     scrub: WrittenScrub,
     #[serde(default)]
     accounts: WrittenAccounts,
+    search: Option<bool>,
+    search_on: Option<Vec<String>>,
+    search_url: Option<String>,
     #[serde(default)]
     join: WrittenJoin,
     #[serde(default)]
@@ -350,6 +366,7 @@ impl Config {
 
     pub(crate) fn parse(text: &str, base: &Path, overrides: &Overrides) -> Result<Self, String> {
         let written: ConfigFile = parse_toml(text)?;
+        let search_off = search::off(&written, overrides)?;
         let ConfigFile { name, data, genesis, member_key, listen, api, .. } = written;
         let ConfigFile { peers, federation, order, store, tikv, mempool, .. } = written;
         let ConfigFile { streams, scrub, accounts, join, traces, log, .. } = written;
@@ -395,6 +412,7 @@ impl Config {
             mempool: mempool.checked()?,
             streams: streams.checked()?,
             scrub_every: scrub.checked()?,
+            search_off,
             accounts_always_current: accounts.always_current,
             snapshot_min_outputs: join.min_outputs(),
             trust: join.trust.map(|file| base.join(file)),

@@ -1,7 +1,7 @@
 //! Checks everything that a stopped validator keeps, and repairs it as its next start would, without a
 //! connection to anybody.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use cairn_api::server::Expiry;
 use cairn_ledger::ids::Height;
@@ -135,14 +135,16 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
         );
         return Err(Failure::new(ExitCode::Corrupt, why).into());
     }
-    let (directory, metrics) = (config.data.join("search"), Arc::clone(&opened.http.api.metrics));
-    let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
-    // A missing block delays the search index, but not the check of its files.
-    let has_all = damaged.is_empty() && store.incomplete_because().is_none();
-    while search.nearly().is_none() || search.height().is_err() && has_all {
-        std::thread::sleep(Duration::from_millis(20));
+    if config.search_off.is_none() {
+        let (directory, metrics) = (config.data.join("search"), opened.http.api.metrics.clone());
+        let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
+        // A missing block delays the search index, but not the check of its files.
+        let has_all = damaged.is_empty() && store.incomplete_because().is_none();
+        while search.nearly().is_none() || search.height().is_err() && has_all {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        search.stop();
     }
-    search.stop();
     let directory = config.data.join(cairn_accounts::DIRECTORY);
     if let Some(why) = cairn_accounts::remove_if_unusable(&directory, &**store)? {
         found.others.add(Problem::UnusableAccounts, directory, why);

@@ -171,6 +171,8 @@ cairn_metrics::metrics! {
     reads_only: Gauge = gauge("cairn_reads_only", "boolean");
     /// Height up to which the search index has the blocks; 0 while it is checked at the start.
     search_height: Gauge = gauge("cairn_search_height", "blocks");
+    /// 1 when this node keeps no search index, else 0.
+    search_off: Gauge = gauge("cairn_search_off", "boolean");
     /// Height up to which the index of accounts has the blocks. By default it advances only while it is in use.
     accounts_height: Gauge = gauge("cairn_accounts_height", "blocks");
     /// 1 while the store responds, else 0; always 1 for the embedded store.

@@ -23,7 +23,7 @@ pub(super) fn row() -> Row {
                 .thresholds(rising(0.8, 0.9))
                 .query(VALIDATOR, "max by (cairndb_io_validator) (1 - cairn_data_free_bytes{@} / cairn_data_size_bytes{@})"),
             Panel::lines("Search behind", Unit::Exact, "Blocks that are not in the search index yet. The index catches up after high load. If the number only grows, the validator has too little CPU.")
-                .query(VALIDATOR, "clamp_min(max by (cairndb_io_validator) (cairn_height{@} - cairn_search_height{@}), 0)"),
+                .query(VALIDATOR, "clamp_min(max by (cairndb_io_validator) (cairn_height{@} - cairn_search_height{@} unless cairn_search_off{@} == 1), 0)"),
             Panel::lines("Snapshot duration", Unit::Seconds, "Time to write a snapshot of the state. It grows with the state. Snapshots are written in the background and slow votes down only on a busy disk.")
                 .add(Query::new("median", quantile("0.5", "cairn_snapshot_seconds")).may_be_empty("only when a snapshot was written"))
                 .add(Query::new("p99", quantile("0.99", "cairn_snapshot_seconds")).may_be_empty("only when a snapshot was written")),

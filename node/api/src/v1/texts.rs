@@ -50,6 +50,7 @@ async fn with_words(
         None | Some(0) => ROWS_MAX,
         Some(limit) => usize::try_from(limit.unsigned_abs()).map_or(ROWS_MAX, |n| n.min(ROWS_MAX)),
     };
+    api.require_search()?;
     // If the index is still behind, the result is returned with its height.
     api.search.reaches(api.query.height(), INDEX_TIMEOUT).await;
     let search = Arc::clone(&api.search);

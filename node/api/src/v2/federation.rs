@@ -200,6 +200,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         order,
         clock_offset_ms,
         search_height: api.search.nearly().unwrap_or(Height(0)),
+        search_off: api.search.off().cloned(),
         pending: api.mempool.waiting(),
         observer: current.observer,
         versions: Versions {

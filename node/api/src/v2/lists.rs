@@ -131,6 +131,7 @@ const NEARLY: Duration = Duration::from_secs(2);
 /// The height for queries without `as_of`: the ledger's, so that clients find what they just
 /// committed, unless the index is far behind.
 pub async fn newest(api: &Arc<Api>) -> Result<Height, ApiError> {
+    api.require_search()?;
     let tip = api.query.height();
     let is_near = |read: Height| tip.0.saturating_sub(read.0) <= CATCH_UP_BLOCKS_MAX;
     if api.search.nearly().is_none_or(is_near) {

@@ -47,6 +47,18 @@ pub(super) enum CommonFailures {
     NotNow(Problem),
 }
 
+/// The routes that read the search index.
+const SEARCHES: [&str; 8] = [
+    "assets",
+    "assets/count",
+    "classes",
+    "outputs",
+    "policy/proposals",
+    "statements",
+    "transactions",
+    "transactions/count",
+];
+
 #[derive(OpenApi)]
 #[openapi(
     info(
@@ -163,6 +175,11 @@ pub(crate) fn document() -> Value {
                 }
             }
         }
+    }
+    for list in SEARCHES {
+        let responses = &mut document["paths"][format!("/api/v2/{list}")]["get"]["responses"];
+        responses["501"] = responses["500"].clone();
+        responses["501"]["description"] = "This node keeps no search index".into();
     }
     crate::certified::describe(&mut document);
     document["components"]["securitySchemes"]["bearer"] = json!({

@@ -145,6 +145,7 @@ pub(crate) async fn stored(api: &Arc<Api>, wanted: Height) -> Result<(), ApiErro
 
 /// Waits shortly until searches are complete up to a height.
 pub(super) async fn searchable(api: &Arc<Api>, wanted: Height) -> Result<(), ApiError> {
+    api.require_search()?;
     if api.search.reaches(wanted, api.settings.height_timeout).await {
         return Ok(());
     }

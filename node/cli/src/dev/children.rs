@@ -94,7 +94,7 @@ impl StopSignals {
 
 /// Whether the validators inherit this environment variable.
 fn is_for_all(variable: &str) -> bool {
-    let inherited = ["CAIRN_LOG", "CAIRN_TRACES_"];
+    let inherited = ["CAIRN_LOG", "CAIRN_SEARCH", "CAIRN_TRACES_"];
     !variable.starts_with("CAIRN_") || inherited.iter().any(|begins| variable.starts_with(begins))
 }
 
@@ -106,7 +106,7 @@ fn start(home: &ValidatorHome) -> Result<RunningValidator<'_>, Failure> {
             .args(["node", "--end-with-parent", &std::process::id().to_string(), "--config"])
             .arg(home.config_file())
             // Variables that override settings are meant for a single validator and are removed.
-            // Those that configure traces apply to all.
+            // Those that configure logs, search and traces apply to all.
             .env_clear()
             .envs(std::env::vars_os().filter(|(name, _)| is_for_all(&name.to_string_lossy())))
             .stdin(Stdio::null())

@@ -5,7 +5,7 @@
 //! columns is limited, and a path gets one after it occurred in several documents. Documents with
 //! values that are not in a column have a special term, and are read during a search.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::LazyLock};
 
 use super::schema::Name;
 
@@ -51,7 +51,7 @@ impl Columns {
     }
 
     /// Counts one more document with this path. Returns the path's column, if it has one.
-    pub(super) fn seen(&mut self, path: &Name) -> Option<String> {
+    pub(super) fn seen(&mut self, path: &Name) -> Option<&'static str> {
         if let Some(number) = self.numbers.get(path) {
             return Some(column_name(*number));
         }
@@ -76,12 +76,14 @@ impl Columns {
 impl Known {
     /// The column of a path.
     pub(super) fn column(&self, path: &Name) -> Option<String> {
-        self.0.get(path).map(|number| column_name(*number))
+        self.0.get(path).map(|number| column_name(*number).to_owned())
     }
 }
 
-fn column_name(number: usize) -> String {
-    format!("c{number}")
+fn column_name(number: usize) -> &'static str {
+    static NAMES: LazyLock<[String; COLUMNS_MAX]> =
+        LazyLock::new(|| std::array::from_fn(|number| format!("c{number}")));
+    &NAMES[number]
 }
 
 #[cfg(test)]
@@ -99,7 +101,7 @@ mod tests {
         for _ in 1..SEEN_MIN {
             assert_eq!(columns.seen(&name(0)), None);
         }
-        assert_eq!(columns.seen(&name(0)), Some("c0".to_owned()));
+        assert_eq!(columns.seen(&name(0)), Some("c0"));
         for path in 1..10 * WAITING_MAX {
             let _ = columns.seen(&name(path));
         }

@@ -17,16 +17,14 @@ use cairn_ledger::{
     ids::{Height, TransactionId},
     json::{self, Strictness},
 };
-use tantivy::{
-    IndexWriter, TantivyDocument, TantivyError, directory::error::OpenWriteError,
-    indexer::IndexWriterOptions,
-};
+use tantivy::{TantivyError, directory::error::OpenWriteError};
 use tokio::runtime::Runtime;
 
 use super::{
     Asked, IndexState, Snapshot,
     checkpoint::{Opened, Unopened},
-    merges::CheckedMerges,
+    paths::Paths,
+    writer::{FieldValues, Writer},
 };
 use crate::{IndexProblem, document::Transaction};
 use cairn_base::{clock::Stopwatch, files::is_full};
@@ -35,9 +33,6 @@ use cairn_telemetry::metrics::Metrics;
 
 const LOG_TARGET: &str = "cairn_node::search::index::feed";
 
-/// Memory for documents that are not written yet. Creating and merging files has a cost, so this is
-/// enough for what a busy ledger produces between two commits.
-const BUFFER_BYTES: usize = 40_000_000;
 /// The pause after a commit, as a multiple of the commit's duration. On a busy machine commits are
 /// slow, and a few large ones cost less than many small ones, whose files are merged repeatedly.
 const PAUSE_PER_COMMIT: u32 = 8;
@@ -236,17 +231,11 @@ impl Feed {
         (self.committed, self.documents, self.bytes) = (opened.checkpoint.height, 0, 0);
         self.tell_height(opened.checkpoint.height);
         self.show(&opened);
-        let options = IndexWriterOptions::builder()
-            .num_worker_threads(1)
-            .memory_budget_per_thread(BUFFER_BYTES)
-            .num_merge_threads(1)
-            .build();
-        let mut writer: IndexWriter = opened.index.writer_with_options(options)?;
-        writer.set_merge_policy(Box::new(CheckedMerges(Arc::clone(&self.state))));
+        let mut writer = Writer::new(&opened.index, Arc::clone(&self.state))?;
         self.follow(&mut opened, &mut writer)?;
         // Merging threads write to the directory, which may be opened again immediately.
         if self.options.finish_merges || !self.is_asked_to(Asked::Stop) {
-            writer.wait_merging_threads()?;
+            writer.wait_for_merges()?;
         }
         Ok(())
     }
@@ -296,14 +285,14 @@ impl Feed {
         }
     }
 
-    fn follow(&mut self, opened: &mut Opened, writer: &mut IndexWriter) -> Result<(), FeedError> {
+    fn follow(&mut self, opened: &mut Opened, writer: &mut Writer) -> Result<(), FeedError> {
         let (mut tips, mut asked) = (self.store.tips(), self.state.asked.subscribe());
-        let mut waiting = self.state.waiting.subscribe();
+        let (mut waiting, mut paths) = (self.state.waiting.subscribe(), Paths::new());
         while *asked.borrow_and_update() == Asked::Follow {
             let tip = *tips.borrow_and_update();
             self.hide_until_backfilled(opened.checkpoint.height);
             while opened.checkpoint.height < tip && self.is_asked_to(Asked::Follow) {
-                let documents = match self.take_next(opened) {
+                let documents = match self.take_next(opened, &mut paths) {
                     // This passes by itself: the block is fetched from a peer, the store is
                     // reachable again, or disk space is freed. Earlier blocks become searchable
                     // meanwhile.
@@ -324,12 +313,7 @@ impl Feed {
                     }
                     taken => taken?,
                 };
-                for document in documents {
-                    if let Err(error) = writer.add_document(document) {
-                        // The reason is only known to the writing thread.
-                        return Err(writer.prepare_commit().err().unwrap_or(error).into());
-                    }
-                }
+                documents.into_iter().try_for_each(|document| writer.add(document))?;
                 if self.is_full() {
                     self.commit(opened, writer)?;
                 }
@@ -374,7 +358,11 @@ impl Feed {
     }
 
     /// Reads the next block, and creates its documents.
-    fn take_next(&mut self, opened: &mut Opened) -> Result<Vec<TantivyDocument>, FeedError> {
+    fn take_next(
+        &mut self,
+        opened: &mut Opened,
+        paths: &mut Paths,
+    ) -> Result<Vec<FieldValues>, FeedError> {
         if self.documents == 0 && !self.state.is_shown() && !has_room(&self.state.path) {
             return Err(FeedError::NoRoom);
         }
@@ -383,16 +371,17 @@ impl Feed {
         let Block { header, body, outcomes, certificate: _ } = &*block;
         let mut documents = Vec::with_capacity(body.len());
         for (index, (bytes, outcome)) in (0..).zip(body.iter().zip(outcomes)) {
-            let Some(transaction) = Transaction::read(bytes) else { continue };
             if *outcome != Outcome::Committed {
                 continue;
             }
+            let Some(transaction) = Transaction::read(bytes) else { continue };
             let kept = if transaction.makes() { None } else { self.asset_of(&transaction)? };
             let (data, origin) = kept.map(|kept| (kept.data, kept.origin)).unzip();
             let data = data.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
             let earlier = data.zip(origin);
             let (place, fields) = (Place { height, index }, &self.state.fields);
-            documents.push(fields.document(place, &transaction, earlier, &mut opened.columns));
+            let known = (&mut *paths, &mut opened.columns);
+            documents.push(fields.document(place, &transaction, earlier, known));
             self.bytes += bytes.len();
         }
         self.documents += documents.len();
@@ -422,11 +411,9 @@ impl Feed {
     }
 
     /// Commits the added documents together with the checkpoint, and makes them searchable.
-    fn commit(&mut self, opened: &Opened, writer: &mut IndexWriter) -> Result<(), FeedError> {
+    fn commit(&mut self, opened: &Opened, writer: &mut Writer) -> Result<(), FeedError> {
         let committing = Stopwatch::start();
-        let mut prepared = writer.prepare_commit()?;
-        prepared.set_payload(&opened.checkpoint.encode());
-        prepared.commit()?;
+        writer.commit(&opened.checkpoint.encode())?;
         opened.reader.reload()?;
         (self.committed, self.documents, self.bytes) = (opened.checkpoint.height, 0, 0);
         self.failures = 0;

@@ -12,29 +12,29 @@
 //! takes space in the index. Text without blanks between words has the terms of its characters and of
 //! each two neighbouring ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
 
 use cairn_api_types::{AssetKind, AssetOrigin};
 use cairn_ledger::{
     block::Place, ids::Height, json::Value, limits::BLOCK_TRANSACTIONS_MAX, terms::Subject,
 };
-use tantivy::{
-    TantivyDocument,
-    schema::{
-        BytesOptions, FAST, Field, IndexRecordOption, JsonObjectOptions, OwnedValue, Schema,
-        TextFieldIndexing, TextOptions,
-    },
+use tantivy::schema::{
+    BytesOptions, FAST, Field, IndexRecordOption, JsonObjectOptions, Schema, TextFieldIndexing,
+    TextOptions,
 };
 
-use super::columns::Columns;
+use super::{
+    columns::Columns,
+    paths::Paths,
+    writer::{FieldValue, FieldValues},
+};
 use crate::{
     Collection, Label,
     document::{Root, Transaction},
-    filter::{self, Path, Scalar},
+    filter::{Path, Scalar},
     label::short_id,
-    order::cut,
     text,
-    words::{Language, is_run, pairs, words},
+    words::{Language, borrowed_words, is_run, pairs},
 };
 
 /// Longer words are replaced by a hash. Scores are computed from the original text.
@@ -99,27 +99,28 @@ impl Fields {
         place: Place,
         transaction: &Transaction<'_>,
         earlier: Option<(Value<'_>, AssetOrigin)>,
-        columns: &mut Columns,
-    ) -> TantivyDocument {
-        let mut document = TantivyDocument::default();
-        document.add_u64(self.place, pack(place));
-        document.add_u64(self.short_id, transaction.id().map_or(0, short_id));
+        (paths, columns): (&mut Paths, &mut Columns),
+    ) -> FieldValues {
+        let mut values = Vec::with_capacity(16);
+        values.push((self.place, FieldValue::Integer(pack(place))));
+        values.push((self.short_id, FieldValue::Integer(short_id(transaction.id()))));
         let (data, origin) = earlier.unzip();
         let data = data.as_ref().or(transaction.data());
-        let mut gathered = Gathered::default();
-        gathered.terms.extend(transaction.labels(origin).iter().filter_map(label_term));
+        let mut add_term = |term| values.push((self.terms, FieldValue::Term(term)));
+        transaction.labels(origin).iter().filter_map(label_term).for_each(&mut add_term);
         for (root, value) in [(Root::Asset, data), (Root::Metadata, transaction.metadata())] {
             if let Some(value) = value {
-                gathered.visit(value, root_name(root));
+                paths.add(root, value, &mut add_term);
             }
         }
-        gathered.finish(self, columns, &mut document);
+        let in_columns = paths.finish(columns, &mut add_term);
+        values.push((self.columns, in_columns));
         for collection in [Collection::Assets, Collection::Metadata] {
             if let Some(value) = transaction.text(collection).filter(|value| !value.is_null()) {
-                document.add_text(self.words(collection), word_terms(value));
+                values.push((self.words(collection), FieldValue::Text(word_terms(value))));
             }
         }
-        document
+        FieldValues(values)
     }
 }
 
@@ -149,11 +150,11 @@ fn hash<const BYTES: usize>(tag: u8, parts: &[&[u8]]) -> [u8; BYTES] {
     std::array::from_fn(|at| hash.as_bytes()[at])
 }
 
-fn root_name(root: Root) -> Name {
+pub(super) fn root_name(root: Root) -> Name {
     hash(b'r', &[root.name().as_bytes()])
 }
 
-fn child_name(parent: &Name, key: &str) -> Name {
+pub(super) fn child_name(parent: &Name, key: &str) -> Name {
     hash(b'k', &[parent, key.as_bytes()])
 }
 
@@ -200,97 +201,25 @@ pub(super) fn equals_term(path: &Name, scalar: &Scalar) -> Fact {
     }
 }
 
-fn equals_text_term(path: &Name, text: &str) -> Fact {
+pub(super) fn equals_text_term(path: &Name, text: &str) -> Fact {
     hash(b's', &[path, text.as_bytes()])
-}
-
-/// The values at one path.
-#[derive(Default)]
-struct Found<'v> {
-    numbers: Vec<f64>,
-    texts: Vec<&'v str>,
-    /// Whether another value precedes the first number or string.
-    other_first: bool,
-}
-
-#[derive(Default)]
-struct Gathered<'v> {
-    terms: BTreeSet<Fact>,
-    paths: BTreeMap<Name, Found<'v>>,
-}
-
-impl<'v> Gathered<'v> {
-    /// Adds a value and its members, in the order in which [`Path`] finds them.
-    fn visit(&mut self, value: &'v Value<'_>, path: Name) {
-        if let Value::Array(elements) = value {
-            elements.iter().for_each(|element| self.visit(element, path));
-            return;
-        }
-        if !value.is_null() {
-            self.terms.insert(exists_term(&path));
-        }
-        let found = self.paths.entry(path).or_default();
-        let term = match value {
-            Value::Null => Some(equals_term(&path, &Scalar::Null)),
-            Value::Bool(value) => Some(equals_term(&path, &Scalar::Bool(*value))),
-            Value::Number(_) => filter::number(value).map(|number| {
-                found.numbers.push(number);
-                equals_term(&path, &Scalar::Number(number))
-            }),
-            Value::String(text) => {
-                found.texts.push(cut(text));
-                Some(equals_text_term(&path, text))
-            }
-            Value::Array(_) | Value::Object(_) => None,
-        };
-        found.other_first |= found.numbers.is_empty() && found.texts.is_empty();
-        self.terms.extend(term);
-        for (key, member) in value.as_object().unwrap_or_default() {
-            self.visit(member, child_name(&path, key));
-        }
-    }
-
-    fn finish(mut self, fields: &Fields, columns: &mut Columns, document: &mut TantivyDocument) {
-        let mut values = BTreeMap::new();
-        for (path, found) in self.paths {
-            if found.numbers.is_empty() && found.texts.is_empty() {
-                continue;
-            }
-            let mixed = !found.numbers.is_empty() && !found.texts.is_empty();
-            let column = columns.seen(&path);
-            if mixed || found.other_first || column.is_none() {
-                self.terms.insert(odd_term(&path));
-            }
-            if let Some(column) = column {
-                let numbers = found.numbers.into_iter().map(OwnedValue::F64);
-                let texts = found.texts.into_iter().map(|text| OwnedValue::Str(text.to_owned()));
-                values.insert(column, OwnedValue::Array(numbers.chain(texts).collect()));
-            }
-        }
-        for term in &self.terms {
-            document.add_bytes(fields.terms, term);
-        }
-        if !values.is_empty() {
-            document.add_object(fields.columns, values);
-        }
-    }
 }
 
 /// The terms of all words of a document, separated by spaces.
 fn word_terms(value: &Value<'_>) -> String {
     let mut strings = Vec::new();
     text::collect(value, Language::English, &mut strings);
-    let mut terms = String::new();
+    let mut terms = String::with_capacity(64);
     let mut add = |term: &str| {
         terms.push_str(term);
         terms.push(' ');
     };
-    for word in strings.into_iter().flat_map(|(text, language)| words(text, language)) {
+    for word in strings.into_iter().flat_map(|(text, language)| borrowed_words(text, language)) {
         if is_run(&word) {
             word.chars().for_each(|c| add(c.encode_utf8(&mut [0; 4])));
             pairs(&word).for_each(&mut add);
         } else {
-            add(&word_term(word));
+            add(&word_term(&word));
         }
     }
     terms
@@ -302,14 +231,14 @@ pub(super) fn search_terms(word: &str) -> Vec<String> {
         true => pairs(word).map(str::to_owned).collect(),
         false => Vec::new(),
     };
-    if pairs.is_empty() { vec![word_term(word.to_owned())] } else { pairs }
+    if pairs.is_empty() { vec![word_term(word).into_owned()] } else { pairs }
 }
 
 /// The term of a word: the word itself, or 54 bits of its hash as nine characters. Neither contains
 /// a space.
-fn word_term(word: String) -> String {
+fn word_term(word: &str) -> Cow<'_, str> {
     if word.len() <= WORD_BYTES_MAX {
-        return word;
+        return word.into();
     }
     let head = &word.as_bytes()[..word.len().min(WORD_BYTES_HASHED)];
     let bits = u64::from_be_bytes(hash(b'w', &[&word.len().to_be_bytes(), head]));

@@ -135,7 +135,7 @@ impl Ledger {
             Findings::ignored(),
         )
         .unwrap();
-        Search { store, index: Some(index) }
+        Search { store, index: Some(index), off: None }
     }
 }
 
@@ -664,7 +664,7 @@ fn a_merge_does_not_hide_a_damaged_file() {
     let (store, metrics) = (Arc::clone(&ledger.store), Arc::<Metrics>::default());
     let index =
         Index::open(&scratch.0, store.clone(), Arc::clone(&metrics), SWIFT, Findings::ignored());
-    let search = Search { store, index: Some(index.unwrap()) };
+    let search = Search { store, index: Some(index.unwrap()), off: None };
     assert_whole(&ledger, &search);
     // Any byte is a valid length of a field, so only the checksum shows this damage.
     let lengths = files(&scratch).into_iter().find(|it| it.extension().unwrap() == "fieldnorm");

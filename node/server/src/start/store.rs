@@ -94,6 +94,10 @@ pub(super) fn open_search(
     metrics: &Arc<Metrics>,
 ) -> Result<Arc<Search>, Failure> {
     let (store, metrics) = (Arc::clone(store), Arc::clone(metrics));
+    if let Some(off) = config.search_off.clone() {
+        metrics.search_off.set(1);
+        return Ok(Arc::new(Search::switched_off(store, off)));
+    }
     let search = Search::open(&config.data.join("search"), store, metrics);
     Ok(Arc::new(search.map_err(store_failure)?))
 }

@@ -1,0 +1,124 @@
+//! Writes documents into segments, on the calling thread.
+//!
+//! tantivy's `IndexWriter::add_document` passes each document to another thread, whose hash table has a
+//! size for the largest segment. Here that writer only lists and merges finished segments.
+
+use std::{iter, slice, sync::Arc};
+
+use tantivy::{
+    Document, Index, IndexWriter, Segment,
+    indexer::{AddOperation, IndexWriterOptions, SegmentWriter},
+    schema::{
+        Field, Value,
+        document::{ReferenceValue, ReferenceValueLeaf},
+    },
+};
+
+use super::{IndexState, merges::CheckedMerges, schema::Fact};
+
+/// Memory for documents that are not written yet. Creating and merging files has a cost, so this is
+/// enough for what a busy ledger produces between two commits.
+const BUFFER_BYTES: usize = 40_000_000;
+/// A third of this is the first size of a segment's hash table, which grows with its terms.
+const FIRST_BYTES: usize = 1 << 20;
+
+/// A document. Unlike `TantivyDocument`, it is neither encoded nor decoded on its way into a segment.
+pub(super) struct FieldValues(pub(super) Vec<(Field, FieldValue)>);
+
+#[derive(Debug)]
+pub(super) enum FieldValue {
+    Integer(u64),
+    Number(f64),
+    Term(Fact),
+    Text(String),
+    /// Values by the name of their column, which may occur several times.
+    Columns(Vec<(&'static str, FieldValue)>),
+}
+
+pub(super) struct Writer {
+    index: Index,
+    segments: IndexWriter<FieldValues>,
+    /// The segment that takes documents. An idle index has none, and so no buffers.
+    open: Option<(Segment, SegmentWriter)>,
+}
+
+impl Writer {
+    pub(super) fn new(index: &Index, state: Arc<IndexState>) -> tantivy::Result<Self> {
+        let options = IndexWriterOptions::builder().num_worker_threads(1).num_merge_threads(1);
+        let segments = index.writer_with_options(options.build())?;
+        segments.set_merge_policy(Box::new(CheckedMerges(state)));
+        let mut index = index.clone();
+        // No field is stored.
+        index.settings_mut().docstore_compress_dedicated_thread = false;
+        Ok(Self { index, segments, open: None })
+    }
+
+    pub(super) fn add(&mut self, document: FieldValues) -> tantivy::Result<()> {
+        let (_, writer) = match &mut self.open {
+            Some(open) => open,
+            None => {
+                let segment = self.index.new_segment();
+                let writer = SegmentWriter::for_segment(FIRST_BYTES, segment.clone())?;
+                self.open.insert((segment, writer))
+            }
+        };
+        // The stamp orders additions and deletions, and nothing is deleted.
+        writer.add_document(AddOperation { opstamp: 0, document })?;
+        if writer.mem_usage() >= BUFFER_BYTES {
+            self.finish_segment()?;
+        }
+        Ok(())
+    }
+
+    /// Makes all added documents durable, together with a text.
+    pub(super) fn commit(&mut self, payload: &str) -> tantivy::Result<()> {
+        self.finish_segment()?;
+        let mut prepared = self.segments.prepare_commit()?;
+        prepared.set_payload(payload);
+        prepared.commit().map(drop)
+    }
+
+    pub(super) fn wait_for_merges(self) -> tantivy::Result<()> {
+        self.segments.wait_merging_threads()
+    }
+
+    fn finish_segment(&mut self) -> tantivy::Result<()> {
+        let Some((segment, writer)) = self.open.take() else { return Ok(()) };
+        let documents = writer.max_doc();
+        writer.finalize()?;
+        let finished = segment.with_max_doc(documents).meta().clone();
+        finished.untrack_temp_docstore();
+        self.segments.add_segment(finished)
+    }
+}
+
+/// Iterates over pairs with keys of the type `K`, and yields these as `Y`.
+type Pairs<'a, K, Y> =
+    iter::Map<slice::Iter<'a, (K, FieldValue)>, fn(&'a (K, FieldValue)) -> (Y, &'a FieldValue)>;
+
+impl Document for FieldValues {
+    type Value<'a> = &'a FieldValue;
+    type FieldsValuesIter<'a> = Pairs<'a, Field, Field>;
+
+    fn iter_fields_and_values(&self) -> Self::FieldsValuesIter<'_> {
+        self.0.iter().map(|(field, value)| (*field, value))
+    }
+}
+
+impl<'a> Value<'a> for &'a FieldValue {
+    type ArrayIter = iter::Empty<Self>;
+    type ObjectIter = Pairs<'a, &'static str, &'a str>;
+
+    fn as_value(&self) -> ReferenceValue<'a, Self> {
+        ReferenceValue::Leaf(match *self {
+            FieldValue::Integer(integer) => ReferenceValueLeaf::U64(*integer),
+            FieldValue::Number(number) => ReferenceValueLeaf::F64(*number),
+            FieldValue::Term(term) => ReferenceValueLeaf::Bytes(term),
+            FieldValue::Text(text) => ReferenceValueLeaf::Str(text),
+            FieldValue::Columns(values) => {
+                let values: Self::ObjectIter = values.iter().map(|(name, value)| (*name, value));
+                return ReferenceValue::Object(values);
+            }
+        })
+    }
+}
