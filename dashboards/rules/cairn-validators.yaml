@@ -237,6 +237,7 @@ groups:
   - alert: CairnSearchBehind
     expr: |-
       max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_height offset 15m) - on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_search_height) > 0
+      unless on (namespace, cairndb_io_cluster, cairndb_io_validator) cairn_search_off == 1
     for: 15m
     labels:
       severity: warning
@@ -421,49 +422,49 @@ groups:
   - record: cairn:write_errors:ratio_rate5m
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[5m]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[5m]))
         or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[5m]))
       )
       / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[5m]))
   - record: cairn:write_errors:ratio_rate30m
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[30m]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[30m]))
         or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[30m]))
       )
       / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[30m]))
   - record: cairn:write_errors:ratio_rate1h
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[1h]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[1h]))
         or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[1h]))
       )
       / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[1h]))
   - record: cairn:write_errors:ratio_rate2h
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[2h]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[2h]))
         or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[2h]))
       )
       / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[2h]))
   - record: cairn:write_errors:ratio_rate6h
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[6h]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[6h]))
         or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[6h]))
       )
       / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[6h]))
   - record: cairn:write_errors:ratio_rate1d
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[1d]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[1d]))
         or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[1d]))
       )
       / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[1d]))
   - record: cairn:write_errors:ratio_rate3d
     expr: |-
       (
-        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[3d]))
+        sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[3d]))
         or 0 * sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[3d]))
       )
       / sum by (namespace, cairndb_io_cluster) (rate(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions"}[3d]))
@@ -503,7 +504,7 @@ groups:
         cairn:write_errors:ratio_rate6h > 6 * 0.001 and cairn:write_errors:ratio_rate30m > 6 * 0.001
       )
       and on (namespace, cairndb_io_cluster) sum by (namespace, cairndb_io_cluster) (
-        increase(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[1h])
+        increase(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[1h])
       ) > 10
     for: 2m
     labels:
@@ -520,7 +521,7 @@ groups:
         cairn:write_errors:ratio_rate3d > 0.001 and cairn:write_errors:ratio_rate6h > 0.001
       )
       and on (namespace, cairndb_io_cluster) sum by (namespace, cairndb_io_cluster) (
-        increase(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5.."}[1d])
+        increase(cairn_http_requests_total{cairndb_io_observer="", route=~"v1/transactions|v2/transactions", status=~"5..", status!="501"}[1d])
       ) > 10
     for: 15m
     labels:

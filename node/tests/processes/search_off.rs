@@ -39,7 +39,7 @@ fn without_the_index_searches_name_another_node_and_later_find_everything() {
         ("/explorer/assets",              200, "Lists are not shown, because"),
         ("/explorer/assets/ID",           200, ELSEWHERE),
         ("/api/v2/status",                200, ELSEWHERE),
-        ("/api/v2/outputs?asset=ID",      200, id.as_str()),
+        ("/api/v2/outputs?asset_id=ID",   200, id.as_str()),
         ("/api/v2/assets/ID/history",     200, id.as_str()),
     ];
     for (path, status, part) in table {
