@@ -33,6 +33,8 @@ pub(crate) struct Kinds {
     pub(crate) store: String,
     /// Endpoint of PD, if a TiKV cluster runs already.
     pub(crate) pd: Option<String>,
+    /// Whether only the first validator keeps the search index.
+    pub(crate) search_on_one: bool,
 }
 
 impl Kinds {
@@ -72,7 +74,7 @@ impl Federation {
         base_port: u16,
         (kinds, observers): (&Kinds, u16),
     ) -> anyhow::Result<Self> {
-        let Kinds { validators, order, store, pd } = kinds;
+        let Kinds { validators, order, store, pd, search_on_one } = kinds;
         let validators = *validators;
         let start = now();
         let log = data.with_extension("log");
@@ -82,6 +84,7 @@ impl Federation {
             .args((observers > 0).then(|| format!("--observers={observers}")))
             .args(pd.iter().flat_map(|pd| ["--pd", pd]))
             .args(["--base-port", &base_port.to_string()])
+            .envs(search_on_one.then_some(("CAIRN_SEARCH_ON", "validator-0")))
             .arg("--data")
             .arg(data)
             .stdout(Stdio::piped())

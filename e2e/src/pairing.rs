@@ -6,6 +6,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use crate::{
+    flags::Flags,
     latency::median,
     progress::say,
     suite::{Row, Run, Suite},
@@ -45,14 +46,18 @@ pub(crate) struct Ratio {
     pub(crate) error: Option<f64>,
 }
 
-/// Measures both programs in turn, this many times.
+/// Measures both programs in turn.
 pub(crate) async fn measure(
     suite: &mut Suite,
-    program: &Path,
+    flags: &Flags,
     against: &Path,
-    rounds: usize,
 ) -> anyhow::Result<(Vec<Run>, Vec<Compared>)> {
     let rows: Vec<Row> = suite.plan.rows();
+    let (rounds, kinds) = (flags.rounds, suite.plan.kinds.clone());
+    let mut other_kinds = kinds.clone();
+    if flags.against_defaults {
+        (other_kinds.order, other_kinds.search_on_one) = ("raft".to_owned(), false);
+    }
     let mut runs = Vec::new();
     for round in 1..=rounds {
         if !suite.has_time(&format!("round {round}")) {
@@ -60,13 +65,14 @@ pub(crate) async fn measure(
         }
         // In sixty rounds, the first program of a round was about 3 % faster; so the order
         // alternates.
-        let mut pair = [program, against];
+        let mut pair = [(flags.cairn.as_path(), &kinds), (against, &other_kinds)];
         let turned = round % 2 == 0;
         if turned {
             pair.reverse();
         }
         let begun = runs.len();
-        for one in pair {
+        for (one, kinds) in pair {
+            suite.plan.kinds.clone_from(kinds);
             say(&format!("round {round} of {rounds}: {}", one.display()));
             runs.push(suite.run(one, &rows).await?);
         }
@@ -74,6 +80,7 @@ pub(crate) async fn measure(
             runs.swap(begun, begun + 1);
         }
     }
+    suite.plan.kinds = kinds;
     let windows: Vec<&[Window]> = runs.iter().map(|run| run.windows.as_slice()).collect();
     let compared = compare(&windows);
     Ok((runs, compared))
@@ -88,7 +95,7 @@ struct Figure {
 }
 
 /// Quantities of closed loops, then those of open loops.
-const CLOSED: [Figure; 2] = [
+const CLOSED: &[Figure] = &[
     Figure { name: "rate", unit: "/s", more_is_better: true, of: |window| window.rate },
     Figure {
         name: "processor time",
@@ -96,8 +103,20 @@ const CLOSED: [Figure; 2] = [
         more_is_better: false,
         of: |window| window.validators_us,
     },
+    Figure {
+        name: "busiest thread",
+        unit: "µs",
+        more_is_better: false,
+        of: |window| window.threads_us.values().copied().fold(f64::NAN, f64::max),
+    },
+    Figure {
+        name: "thread chain",
+        unit: "µs",
+        more_is_better: false,
+        of: |window| window.threads_us.get("chain").copied().unwrap_or(f64::NAN),
+    },
 ];
-const OPEN: [Figure; 2] = [
+const OPEN: &[Figure] = &[
     Figure { name: "p50", unit: "ms", more_is_better: false, of: |window| window.latency.p50_ms },
     Figure { name: "p99", unit: "ms", more_is_better: false, of: |window| window.latency.p99_ms },
 ];
@@ -109,7 +128,7 @@ fn compare(runs: &[&[Window]]) -> Vec<Compared> {
     (0..rows)
         .flat_map(|row| {
             let window = &runs[0][row];
-            let figures = if window.offered.is_none() { &CLOSED } else { &OPEN };
+            let figures = if window.offered.is_none() { CLOSED } else { OPEN };
             figures.iter().map(move |figure| (row, window, figure))
         })
         .map(|(row, window, figure)| {

@@ -219,7 +219,17 @@ fn table_of_run(out: &mut String, run: &Run) {
         numbers(idle_mib),
         numbers(loaded_mib)
     );
+    table_of_threads(out, windows);
     table_of_checked(out, checked);
+}
+
+fn table_of_threads(out: &mut String, windows: &[Window]) {
+    for window in windows.iter().filter(|window| window.offered.is_none()) {
+        let threads = window.busiest_threads().into_iter().take(5);
+        let threads: Vec<_> = threads.map(|(name, us)| format!("{name} {us:.1}")).collect();
+        let _ =
+            writeln!(out, "  busiest threads, µs each, {}: {}", window.name(), threads.join(", "));
+    }
 }
 
 fn table_of_links(out: &mut String, run: &LinksRun) {

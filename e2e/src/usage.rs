@@ -1,5 +1,7 @@
 //! CPU time by user: the validators, the load generator, other programs, and the host.
 
+use std::{collections::BTreeMap, path::PathBuf};
+
 use rustix::process::Pid;
 use serde::Serialize;
 
@@ -88,6 +90,35 @@ impl Usage {
     }
 }
 
+/// The name of each thread of some processes, and its CPU time until now in nanoseconds.
+pub(crate) struct ThreadUsage(BTreeMap<PathBuf, (String, u64)>);
+
+impl ThreadUsage {
+    /// Reads the current values.
+    pub(crate) fn now(processes: &[Pid]) -> Self {
+        let threads = |pid: &Pid| std::fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero()));
+        let usage = |thread: std::fs::DirEntry| {
+            let read = |file| std::fs::read_to_string(thread.path().join(file)).ok();
+            let exact = read("schedstat").and_then(|it| it.split(' ').next()?.parse().ok());
+            let rough = || Some(process_ticks(&read("stat")?)? * (1e9 / TICKS_PER_SECOND) as u64);
+            Some((thread.path(), (read("comm")?.trim().to_owned(), exact.or_else(rough)?)))
+        };
+        Self(processes.iter().flat_map(threads).flatten().flatten().filter_map(usage).collect())
+    }
+
+    /// For each name, the CPU seconds of its busiest thread since an earlier value. Threads that have ended
+    /// are missing.
+    pub(crate) fn busiest_since(&self, before: &Self) -> BTreeMap<String, f64> {
+        let mut busiest = BTreeMap::<_, f64>::new();
+        for (thread, (name, used)) in &self.0 {
+            let used = used.saturating_sub(before.0.get(thread).map_or(0, |(_, used)| *used));
+            let most = busiest.entry(name.clone()).or_default();
+            *most = most.max(used as f64 / 1e9);
+        }
+        busiest
+    }
+}
+
 fn ticks_of(path: &str) -> u64 {
     process_ticks(&std::fs::read_to_string(path).unwrap_or_default()).unwrap_or(0)
 }
@@ -101,11 +132,15 @@ fn process_ticks(stat: &str) -> Option<u64> {
 
 /// Resident memory of a process, in MiB.
 pub(crate) fn resident_mib(process: Pid) -> Option<f64> {
+    Some(status_kib(process, "VmRSS:")? as f64 / 1024.0)
+}
+
+/// A size in the kernel's status of a process.
+pub(crate) fn status_kib(process: Pid, field: &str) -> Option<u64> {
     let path = format!("/proc/{}/status", process.as_raw_nonzero());
     let status = std::fs::read_to_string(path).ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kib: f64 = line.trim().trim_end_matches("kB").trim().parse().ok()?;
-    Some(kib / 1024.0)
+    let line = status.lines().find_map(|line| line.strip_prefix(field))?;
+    line.trim().trim_end_matches("kB").trim().parse().ok()
 }
 
 #[cfg(test)]
@@ -120,6 +155,21 @@ mod tests {
         assert_eq!(after.since(&before).stolen_share(), 0.1);
         assert_eq!(SystemUsage::read(""), SystemUsage::default());
         assert_eq!(before.since(&before).stolen_share(), 0.0, "no time has passed");
+    }
+
+    #[test]
+    fn the_busiest_thread_of_each_name_counts() {
+        let usage = |threads: &[(&str, &str, u64)]| {
+            let each = threads.iter().map(|it| (it.0.into(), (it.1.into(), it.2 * 1_000_000_000)));
+            ThreadUsage(each.collect())
+        };
+        let before = usage(&[("1", "chain", 8), ("2", "chain", 1)]);
+        let after = usage(&[("1", "chain", 9), ("2", "chain", 4), ("3", "new", 2)]);
+        assert_eq!(
+            after.busiest_since(&before),
+            [("chain".into(), 3.0), ("new".into(), 2.0)].into()
+        );
+        assert!(!ThreadUsage::now(&[rustix::process::getpid()]).0.is_empty());
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! One window: a workload sent at a given rate, measured, with everything that shows whether the
 //! result is reliable.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use anyhow::bail;
 use rustix::process::Pid;
@@ -15,7 +15,7 @@ use crate::{
     load::{self, Measured, Schedule},
     probe::{Probe, Stolen},
     progress::say,
-    usage::{Shares, Usage},
+    usage::{Shares, ThreadUsage, Usage},
     workload::{self, Request, Script, Size, Workload},
     yardstick,
 };
@@ -87,6 +87,9 @@ pub(crate) struct Window {
     /// CPU time per committed transaction that the validators used after the last answer, in
     /// microseconds, for indexes and snapshots.
     pub(crate) behind_us: f64,
+    /// For each name of a thread, the CPU time per committed transaction of the busiest such thread in any
+    /// validator, in microseconds. It includes the work after the last answer.
+    pub(crate) threads_us: BTreeMap<String, f64>,
     /// Disturbed windows that were discarded before this one.
     pub(crate) discarded: usize,
     /// Why this window is not reliable either; it was kept because no better one was measured.
@@ -97,6 +100,13 @@ impl Window {
     /// The share of CPU time that was taken away from the window.
     fn disturbance(&self) -> f64 {
         self.stolen.share + self.shares.others
+    }
+
+    /// [`Window::threads_us`], the busiest first.
+    pub(crate) fn busiest_threads(&self) -> Vec<(&str, f64)> {
+        let mut threads: Vec<_> = self.threads_us.iter().map(|(name, us)| (&**name, *us)).collect();
+        threads.sort_by(|a, b| b.1.total_cmp(&a.1));
+        threads
     }
 
     /// A short description.
@@ -155,11 +165,13 @@ async fn once(federation: &Federation, task: Task, sample: &mut Sample) -> anyho
     let processes = federation.processes();
     settled(&addresses, &processes).await?;
     let before = yardstick::signatures_per_second();
+    let threads = ThreadUsage::now(&processes);
     let (probe, usage) = (Probe::start(), Usage::now(&processes));
     let seen = load::run(&addresses, task.connections, Arc::new(measured), schedule).await?;
     let shares = Usage::now(&processes).since(&usage);
     let stolen = probe.end();
     let behind_s = settled(&addresses, &processes).await?;
+    let threads_s = ThreadUsage::now(&processes).busiest_since(&threads);
     let after = yardstick::signatures_per_second();
     if seen.wrong > 0 {
         let first = seen.first_wrong.unwrap_or_default();
@@ -174,7 +186,8 @@ async fn once(federation: &Federation, task: Task, sample: &mut Sample) -> anyho
     sample.refused.extend(refused);
     let validators = processes.len();
     let window = window(task, &seen, validators, (before, after), stolen, shares);
-    Ok(Window { behind_us: each(behind_s, &seen), ..window })
+    let threads_us = threads_s.into_iter().map(|(name, used)| (name, each(used, &seen))).collect();
+    Ok(Window { behind_us: each(behind_s, &seen), threads_us, ..window })
 }
 
 /// CPU time per committed transaction, in microseconds.
@@ -255,6 +268,7 @@ fn window(
         validators_us: each(shares.validators_s, seen),
         generator_us: each(shares.generator_s, seen),
         behind_us: 0.0,
+        threads_us: BTreeMap::new(),
         shares,
         discarded: 0,
     }
