@@ -52,6 +52,10 @@ const SHARE_BYTES: usize = 512 * 1024;
 // The largest request alone must fit.
 const _: () = assert!(PAYLOAD_BYTES_MAX / SHARE_BYTES < SHARES);
 
+/// The acknowledgement of a batch up to this size waits for another frame. Such batches do not fill their
+/// sender's window meanwhile.
+const SMALL_BATCH_BYTES: usize = 32 * 1024;
+
 /// Longest reason of a declined request, in bytes.
 const REASON_BYTES_MAX: usize = 1024;
 
@@ -161,7 +165,11 @@ impl Connection {
     }
 
     fn push(&self, frame: Frame) -> Result<(), Unsent> {
-        self.outbox.push(frame).inspect_err(|why| {
+        self.count_dropped(self.outbox.push(frame))
+    }
+
+    fn count_dropped(&self, pushed: Result<(), Unsent>) -> Result<(), Unsent> {
+        pushed.inspect_err(|why| {
             if *why == Unsent::Full {
                 count(&self.tally.dropped);
             }
@@ -337,13 +345,20 @@ impl Connection {
             return self.decline(channel, id, "too many requests at once; ask again later");
         };
         let (this, service) = (Arc::clone(self), Arc::clone(service));
+        let is_small_batch = channel == Channel::Batches && payload.len() <= SMALL_BATCH_BYTES;
         tokio::spawn(async move {
             // Stops when the connection ends before the answer is there.
             let answer = tokio::select! {
                 answer = answer(&*service, this.peer, payload) => answer,
                 () = this.outbox.closed() => return,
             };
-            this.reply(channel, id, answer);
+            match answer {
+                Ok(payload) if is_small_batch && payload.is_empty() => {
+                    let frame = Frame { channel, kind: Kind::Answer, id, payload };
+                    let _ = this.count_dropped(this.outbox.push_deferred(frame));
+                }
+                answer => this.reply(channel, id, answer),
+            }
             drop(share);
         });
     }

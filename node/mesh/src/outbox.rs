@@ -1,10 +1,13 @@
 //! The send queues of one connection, bounded in frames and in bytes. Votes and requests of the log are sent
 //! before blocks.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, time::Duration};
 
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::{
+    sync::{Notify, watch},
+    time::{Instant, timeout_at},
+};
 
 use super::{
     Channel,
@@ -26,6 +29,9 @@ const BULK: Bounds = Bounds { frames: 1024, bytes: 32 << 20 };
 
 // Each queue takes at least two of the largest frames.
 const _: () = assert!(2 * PAYLOAD_BYTES_MAX <= URGENT.bytes && 2 * PAYLOAD_BYTES_MAX <= BULK.bytes);
+
+/// How long a deferred frame waits for another one.
+const DEFERRED_MAX: Duration = Duration::from_millis(20);
 
 /// Why a frame was not queued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +73,25 @@ impl Queue {
 struct Queues {
     urgent: Queue,
     bulk: Queue,
+    /// Set while all queued frames are deferred: when the first of them is due.
+    deferred_until: Option<Instant>,
     closed: bool,
+}
+
+impl Queues {
+    fn new(closed: bool) -> Self {
+        Self { urgent: Queue::new(URGENT), bulk: Queue::new(BULK), deferred_until: None, closed }
+    }
+
+    fn push(&mut self, frame: Frame) -> Result<(), Unsent> {
+        match frame.channel {
+            _ if self.closed => Err(Unsent::Closed),
+            Channel::Chain | Channel::Order => self.urgent.push(frame),
+            Channel::Blocks | Channel::Recovery | Channel::Batches | Channel::Reads => {
+                self.bulk.push(frame)
+            }
+        }
+    }
 }
 
 /// The two queues. Any number of tasks push, one pops.
@@ -80,9 +104,8 @@ pub(super) struct Outbox {
 
 impl Outbox {
     pub(super) fn new() -> Self {
-        let (urgent, bulk) = (Queue::new(URGENT), Queue::new(BULK));
         Self {
-            queues: Mutex::new(Queues { urgent, bulk, closed: false }),
+            queues: Mutex::new(Queues::new(false)),
             changed: Notify::new(),
             ended: watch::Sender::new(false),
         }
@@ -92,17 +115,24 @@ impl Outbox {
     pub(super) fn push(&self, frame: Frame) -> Result<(), Unsent> {
         {
             let mut queues = self.queues.lock();
-            if queues.closed {
-                return Err(Unsent::Closed);
-            }
-            match frame.channel {
-                Channel::Chain | Channel::Order => queues.urgent.push(frame)?,
-                Channel::Blocks | Channel::Recovery | Channel::Batches | Channel::Reads => {
-                    queues.bulk.push(frame)?
-                }
-            }
+            queues.push(frame)?;
+            queues.deferred_until = None;
         }
         self.changed.notify_one();
+        Ok(())
+    }
+
+    /// Queues a frame that leaves with the next one, or after [`DEFERRED_MAX`]. That saves a write here, and
+    /// a read at the peer.
+    pub(super) fn push_deferred(&self, frame: Frame) -> Result<(), Unsent> {
+        let mut queues = self.queues.lock();
+        let is_first = queues.urgent.frames.is_empty() && queues.bulk.frames.is_empty();
+        queues.push(frame)?;
+        if is_first {
+            queues.deferred_until = Some(Instant::now() + DEFERRED_MAX);
+            drop(queues);
+            self.changed.notify_one();
+        }
         Ok(())
     }
 
@@ -115,14 +145,21 @@ impl Outbox {
     /// The next frame to send, urgent ones first, if there is one now.
     pub(super) fn pop(&self) -> Option<Frame> {
         let mut queues = self.queues.lock();
+        queues.deferred_until = None;
         queues.urgent.pop().or_else(|| queues.bulk.pop())
     }
 
     /// The next frame to send; `None` when the outbox is closed.
     pub(super) async fn next(&self) -> Option<Frame> {
         loop {
-            if self.queues.lock().closed {
+            let Queues { closed, deferred_until, .. } = *self.queues.lock();
+            if closed {
                 return None;
+            }
+            if let Some(until) = deferred_until
+                && timeout_at(until, self.changed.notified()).await.is_ok()
+            {
+                continue;
             }
             if let Some(frame) = self.pop() {
                 return Some(frame);
@@ -134,10 +171,7 @@ impl Outbox {
 
     /// Nothing goes in or out any more; what waits is let go.
     pub(super) fn close(&self) {
-        {
-            let mut queues = self.queues.lock();
-            *queues = Queues { urgent: Queue::new(URGENT), bulk: Queue::new(BULK), closed: true };
-        }
+        *self.queues.lock() = Queues::new(true);
         self.changed.notify_one();
         self.ended.send_replace(true);
     }
@@ -180,6 +214,26 @@ mod tests {
         }
         let sent: Vec<u64> = std::iter::from_fn(|| outbox.pop()).map(|frame| frame.id).collect();
         assert_eq!(sent, [2, 3, 1]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_deferred_frame_leaves_with_another_or_after_its_time() {
+        #[rustfmt::skip]
+        let table = [
+            ([true, true],  DEFERRED_MAX),
+            ([true, false], Duration::ZERO),
+            ([false, true], Duration::ZERO),
+        ];
+        let outbox = Outbox::new();
+        for (deferred, waited) in table {
+            let began = Instant::now();
+            for (is_deferred, id) in deferred.into_iter().zip(1..) {
+                let push = if is_deferred { Outbox::push_deferred } else { Outbox::push };
+                push(&outbox, frame(Channel::Batches, id, 0)).unwrap();
+            }
+            let sent = [outbox.next().await.unwrap().id, outbox.next().await.unwrap().id];
+            assert_eq!((sent, began.elapsed()), ([1, 2], waited), "{deferred:?}");
+        }
     }
 
     #[test]
