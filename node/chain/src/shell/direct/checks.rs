@@ -12,7 +12,10 @@ use cairn_ledger::execution::candidates;
 use cairn_mesh::Peer;
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
-use tokio::{sync::Notify, task::JoinSet};
+use tokio::{
+    runtime::Handle,
+    sync::{OwnedSemaphorePermit, Semaphore},
+};
 
 use super::DirectEvent;
 use crate::shell::{Event, Inbox, reader::WORTH_A_THREAD};
@@ -74,40 +77,55 @@ impl Waiting {
     }
 }
 
-/// The queue of the checks.
-#[derive(Default)]
+/// The queue of the checks. While a check runs, another begins only if enough is waiting.
 pub(super) struct Checks {
     waiting: Mutex<Waiting>,
-    added: Notify,
+    /// A permit for each core. They are taken and returned under the lock, so no batch is left without a thread.
+    threads: Arc<Semaphore>,
+    cores: usize,
+    inbox: Inbox,
+    metrics: Arc<Metrics>,
+    runtime: Handle,
 }
 
 impl Checks {
-    pub(super) fn push(&self, batch: &Arc<SignedBatch>) {
-        self.waiting.lock().push(batch);
-        self.added.notify_one();
+    pub(super) fn new(inbox: Inbox, metrics: Arc<Metrics>, runtime: Handle) -> Arc<Self> {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let threads = Arc::new(Semaphore::new(cores));
+        Arc::new(Self { waiting: Mutex::default(), threads, cores, inbox, metrics, runtime })
+    }
+
+    pub(super) fn push(self: &Arc<Self>, batch: &Arc<SignedBatch>) {
+        let mut waiting = self.waiting.lock();
+        waiting.push(batch);
+        if (self.running() == 0 || waiting.is_worth_a_thread())
+            && let Ok(thread) = Arc::clone(&self.threads).try_acquire_owned()
+        {
+            drop(waiting);
+            let checks = Arc::clone(self);
+            self.runtime.spawn_blocking(move || checks.run(thread));
+        }
     }
 
     pub(super) fn move_to_front(&self, id: BatchId) {
         self.waiting.lock().move_to_front(id);
     }
 
-    /// Runs until it is aborted. While a check runs, another begins only if enough is waiting.
-    pub(super) async fn run(self: Arc<Self>, inbox: Inbox, metrics: Arc<Metrics>) {
-        let workers = std::thread::available_parallelism().map_or(1, usize::from);
-        let mut running = JoinSet::new();
-        loop {
-            let may_begin = running.is_empty()
-                || running.len() < workers && self.waiting.lock().is_worth_a_thread();
-            let taken = if may_begin { self.waiting.lock().take() } else { Vec::new() };
+    fn running(&self) -> usize {
+        self.cores - self.threads.available_permits()
+    }
+
+    /// Checks batches until none is left, or the other threads suffice.
+    fn run(&self, thread: OwnedSemaphorePermit) {
+        while !self.inbox.is_closed() {
+            let mut waiting = self.waiting.lock();
+            let is_needed = self.running() == 1 || waiting.is_worth_a_thread();
+            let taken = if is_needed { waiting.take() } else { Vec::new() };
             if taken.is_empty() {
-                tokio::select! {
-                    () = self.added.notified() => {}
-                    _ = running.join_next(), if !running.is_empty() => {}
-                }
-            } else {
-                let (inbox, metrics) = (inbox.clone(), metrics.clone());
-                running.spawn_blocking(move || check_now(&taken, &inbox, &metrics));
+                return drop(thread);
             }
+            drop(waiting);
+            check_now(&taken, &self.inbox, &self.metrics);
         }
     }
 }

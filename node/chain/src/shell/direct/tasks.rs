@@ -49,8 +49,8 @@ pub(in crate::shell) fn start(
     let Parts { mesh, order, metrics, .. } = parts;
     let (inbox, window) = (chain.host.inbox.clone(), Arc::<Window>::default());
     mesh.serve(Channel::Batches, Arc::new(BatchReceiver::new(parts.set().clone(), inbox.clone())));
-    let checks = Arc::<Checks>::default();
-    let mut tasks = vec![runtime.spawn(checks.clone().run(inbox.clone(), metrics.clone()))];
+    let checks = Checks::new(inbox.clone(), metrics.clone(), runtime.clone());
+    let mut tasks = Vec::new();
     let references = (!order.is_absent()).then(|| {
         let (references, own) = mpsc::channel(REFERENCES_MAX);
         tasks.push(runtime.spawn(references::append(order.clone(), own, metrics.clone())));
