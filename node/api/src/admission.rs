@@ -2,10 +2,11 @@
 //! mempool.
 //!
 //! Verifying one signature alone costs three times as much as verifying it in a batch of hundreds.
-//! So all requests that arrive during one check are checked together in the next. No request waits
-//! for others to arrive.
+//! So all requests that arrive during one check are checked together in the next. Under load some
+//! also wait shortly for others: see [`gathering`].
 
 mod examination;
+mod gathering;
 mod undecided;
 
 use std::{fmt, sync::Arc, time::Duration};
@@ -15,18 +16,14 @@ use cairn_ledger::{
     refusal::{Refusal, Rule},
     transaction::{Admitted, RespelledNumber},
 };
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use self::examination::examine;
-use super::{QuorumHeight, error::ApiError};
+use self::{examination::examine, gathering::gather};
+use super::{QuorumHeight, error::ApiError, submit::Wait};
 use cairn_base::clock::Stopwatch;
 use cairn_mempool::{Mempool, Prerequisite};
 use cairn_query::Query;
 use cairn_telemetry::metrics::Metrics;
-
-/// Requests are combined until they have this many transactions. Larger batches are not verified
-/// faster, and delay the first request.
-const GATHERED: usize = 512;
 
 /// Maximum number of queued requests.
 const QUEUE_MAX: usize = 8192;
@@ -154,6 +151,8 @@ impl Items {
 
 struct AdmissionRequest {
     items: Items,
+    /// Whether the check may wait for further requests.
+    may_wait: bool,
     /// Receives the results in the order of `items`.
     reply: oneshot::Sender<Result<Vec<AdmissionResult>, ApiError>>,
 }
@@ -182,7 +181,7 @@ impl Admission {
     ) -> Self {
         let (requests, queue) = mpsc::channel(QUEUE_MAX);
         let checker = Checker { query: Arc::clone(&query), mempool, metrics: Arc::clone(&metrics) };
-        tokio::spawn(gather(queue, checker));
+        tokio::spawn(check_queued(queue, checker));
         let (batches, catching_up) = (Semaphore::new(BATCHES_MAX), Semaphore::new(CATCH_UP_MAX));
         Self { requests, query, metrics, batches, catching_up, quorum_height, input_timeout }
     }
@@ -194,16 +193,20 @@ impl Admission {
     /// validators. So the transaction is checked again once this validator has reached the height
     /// of a quorum. If that takes too long, the result is [`FaultDetail::Behind`] instead of a
     /// refusal.
-    pub(super) async fn one(&self, bytes: Arc<[u8]>) -> Result<AdmissionResult, ApiError> {
+    pub(super) async fn one(
+        &self,
+        bytes: Arc<[u8]>,
+        wait: Wait,
+    ) -> Result<AdmissionResult, ApiError> {
         let looked_at = self.query.height();
-        let ask = async |bytes| {
-            let mut answers = self.ask(Items::One(bytes)).await?;
+        let ask = async |bytes, may_wait| {
+            let mut answers = self.ask(Items::One(bytes), may_wait).await?;
             Ok::<_, ApiError>(answers.pop().expect("an answer for each item"))
         };
-        let mut answer = ask(Arc::clone(&bytes)).await?;
+        let mut answer = ask(Arc::clone(&bytes), wait != Wait::Accepted).await?;
         if missing(&answer).is_some() {
             match self.catch_up().await? {
-                Ok(()) if self.query.height() > looked_at => answer = ask(bytes).await?,
+                Ok(()) if self.query.height() > looked_at => answer = ask(bytes, false).await?,
                 Ok(()) => (),
                 Err(why) => mark_undecided(&mut answer, why),
             }
@@ -212,10 +215,10 @@ impl Admission {
         Ok(answer)
     }
 
-    async fn ask(&self, items: Items) -> Result<Vec<AdmissionResult>, ApiError> {
+    async fn ask(&self, items: Items, may_wait: bool) -> Result<Vec<AdmissionResult>, ApiError> {
         let (reply, answers) = oneshot::channel();
         self.requests
-            .try_send(AdmissionRequest { items, reply })
+            .try_send(AdmissionRequest { items, may_wait, reply })
             .map_err(|_| ApiError::Overloaded)?;
         answers.await.map_err(|_| ApiError::Stopping)?
     }
@@ -237,13 +240,13 @@ impl Admission {
     ) -> Result<Vec<AdmissionResult>, ApiError> {
         let Ok(_place) = self.batches.try_acquire() else { return Err(ApiError::Overloaded) };
         let looked_at = self.query.height();
-        let mut answers = self.ask(Items::List(items.clone())).await?;
+        let mut answers = self.ask(Items::List(items.clone()), false).await?;
         let catching_up = waiting_for_blocks(&answers);
         if !catching_up.is_empty() {
             match self.catch_up().await? {
                 Ok(()) if self.query.height() > looked_at => {
                     // All are checked, because each may spend what stands before it.
-                    let again = self.ask(Items::List(items)).await?;
+                    let again = self.ask(Items::List(items), false).await?;
                     catching_up.iter().for_each(|at| answers[*at].clone_from(&again[*at]));
                 }
                 Ok(()) => (),
@@ -268,25 +271,14 @@ impl Admission {
 }
 
 /// Combines queued requests whenever a thread is free, until all senders are dropped.
-async fn gather(mut queue: mpsc::Receiver<AdmissionRequest>, checker: Checker) {
+async fn check_queued(mut queue: mpsc::Receiver<AdmissionRequest>, checker: Checker) {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let threads = Arc::new(Semaphore::new(cores));
     loop {
         let Ok(thread) = Arc::clone(&threads).acquire_owned().await else { return };
         let Some(first) = queue.recv().await else { return };
-        let mut items = first.items.as_slice().len();
-        let mut requests = vec![first];
-        while items < GATHERED
-            && let Ok(next) = queue.try_recv()
-        {
-            items += next.items.as_slice().len();
-            requests.push(next);
-        }
-        let checker = checker.clone();
-        tokio::task::spawn_blocking(move || {
-            let _thread = thread;
-            checker.serve(requests);
-        });
+        let requests = gather(first, &mut queue, checker.mempool.load()).await;
+        tokio::spawn(checker.clone().serve(requests, thread));
     }
 }
 
@@ -300,12 +292,19 @@ struct Checker {
 
 impl Checker {
     /// Checks the transactions of several requests together, and sends each request its results.
-    fn serve(&self, requests: Vec<AdmissionRequest>) {
+    async fn serve(self, requests: Vec<AdmissionRequest>, thread: OwnedSemaphorePermit) {
         let (items, waiting): (Vec<_>, Vec<_>) =
-            requests.into_iter().map(|AdmissionRequest { items, reply }| (items, reply)).unzip();
-        let (watch, count) = (Stopwatch::start(), items.iter().map(|it| it.as_slice().len()).sum());
-        let answers = examine(&self.query, &self.mempool, &items);
-        self.metrics.checked("door", count, watch.seconds());
+            requests.into_iter().map(|request| (request.items, request.reply)).unzip();
+        let check = tokio::task::spawn_blocking(move || {
+            let (watch, count) =
+                (Stopwatch::start(), items.iter().map(|it| it.as_slice().len()).sum());
+            let answers = examine(&self.query, &self.mempool, &items);
+            self.metrics.checked("door", count, watch.seconds());
+            answers
+        });
+        // This task sends the results: the checking thread would need a system call to wake each request.
+        let Ok(answers) = check.await else { return };
+        drop(thread);
         match answers {
             Ok(answers) => {
                 for (reply, answers) in waiting.into_iter().zip(answers) {

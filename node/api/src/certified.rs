@@ -178,7 +178,8 @@ pub(crate) async fn intercept(
     let question = request.uri().path_and_query().and_then(|it| Question::parse(it.as_str()));
     let question = question.ok_or_else(malformed)?;
     match question.parameter("certified").unwrap_or_default().to_ascii_lowercase().as_str() {
-        "true" if is_certifiable(&request) => answer(api, &question).await,
+        // Boxed, so that the other requests do not allocate and copy its state.
+        "true" if is_certifiable(&request) => Box::pin(answer(api, &question)).await,
         "true" => {
             request.extensions_mut().insert(Uncertifiable);
             let response = next.run(request).await;

@@ -15,7 +15,7 @@ use std::{
 };
 
 use axum::{
-    Extension, Router,
+    Router,
     body::Body,
     extract::{FromRequestParts, Request},
     http::{StatusCode, Version, header, request::Parts},
@@ -158,7 +158,8 @@ pub async fn serve(
 ) {
     let (open, mut shutdown) = mpsc::channel(1);
     let signals = Arc::new(ShutdownSignals { stop: stop.clone(), _open: open });
-    let router = router.layer(Extension(ServerShutdown(Some(signals))));
+    // Without a state, axum would make a service of a route's handler for each request.
+    let router = router.with_state(());
     let mut connections = JoinSet::new();
     let mut warned = false;
     loop {
@@ -172,8 +173,9 @@ pub async fn serve(
             Ok((stream, peer, slot)) => {
                 warned = false;
                 let (router, serving, stop) = (router.clone(), serving.clone(), stop.clone());
+                let shutdown = ServerShutdown(Some(Arc::clone(&signals)));
                 connections.spawn(async move {
-                    let handler = ConnectionHandler { peer, slot, serving, stop };
+                    let handler = ConnectionHandler { peer, slot, serving, stop, shutdown };
                     handler.take(stream, router).await;
                 });
             }
@@ -187,7 +189,7 @@ pub async fn serve(
             }
         }
     }
-    drop((listener, router));
+    drop((listener, router, signals));
     let all_gone = async {
         while connections.join_next().await.is_some() {}
         shutdown.recv().await
@@ -224,6 +226,7 @@ struct ConnectionHandler {
     slot: Arc<ConnectionSlot>,
     serving: Serving,
     stop: watch::Receiver<bool>,
+    shutdown: ServerShutdown,
 }
 
 impl ConnectionHandler {
@@ -299,9 +302,14 @@ impl ConnectionHandler {
 
     async fn serve_requests(&mut self, socket: Socket, router: Router) -> ConnectionEnd {
         let limits = self.serving.limits;
-        let (slot, peer) = (Arc::clone(&self.slot), self.peer);
-        let serve =
-            service_fn(move |request| answer(router.clone(), request, peer, limits, slot.begin()));
+        let (slot, peer, shutdown) = (Arc::clone(&self.slot), self.peer, self.shutdown.clone());
+        let serve = service_fn(move |mut request: hyper::Request<Incoming>| {
+            let extensions = request.extensions_mut();
+            extensions.insert(peer);
+            extensions.insert(BodyTimeout(limits.body_timeout));
+            extensions.insert(shutdown.clone());
+            answer(router.clone(), request, slot.begin())
+        });
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             // The socket limits the time for a head after its first byte.
@@ -349,8 +357,6 @@ impl ConnectionHandler {
 async fn answer(
     mut router: Router,
     request: hyper::Request<Incoming>,
-    peer: PeerAddress,
-    limits: ServerLimits,
     active: ActiveRequest,
 ) -> Result<Response, Infallible> {
     // RFC 9112, section 3.2. Without this check, a proxy and this server may see different hosts.
@@ -360,8 +366,6 @@ async fn answer(
     }
     let mut request: Request = request.map(Body::new);
     path::normalize(&mut request);
-    request.extensions_mut().insert(peer);
-    request.extensions_mut().insert(BodyTimeout(limits.body_timeout));
     let response = router.call(request).await?;
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
         // The connection is not HTTP any more: the stream's handler closes it.

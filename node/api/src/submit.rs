@@ -6,7 +6,7 @@ use std::{pin::pin, sync::Arc, time::Duration};
 use cairn_ledger::transaction::Admitted;
 use tokio::{
     sync::{oneshot, watch},
-    time::{sleep, timeout},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 
 use super::{Api, NodeStatus, error::ApiError, submission_trace::SubmissionTrace};
@@ -108,13 +108,7 @@ pub(super) async fn outcomes(
     commit_timeout: Duration,
 ) -> Vec<SubmitOutcome> {
     // One deadline for all, because they were submitted together.
-    let mut deadline = pin!(async {
-        tokio::select! {
-            () = sleep(commit_timeout) => {}
-            () = lasting(api.status.clone(), lacks_quorum, api.settings.outage_timeout) => {}
-            () = lasting(api.status.clone(), is_excluded, EXCLUDED_TIMEOUT) => {}
-        }
-    });
+    let mut deadline = pin!(give_up(api, commit_timeout));
     let (mut outcomes, mut in_time) = (Vec::with_capacity(waiting.len()), true);
     for mut outcome in waiting {
         if in_time {
@@ -130,6 +124,28 @@ pub(super) async fn outcomes(
         outcomes.push(outcome.try_recv().unwrap_or(SubmitOutcome::Unknown));
     }
     outcomes
+}
+
+/// A write at a healthy validator watches the status only after this time. The status changes with each
+/// block, and every change wakes all that watch it.
+const WATCH_AFTER: Duration = Duration::from_millis(250);
+
+/// Returns when a write waits no longer for its decision.
+async fn give_up(api: &Api, commit_timeout: Duration) {
+    let until = Instant::now() + commit_timeout;
+    let is_healthy = |status: &NodeStatus| !lacks_quorum(status) && !is_excluded(status);
+    if is_healthy(&api.status.borrow()) {
+        sleep(WATCH_AFTER.min(commit_timeout)).await;
+    }
+    // Boxed, because few writes get here.
+    Box::pin(async {
+        tokio::select! {
+            () = sleep_until(until) => {}
+            () = lasting(api.status.clone(), lacks_quorum, api.settings.outage_timeout) => {}
+            () = lasting(api.status.clone(), is_excluded, EXCLUDED_TIMEOUT) => {}
+        }
+    })
+    .await;
 }
 
 /// How long a write still waits after its validator was voted out. The last block may have it.

@@ -18,6 +18,7 @@ use cairn_ledger::{
 };
 use parking_lot::Mutex;
 use tokio::{
+    runtime::Handle,
     sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot, watch},
     time::{Instant, sleep, timeout},
 };
@@ -99,6 +100,15 @@ pub enum SubmitOutcome {
     Unknown,
 }
 
+/// The load at the last block that committed a pending transaction. It is zero at an idle validator.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Load {
+    /// The number of transactions that were pending before that block.
+    pub pending: usize,
+    /// The longest time for which one of its transactions was pending.
+    pub latency: Duration,
+}
+
 /// The mempool is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -127,6 +137,7 @@ pub struct Mempool {
     order: watch::Sender<Option<Arc<dyn Order>>>,
     lookup: Lookup,
     metrics: Arc<Metrics>,
+    runtime: Handle,
 }
 
 impl std::fmt::Debug for Mempool {
@@ -160,6 +171,7 @@ impl Mempool {
             order: watch::Sender::new(order),
             lookup,
             metrics,
+            runtime: Handle::current(),
         });
         tokio::spawn(Self::flush(Arc::clone(&mempool)));
         tokio::spawn(Self::expire(Arc::clone(&mempool), limits.timeout));
@@ -253,6 +265,14 @@ impl Mempool {
     /// that input is decided. `seen` holds the times of the decision, for traces.
     pub fn decided(&self, block: &Block, ids: &[Option<TransactionId>], seen: &DecisionTimes) {
         let decided = self.state.lock().decided(block, ids, seen, Instant::now());
+        if !decided.committed.is_empty() {
+            // A task wakes other tasks without the system call that the caller's thread needs for each.
+            self.runtime.spawn(async move {
+                for (waiters, place) in decided.committed {
+                    state::answer(waiters, &SubmitOutcome::Committed(place));
+                }
+            });
+        }
         for (waited, _) in &decided.waited {
             self.metrics.commit_latency.observe(waited.as_secs_f64());
         }
@@ -304,6 +324,11 @@ impl Mempool {
     /// Number of pending transactions.
     pub fn waiting(&self) -> usize {
         self.state.lock().waiting()
+    }
+
+    /// The recent load.
+    pub fn load(&self) -> Load {
+        self.state.lock().load(Instant::now())
     }
 
     /// Size of all pending transactions in bytes.

@@ -6,6 +6,9 @@ use cairn_ledger::transaction::Admitted;
 
 use crate::{AdmissionMode, Mempool, state::TakenBatch};
 
+/// How often a batch lets other tasks run first, while they submit transactions.
+const YIELDS_MAX: usize = 4;
+
 /// Transactions on their way to a block. Drop it when no further block will have them: those that are still
 /// pending are queued again.
 pub struct Outgoing {
@@ -50,6 +53,18 @@ impl Mempool {
             tokio::select! {
                 () = self.queued.notified() => {}
                 _ = mode.changed() => {}
+            }
+            self.yield_to_submitters().await;
+        }
+    }
+
+    /// Requests that were checked together are submitted one by one. The first would otherwise leave alone.
+    async fn yield_to_submitters(&self) {
+        for _ in 0..YIELDS_MAX {
+            let before = self.waiting();
+            tokio::task::yield_now().await;
+            if self.waiting() <= before {
+                return;
             }
         }
     }

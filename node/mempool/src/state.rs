@@ -18,7 +18,7 @@ use cairn_ledger::{
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{
-    Busy, GroupError, MempoolLimits, Prerequisite, SubmitOutcome,
+    Busy, GroupError, Load, MempoolLimits, Prerequisite, SubmitOutcome,
     groups::{Claimants, Group, HeldMembers},
 };
 use cairn_order::Batch;
@@ -27,6 +27,9 @@ use cairn_telemetry::traces::{DecisionTimes, TraceStage, TransactionTrace};
 /// How often a transaction is appended to the log before its outcome is [`SubmitOutcome::Unknown`].
 /// The limit is reached when blocks repeatedly omit it.
 const APPENDS_MAX: u8 = 8;
+
+/// A [`Load`] counts for twice its latency, and at most this long.
+const LOAD_LIFETIME_MAX: Duration = Duration::from_secs(1);
 
 /// Maximum bytes that the encoding of a batch adds: a count, and a length for each transaction.
 const BATCH_HEAD_BYTES: usize = 4;
@@ -139,6 +142,8 @@ pub(super) struct Duplicate {
 pub(super) struct BlockEffect {
     /// The committed transactions, and how long each was pending.
     pub(super) waited: Vec<(Duration, TransactionId)>,
+    /// The receivers of the committed transactions, which the caller answers.
+    pub(super) committed: Vec<(Waiters, Place)>,
     pub(super) duplicates: Vec<Duplicate>,
 }
 
@@ -169,6 +174,8 @@ pub(super) struct MempoolState {
     /// Blocks have decided the log up to this position.
     decided_to: Position,
     serial: u64,
+    /// The load at the last block that committed a pending transaction, and until when it counts.
+    load: Option<(Load, Instant)>,
     closed: bool,
 }
 
@@ -189,6 +196,7 @@ impl MempoolState {
             bytes: 0,
             decided_to: Position(0),
             serial: 0,
+            load: None,
             closed: false,
         }
     }
@@ -199,6 +207,10 @@ impl MempoolState {
 
     pub(super) fn waiting(&self) -> usize {
         self.pending.len()
+    }
+
+    pub(super) fn load(&self, now: Instant) -> Load {
+        self.load.filter(|(_, until)| now <= *until).map(|(load, _)| load).unwrap_or_default()
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -479,7 +491,7 @@ impl MempoolState {
         seen: &DecisionTimes,
         now: Instant,
     ) -> BlockEffect {
-        let mut decided = BlockEffect::default();
+        let (mut decided, pending_before) = (BlockEffect::default(), self.pending.len());
         let duplicate = Refusal::Duplicate(TransactionId::default()).number();
         for ((outcome, id), index) in block.outcomes.iter().zip(ids).zip(0..) {
             let Some(id) = id else { continue };
@@ -499,7 +511,8 @@ impl MempoolState {
             match outcome {
                 Outcome::Committed => {
                     decided.waited.push((now.saturating_duration_since(pending.since), *id));
-                    self.resolve(id, &SubmitOutcome::Committed(place));
+                    let waiters = self.remove(id, &SubmitOutcome::Committed(place));
+                    decided.committed.push((waiters, place));
                 }
                 Outcome::Refused(refusal) if refusal.number == duplicate => {
                     let pending = self.pending.get_mut(id).expect("it was found above");
@@ -516,6 +529,10 @@ impl MempoolState {
                     self.resolve(id, &SubmitOutcome::Refused(place, refusal.clone()));
                 }
             }
+        }
+        if let Some(&(latency, _)) = decided.waited.iter().max() {
+            let until = now + (2 * latency).min(LOAD_LIFETIME_MAX);
+            self.load = Some((Load { pending: pending_before, latency }, until));
         }
         self.decided_to = self.decided_to.max(block.header.order_to);
         let later = self.in_log.split_off(&self.decided_to.next());
@@ -552,7 +569,12 @@ impl MempoolState {
 
     /// Sends the outcome to all receivers of a transaction and removes it.
     pub(super) fn resolve(&mut self, id: &TransactionId, outcome: &SubmitOutcome) {
-        let Some(pending) = self.pending.remove(id) else { return };
+        answer(self.remove(id, outcome), outcome);
+    }
+
+    /// Removes a transaction, and returns its receivers.
+    fn remove(&mut self, id: &TransactionId, outcome: &SubmitOutcome) -> Waiters {
+        let Some(mut pending) = self.pending.remove(id) else { return Waiters::new() };
         self.bytes -= pending.bytes;
         if self.by_fingerprint.get(&pending.fingerprint) == Some(id) {
             self.by_fingerprint.remove(&pending.fingerprint);
@@ -574,8 +596,8 @@ impl MempoolState {
                 SubmitOutcome::Unknown => trace.given_up(),
             }
         }
-        answer(pending.waiters, outcome);
-        answer(pending.certifiers, outcome);
+        pending.waiters.extend(pending.certifiers);
+        pending.waiters
     }
 
     /// Removes transactions that have been pending for too long.

@@ -190,6 +190,33 @@ async fn submitters_get_the_place_of_a_committed_transaction() {
     assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (0, 0));
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_load_of_a_block_is_forgotten_when_no_other_follows() {
+    let (mempool, first, latency) = (open(&Log::closed()), one("a"), Duration::from_millis(30));
+    mempool.submit_all(vec![Arc::clone(&first), one("b")], None).unwrap();
+    sleep(latency).await;
+    let block = block(1, 1, &[committed(&first)]);
+    mempool.decided(&block, &[Some(first.id())], &DecisionTimes::default());
+    assert_eq!(mempool.load(), Load { pending: 2, latency });
+    sleep(3 * latency).await;
+    assert_eq!(mempool.load(), Load::default());
+}
+
+/// The runtime with workers runs a task that was just woken before all others.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn transactions_that_are_submitted_at_once_leave_in_one_batch() {
+    let (limits, metrics) = (MempoolLimits::default(), Arc::new(Metrics::new()));
+    let mempool = Mempool::start_with(None, limits, metrics, Box::new(|_| None));
+    let taken = tokio::spawn(async move {
+        for transaction in ["a", "b", "c"].map(one) {
+            let mempool = Arc::clone(&mempool);
+            tokio::spawn(async move { mempool.submit_all(vec![transaction], None).unwrap() });
+        }
+        mempool.next_batch(100, BATCH_BYTES_MAX).await.transactions().len()
+    });
+    assert_eq!(taken.await.unwrap(), 3);
+}
+
 #[tokio::test]
 async fn submitters_get_the_reason_of_a_refusal() {
     let log = Log::new();

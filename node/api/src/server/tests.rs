@@ -403,7 +403,8 @@ async fn silent_connections_use_little_memory() {
     let serving = Serving::plain(ServerLimits::default(), Arc::new(Metrics::new()));
     let slot = serving.slots.take().await;
     let peer = PeerAddress(stream.local_addr().unwrap());
-    let handler = ConnectionHandler { peer, slot, serving, stop: watch::channel(false).1 };
+    let (stop, shutdown) = (watch::channel(false).1, ServerShutdown(None));
+    let handler = ConnectionHandler { peer, slot, serving, stop, shutdown };
     let waiting = size_of_val(&handler.take(stream, Router::new()));
     assert!(waiting <= 2048, "{waiting} bytes for each connection that says nothing");
 }

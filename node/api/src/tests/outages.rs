@@ -35,6 +35,19 @@ async fn a_write_without_a_quorum_is_answered_early_and_says_why() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_write_is_answered_early_when_the_quorum_is_lost_while_it_waits() {
+    let (world, begun) = (World::new(), tokio::time::Instant::now());
+    world.order.stuck.store(true, Ordering::SeqCst);
+    let write = world.post("/api/v2/transactions?wait=committed", text(&asset("a")));
+    let (reply, ()) = tokio::join!(write, async {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        world.status.send_modify(|status| status.no_quorum_because = Some("1 of 4".to_owned()));
+    });
+    assert_eq!(reply.status, StatusCode::SERVICE_UNAVAILABLE, "{}", reply.text);
+    assert_eq!(begun.elapsed().as_secs(), ApiSettings::default().outage_timeout.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_node_that_was_voted_out_does_not_keep_its_clients_waiting() {
     let world = World::new();
     world.order.stuck.store(true, Ordering::SeqCst);

@@ -61,7 +61,7 @@ async fn take(
             (Wait::Committed(timeout), awaited)
         }
     };
-    let answer = api.admission.one(Arc::clone(&bytes)).await?;
+    let answer = api.admission.one(Arc::clone(&bytes), wait).await?;
     submission.reach(TraceStage::Checked);
     let admitted = answer.map_err(|rejected| failure(rejected, bytes))?;
     let id = admitted.id();

@@ -141,7 +141,8 @@ async fn take(
             }
             let bytes = Arc::from(received.bytes.as_slice());
             return match certified_from {
-                Some(checkpoint) => certify(api, bytes, checkpoint, submission).await,
+                // Boxed, so that the other requests do not allocate and copy its state.
+                Some(checkpoint) => Box::pin(certify(api, bytes, checkpoint, submission)).await,
                 None => take_one(api, bytes, wait, submission).await,
             };
         }
@@ -195,7 +196,7 @@ async fn take_one(
     wait: Wait,
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
-    let answer = api.admission.one(bytes).await?;
+    let answer = api.admission.one(bytes, wait).await?;
     submission.reach(TraceStage::Checked);
     let admitted = match answer {
         Ok(admitted) => admitted,
