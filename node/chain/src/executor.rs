@@ -1,10 +1,11 @@
 //! Builds, checks and commits blocks: applies the ledger's rules to a slice of the log and a store.
-//! Uses no clock and no network; waits only for the store.
+//! Uses no clock and no network; waits only for the store and its pool.
 //!
 //! The path of a slice: [`prepare`] checks the transactions, many at once; [`Executor::take`] keeps
 //! them in the order of the log; [`Executor::build_block`] creates the next header for them, or
 //! [`Executor::examine`] checks the header of another validator; [`Executor::commit`] stores the
 //! decided block. A block that was executed for a vote is not executed again when it is stored.
+//! The [`pool`] computes its changes and their state hash during the votes.
 //!
 //! On the direct path the transactions come from batches instead: [`Executor::build_of`] and
 //! [`Executor::offer_candidates`].
@@ -17,11 +18,12 @@ use std::{
 use cairn_ledger::{
     block::{self, Block, Body, FederationLink, Header, HeaderFault, Tip},
     election::Electorate,
-    execution::{self, Candidate, Execution, candidates},
+    execution::{self, Candidate, Decisions, Outcome, candidates},
     federation::{FederationTip, is_named},
     ids::{BlockId, Height, Position, TransactionId},
     limits::{BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX},
     recovery::is_recovery,
+    state::Changes,
     transaction::Admitted,
     vote::Certificate,
 };
@@ -30,7 +32,10 @@ mod recovery;
 
 use cairn_consensus::{ValidatorIndex, machine::Verdict};
 use cairn_order::Ordered;
-use cairn_store::{Store, StoreError};
+use cairn_store::{
+    Store, StoreError,
+    pool::{self, AllCores, Job},
+};
 
 /// The maximum number of executed blocks, and of fetched bodies, for one height. At most two
 /// proposals per round are accepted, and few rounds fail.
@@ -123,22 +128,41 @@ pub struct Stored {
 /// A block that was executed on the tip.
 #[derive(Debug)]
 struct Executed {
-    candidates: Vec<Candidate>,
-    execution: Execution,
+    candidates: Arc<[Candidate]>,
+    decisions: Decisions,
     /// The federation after the block, and what the header must say about it.
     federation: FederationTip,
     link: Option<FederationLink>,
 }
 
 impl Executed {
+    fn decided(&self) -> (&[Candidate], &[Outcome]) {
+        (&self.candidates, &self.decisions.outcomes)
+    }
+
     /// Whether the header says what executing the block gives.
     fn matches(&self, header: &Header) -> Result<(), HeaderFault> {
-        block::matches(header, &self.candidates, &self.execution)?;
+        block::matches_on(&AllCores, header, self.decided())?;
         match is_named(header, self.link.as_ref()) {
             true => Ok(()),
             false => Err(HeaderFault::Outcome("federation")),
         }
     }
+}
+
+/// An executed block that matches its header.
+struct ValidBlock {
+    candidates: Arc<[Candidate]>,
+    federation: FederationTip,
+    storable: Job<Storable>,
+}
+
+/// The parts of a block that only storing it needs.
+struct Storable {
+    body: Body,
+    ids: Vec<Option<TransactionId>>,
+    changes: Changes,
+    outcomes: Vec<Outcome>,
 }
 
 /// The block that is executed.
@@ -157,14 +181,16 @@ pub struct Executor {
     electorate: Electorate,
     log: VecDeque<Prepared>,
     /// Blocks executed on the tip, oldest first.
-    executed: VecDeque<(BlockId, Executed)>,
+    executed: VecDeque<(BlockId, ValidBlock)>,
     /// The transactions of the valid blocks on the direct path. None is dropped before the height is
     /// decided, because validators may be locked on it and no log has it.
-    of_batches: BTreeMap<BlockId, Vec<Candidate>>,
+    of_batches: BTreeMap<BlockId, Arc<[Candidate]>>,
     /// The bodies that the journal had at the start, for the same reason.
     journaled: BTreeMap<BlockId, Body>,
     /// Bodies from peers, oldest first.
     fetched: VecDeque<(BlockId, Body)>,
+    /// The transactions of the last stored block, until [`Executor::free_stored`].
+    stored: Arc<[Candidate]>,
     #[cfg(feature = "planted-bugs")]
     plant: Option<ExecutorPlant>,
 }
@@ -199,6 +225,7 @@ impl Executor {
             of_batches: BTreeMap::new(),
             journaled: BTreeMap::new(),
             fetched: VecDeque::new(),
+            stored: Arc::default(),
             #[cfg(feature = "planted-bugs")]
             plant: None,
         }
@@ -263,9 +290,13 @@ impl Executor {
         let to = to.expect("limits let at least one entry fit in a block");
         let (tip, _) = self.store.tip();
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
-        let executed_here = (&*executed.candidates, &executed.execution);
         let link = executed.link.clone();
-        let header = block::seal_with(link, (&tip, to), executed_here, proposer.peer(), now_ms);
+        let header = block::seal_on(
+            &AllCores,
+            (&tip, to, link),
+            executed.decided(),
+            (proposer.peer(), now_ms),
+        );
         self.keep(header.id(), executed);
         Ok(Some(header))
     }
@@ -280,19 +311,23 @@ impl Executor {
     ) -> Result<Header, StoreError> {
         let (tip, _) = self.store.tip();
         let to = Position(tip.order.0.saturating_add(ordered));
-        let executed = self.execute(candidates.clone(), Subject::Own { now_ms })?;
-        let executed_here = (&*executed.candidates, &executed.execution);
+        let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone().map(|link| FederationLink { extension, ..link });
-        let header = block::seal_with(link, (&tip, to), executed_here, proposer.peer(), now_ms);
+        let header = block::seal_on(
+            &AllCores,
+            (&tip, to, link),
+            executed.decided(),
+            (proposer.peer(), now_ms),
+        );
+        self.of_batches.insert(header.id(), Arc::clone(&executed.candidates));
         self.keep(header.id(), executed);
-        self.offer_candidates(header.id(), candidates);
         Ok(header)
     }
 
     /// Adds the transactions of the batches that a block is said to have. They are compared with its header
     /// when it is examined.
     pub fn offer_candidates(&mut self, id: BlockId, candidates: Vec<Candidate>) {
-        self.of_batches.insert(id, candidates);
+        self.of_batches.insert(id, candidates.into());
     }
 
     /// Adds the body of a block that was valid before a restart.
@@ -354,11 +389,11 @@ impl Executor {
         let Some(body) = self.journaled.get(&id).or_else(fetched) else {
             return Ok(Verdict::Missing);
         };
-        let executed = self.execute(candidates(&body.clone(), |_| None), Subject::Given(header))?;
+        let executed = self.execute(candidates(body, |_| None), Subject::Given(header))?;
         match self.check(header, &executed) {
             Ok(()) => {
                 if self.federation.rules().has_direct_path() {
-                    self.offer_candidates(id, executed.candidates.clone());
+                    self.of_batches.insert(id, Arc::clone(&executed.candidates));
                 }
                 self.keep(id, executed);
                 Ok(Verdict::Valid)
@@ -381,7 +416,7 @@ impl Executor {
 
     /// The transactions of a block's batches, or those between two positions, if the log has been taken
     /// that far.
-    fn slice(&self, header: &Header) -> Option<Vec<Candidate>> {
+    fn slice(&self, header: &Header) -> Option<Arc<[Candidate]>> {
         if self.federation.rules().has_direct_path() {
             return self.of_batches.get(&header.id()).cloned();
         }
@@ -392,11 +427,12 @@ impl Executor {
 
     fn execute(
         &self,
-        candidates: Vec<Candidate>,
+        candidates: impl Into<Arc<[Candidate]>>,
         subject: Subject<'_>,
     ) -> Result<Executed, StoreError> {
         let (Subject::Own { now_ms } | Subject::Given(&Header { time_ms: now_ms, .. })) = subject;
-        let execution = self.run(&candidates, now_ms)?;
+        let candidates = candidates.into();
+        let decisions = self.run(&candidates, now_ms)?;
         let height = self.store.tip().0.height.next();
         let (federation, link) = match subject {
             Subject::Given(header) if self.federation.is_kept_by(header) => {
@@ -404,25 +440,38 @@ impl Executor {
             }
             _ => self
                 .federation
-                .after(height, execution::committed(&candidates, &execution.outcomes)),
+                .after(height, execution::committed(&candidates, &decisions.outcomes)),
         };
-        Ok(Executed { candidates, execution, federation, link })
+        Ok(Executed { candidates, decisions, federation, link })
     }
 
-    fn run(&self, candidates: &[Candidate], now_ms: u64) -> Result<Execution, StoreError> {
-        let (tip, state) = self.store.tip();
+    fn run(&self, candidates: &[Candidate], now_ms: u64) -> Result<Decisions, StoreError> {
+        let (tip, _) = self.store.tip();
         let read = |reads: &_| self.store.view(reads);
-        execution::execute_at(read, &state, &self.electorate, tip.next_time(now_ms), candidates)
+        execution::decide_at(read, &self.electorate, tip.next_time(now_ms), candidates)
+    }
+
+    /// Starts the rest of the work on a valid block. It reads nothing more from the store, and changes nothing.
+    fn accept(&self, executed: Executed) -> ValidBlock {
+        let Executed { candidates, decisions, federation, link: _ } = executed;
+        let (transactions, (_, state)) = (Arc::clone(&candidates), self.store.tip());
+        let storable = Job::start(candidates.len(), move || Storable {
+            body: transactions.iter().map(|one| Arc::clone(one.bytes())).collect(),
+            ids: transactions.iter().map(id_of).collect(),
+            changes: decisions.changes(&AllCores, &transactions, state),
+            outcomes: decisions.outcomes,
+        });
+        ValidBlock { candidates, federation, storable }
     }
 
     fn keep(&mut self, id: BlockId, executed: Executed) {
         if self.executed.len() == KEPT_MAX {
             self.executed.pop_front();
         }
-        self.executed.push_back((id, executed));
+        self.executed.push_back((id, self.accept(executed)));
     }
 
-    fn executed(&self, id: &BlockId) -> Option<&Executed> {
+    fn executed(&self, id: &BlockId) -> Option<&ValidBlock> {
         self.executed.iter().find(|(block, _)| block == id).map(|(_, executed)| executed)
     }
 
@@ -438,7 +487,7 @@ impl Executor {
 
     /// The body of a proposed block or of the tip, for a peer that lacks it.
     pub fn body_of(&self, id: &BlockId) -> Result<Option<Body>, StoreError> {
-        if let Some(Executed { candidates, .. }) = self.executed(id) {
+        if let Some(ValidBlock { candidates, .. }) = self.executed(id) {
             return Ok(Some(candidates.iter().map(|one| Arc::clone(one.bytes())).collect()));
         }
         let (tip, _) = self.store.tip();
@@ -498,20 +547,23 @@ impl Executor {
             false => self.execute(candidates(&synced.body, known), Subject::Given(header))?,
         };
         executed.matches(header).map_err(|fault| diverged(fault.to_string()))?;
-        self.store_block(header.clone(), synced.certificate.clone(), executed)
+        self.store_block(header.clone(), synced.certificate.clone(), self.accept(executed))
+    }
+
+    /// Frees the transactions of the last stored block on another thread. Call it when the mempool and the
+    /// batches have dropped them.
+    pub(crate) fn free_stored(&mut self) {
+        pool::free(self.stored.len(), std::mem::take(&mut self.stored));
     }
 
     fn store_block(
         &mut self,
         header: Header,
         certificate: Certificate,
-        executed: Executed,
+        valid: ValidBlock,
     ) -> Result<Stored, CommitError> {
-        let Executed { candidates, execution, federation, link: _ } = executed;
-        let federation = federation.decided(&header);
-        let Execution { outcomes, changes } = execution;
-        let body = candidates.iter().map(|one| Arc::clone(one.bytes())).collect();
-        let ids = candidates.iter().map(id_of).collect();
+        let federation = valid.federation.decided(&header);
+        let Storable { body, ids, changes, outcomes } = valid.storable.wait();
         let block = Arc::new(Block { header, body, outcomes, certificate });
         self.store.commit(&block, &changes)?;
         self.executed.clear();
@@ -523,6 +575,8 @@ impl Executor {
             self.log.pop_front();
         }
         let tip = Tip::after(&block.header, changes.state.root());
+        pool::free(changes.created.len(), changes);
+        self.stored = valid.candidates;
         if !Arc::ptr_eq(federation.record(), self.federation.record()) {
             self.electorate = federation.electorate();
             self.federation = federation.clone();

@@ -2,12 +2,14 @@
 
 mod leaf;
 mod lineage;
+mod summary;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
 use sha2::{Digest, Sha256};
 
 use crate::{
+    cores::OneCore,
     encoding::{DecodeError, Reader, Writer},
     execution::{Candidate, Execution, Outcome},
     ids::{BlockId, ChainId, Hash, Height, Position, TransactionId},
@@ -22,8 +24,10 @@ use crate::{
     vote::Certificate,
 };
 
+pub(crate) use leaf::{DataSpans, PartHashes};
 pub use leaf::{Parts, leaf, leaf_of_parts};
 pub use lineage::{BlockReference, Lineage};
+pub use summary::{matches_on, seal_on};
 
 /// Domain tags of an encoded header, in protocol 1, in protocol 2, and from protocol 3 on.
 const HEADER_TAG: &[u8; 14] = b"cairn/header/1";
@@ -260,19 +264,23 @@ impl Block {
     /// # Panics
     /// When the certificate has a signer beyond the possible ones: see [`Certificate::encode`].
     pub fn encode(&self, validators: usize) -> Vec<u8> {
+        self.with_slices(validators, |slices| slices.concat())
+    }
+    /// Passes the binary form to `take` as a list of slices, without copying the transactions.
+    ///
+    /// # Panics
+    /// As [`Block::encode`].
+    pub fn with_slices<R>(&self, validators: usize, take: impl FnOnce(&[&[u8]]) -> R) -> R {
         let certificate = self.certificate.encode(self.header.signers_max(validators));
-        let body: usize = self.body.iter().map(|transaction| 4 + transaction.len()).sum();
-        // Refusals take more than one byte, but are rare.
-        let rest = Self::HEAD_BYTES + certificate.len() + self.outcomes.len();
-        let mut writer = Writer::with_capacity(body + rest);
-        writer.raw(BLOCK_TAG).raw(&self.header.encode()).bytes(&certificate);
-        for transaction in &self.body {
-            writer.bytes(transaction);
-        }
-        for outcome in &self.outcomes {
-            write_outcome(&mut writer, outcome);
-        }
-        writer.finish()
+        let mut front = Writer::tagged(BLOCK_TAG);
+        front.raw(&self.header.encode()).bytes(&certificate);
+        let mut outcomes = Writer::with_capacity(self.outcomes.len());
+        self.outcomes.iter().for_each(|outcome| write_outcome(&mut outcomes, outcome));
+        let length = |bytes: &[u8]| u32::try_from(bytes.len()).expect("every limit is below 4 GiB");
+        let lengths: Vec<_> = self.body.iter().map(|bytes| length(bytes).to_be_bytes()).collect();
+        let (front, outcomes) = (front.finish(), outcomes.finish());
+        let body = lengths.iter().zip(&self.body).flat_map(|(length, bytes)| [&length[..], bytes]);
+        take(&[&front[..]].into_iter().chain(body).chain([&outcomes[..]]).collect::<Vec<_>>())
     }
     /// The binary form in two parts: one that is the same on every validator, and the certificate.
     /// Certificates differ, because each validator keeps the first quorum of precommits that it
@@ -361,8 +369,9 @@ impl Block {
     pub const HEAD_BYTES: usize = BLOCK_TAG.len() + Header::BYTES_MAX + 4;
     /// The leaves of the Merkle tree, in order.
     pub fn leaves(&self) -> Vec<Hash> {
-        let pairs = self.body.iter().map(|bytes| &**bytes).zip(&self.outcomes);
-        leaves(&self.header, pairs)
+        let leaf = if self.header.federation.is_some() { leaf_of_parts } else { leaf };
+        let pairs = self.body.iter().zip(&self.outcomes);
+        (0..).zip(pairs).map(|(index, (bytes, outcome))| leaf(index, bytes, outcome)).collect()
     }
 }
 
@@ -374,13 +383,6 @@ pub fn front(bytes: &[u8]) -> Result<Header, DecodeError> {
     let mut reader = Reader::new("front of a block", bytes);
     tag(&mut reader, BLOCK_TAG)?;
     Header::read(&mut reader)
-}
-
-/// The Merkle leaves of transactions and their outcomes, in the form of the header's protocol. All code
-/// that hashes a body uses this function.
-fn leaves<'a>(header: &Header, pairs: impl Iterator<Item = (&'a [u8], &'a Outcome)>) -> Vec<Hash> {
-    let leaf = if header.federation.is_some() { leaf_of_parts } else { leaf };
-    (0..).zip(pairs).map(|(index, (bytes, outcome))| leaf(index, bytes, outcome)).collect()
 }
 
 fn count_committed(outcomes: &[Outcome]) -> u32 {
@@ -463,51 +465,8 @@ pub fn seal_with(
     proposer: u16,
     time_ms: u64,
 ) -> Header {
-    assert!(candidates.len() <= BLOCK_TRANSACTIONS_MAX, "a block is cut within the limits");
-    assert!(body_bytes(candidates) <= BLOCK_BYTES_MAX, "a block is cut within the limits");
-    let mut header = Header {
-        chain: tip.chain,
-        height: tip.height.next(),
-        parent: tip.block,
-        time_ms: tip.next_time(time_ms),
-        proposer,
-        order_from: tip.order,
-        order_to,
-        transactions: 0,
-        committed: 0,
-        outcomes_root: Hash([0; 32]),
-        state_root: tip.state_root,
-        federation,
-    };
-    assert!(header.has_valid_advance(), "a block takes at least one position of the log");
-    let Summary { transactions, committed, outcomes_root } =
-        summary(&header, candidates, execution);
-    (header.transactions, header.committed) = (transactions, committed);
-    header.outcomes_root = outcomes_root;
-    header
-}
-
-/// What a header says about its transactions.
-struct Summary {
-    transactions: u32,
-    committed: u32,
-    outcomes_root: Hash,
-}
-
-/// Only the protocol of the header counts.
-fn summary(header: &Header, candidates: &[Candidate], execution: &Execution) -> Summary {
-    let outcomes = &execution.outcomes;
-    assert_eq!(candidates.len(), outcomes.len(), "these candidates are what was executed");
-    let pairs = candidates.iter().map(|candidate| &**candidate.bytes()).zip(outcomes);
-    Summary {
-        transactions: u32::try_from(candidates.len()).expect("limits keep blocks far below 2^32"),
-        committed: count_committed(outcomes),
-        outcomes_root: merkle::root(&leaves(header, pairs)),
-    }
-}
-
-fn body_bytes(candidates: &[Candidate]) -> usize {
-    candidates.iter().map(|candidate| candidate.bytes().len()).sum()
+    let decided = (candidates, execution.outcomes.as_slice());
+    seal_on(&OneCore, (tip, order_to, federation), decided, (proposer, time_ms))
 }
 
 /// Why a header cannot be voted for.
@@ -576,18 +535,7 @@ pub fn matches(
     candidates: &[Candidate],
     execution: &Execution,
 ) -> Result<(), HeaderFault> {
-    let bytes = body_bytes(candidates);
-    if bytes > BLOCK_BYTES_MAX {
-        return Err(HeaderFault::TooLarge { bytes });
-    }
-    let Summary { transactions, committed, outcomes_root } = summary(header, candidates, execution);
-    let conditions = [
-        ("transactions", header.transactions == transactions),
-        ("committed", header.committed == committed),
-        ("outcomes_root", header.outcomes_root == outcomes_root),
-    ];
-    let differs = conditions.iter().find(|(_, holds)| !holds);
-    differs.map_or(Ok(()), |(what, _)| Err(HeaderFault::Outcome(what)))
+    matches_on(&OneCore, header, (candidates, &execution.outcomes))
 }
 
 /// The location of a transaction in the chain.

@@ -24,6 +24,10 @@ impl Writer {
     pub fn tagged(tag: &[u8]) -> Self {
         Self(tag.to_vec())
     }
+    /// A buffer that continues these bytes.
+    pub fn after(bytes: Vec<u8>) -> Self {
+        Self(bytes)
+    }
     /// Appends one byte.
     pub fn u8(&mut self, value: u8) -> &mut Self {
         self.0.push(value);

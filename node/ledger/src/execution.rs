@@ -1,6 +1,8 @@
 //! Executes the transactions of a block on a state: computes outcomes and changes, and stores
 //! nothing.
 
+mod changes;
+
 use std::{collections::HashSet, sync::Arc};
 
 use crate::{
@@ -14,6 +16,8 @@ use crate::{
     state::{Changes, StateHash},
     transaction::{Admitted, Declaration, Output, Parsed, admit, claimed_id, group, parse_all},
 };
+
+pub use changes::Decisions;
 
 /// The outcome of a transaction of a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,16 +85,27 @@ fn check(new: &[Arc<[u8]>]) -> Vec<Candidate> {
 /// # Errors
 /// The first error of `read`.
 pub fn execute_at<E>(
-    mut read: impl FnMut(&Reads) -> Result<View, E>,
+    read: impl FnMut(&Reads) -> Result<View, E>,
     state: &StateHash,
     electorate: &Electorate,
     time_ms: u64,
     transactions: &[Candidate],
 ) -> Result<Execution, E> {
+    Ok(decide_at(read, electorate, time_ms, transactions)?.into_execution(transactions, state))
+}
+
+/// The part of [`execute_at`] that must run in order. [`Decisions::changes`] is the rest.
+///
+/// # Errors
+/// The first error of `read`.
+pub fn decide_at<E>(
+    mut read: impl FnMut(&Reads) -> Result<View, E>,
+    electorate: &Electorate,
+    time_ms: u64,
+    transactions: &[Candidate],
+) -> Result<Decisions, E> {
     let (view, time) = (read(&reads_of(transactions, electorate))?, Time::of_block(time_ms));
-    Registry::with(read, |registry| {
-        run(view, state, Checker { electorate, registry, time }, transactions)
-    })
+    Registry::with(read, |registry| run(view, Checker { electorate, registry, time }, transactions))
 }
 
 /// Does [`execute_at`] at the time 0, on a state without other entries of the registry than those of `view`.
@@ -105,26 +120,14 @@ pub fn execute(
     transactions: &[Candidate],
 ) -> Execution {
     let time = Time::of_block(0);
-    Registry::empty(|registry| {
-        run(view, state, Checker { electorate, registry, time }, transactions)
-    })
+    Registry::empty(|registry| run(view, Checker { electorate, registry, time }, transactions))
+        .into_execution(transactions, state)
 }
 
-fn run(
-    view: View,
-    state: &StateHash,
-    mut checker: Checker<'_, '_>,
-    transactions: &[Candidate],
-) -> Execution {
-    let mut block = BlockExecution {
-        view,
-        own_transactions: HashSet::new(),
-        changed_observers: Vec::new(),
-        removed: Vec::new(),
-        outcomes: Vec::with_capacity(transactions.len()),
-        changes: Changes::none(state.clone()),
-    };
-    while let rest @ [next, ..] = &transactions[block.outcomes.len()..] {
+fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> Decisions {
+    let mut block = BlockExecution { view, ..BlockExecution::default() };
+    block.decisions.outcomes.reserve(transactions.len());
+    while let rest @ [next, ..] = &transactions[block.decisions.outcomes.len()..] {
         if let Some(members) = group::leading(rest.iter().map_while(Candidate::admitted)) {
             for (member, result) in members.iter().zip(checker.check_group(&block.view, &members)) {
                 block.decide(member, result);
@@ -134,7 +137,7 @@ fn run(
         match next {
             Candidate::Refused { bytes, refusal, .. } => {
                 let refusal = rules::refusal_of(bytes, refusal.clone(), checker.electorate);
-                block.outcomes.push(Outcome::Refused(refusal.record()));
+                block.decisions.outcomes.push(Outcome::Refused(refusal.record()));
             }
             Candidate::Admitted(transaction) => {
                 let result = checker.check(&block.view, transaction);
@@ -147,7 +150,7 @@ fn run(
             }
         }
     }
-    block.finish()
+    block.decisions
 }
 
 /// The committed ones of executed transactions, in order.
@@ -179,18 +182,16 @@ pub fn reads_of(transactions: &[Candidate], electorate: &Electorate) -> Reads {
     reads
 }
 
-/// The state changes of a block while its transactions are executed.
+/// A block while its transactions are decided.
+#[derive(Default)]
 struct BlockExecution {
     /// The rows as the next transaction must see them.
     view: View,
-    /// The transactions that this block has committed so far.
-    own_transactions: HashSet<TransactionId>,
+    /// The outputs of the view that this block has created.
+    own_outputs: HashSet<OutputReference>,
     /// The members that have admitted or revoked an observer in this block.
     changed_observers: Vec<PublicKey>,
-    /// Rows of the parent state that the block spent; the state hash must remove them.
-    removed: Vec<(OutputReference, OutputRow)>,
-    outcomes: Vec<Outcome>,
-    changes: Changes,
+    decisions: Decisions,
 }
 
 impl BlockExecution {
@@ -209,60 +210,44 @@ impl BlockExecution {
     fn decide(&mut self, transaction: &Parsed, result: Result<(), Refusal>) {
         match result {
             Ok(()) => self.commit(transaction),
-            Err(refusal) => self.outcomes.push(Outcome::Refused(refusal.record())),
+            Err(refusal) => self.decisions.outcomes.push(Outcome::Refused(refusal.record())),
         }
     }
 
     fn commit(&mut self, transaction: &Parsed) {
-        let index = u32::try_from(self.outcomes.len()).expect("limits keep blocks far below 2^32");
-        self.outcomes.push(Outcome::Committed);
+        let Self { view, own_outputs, decisions, .. } = self;
+        decisions.outcomes.push(Outcome::Committed);
         let id = transaction.id();
-        self.view.transactions.insert(id, true);
-        self.own_transactions.insert(id);
-        self.changes.committed.push((id, index));
+        view.transactions.insert(id, true);
         for at in transaction.inputs().iter().filter_map(|input| input.spends) {
-            match self.view.outputs.insert(at, OutputState::Spent(id)) {
-                Some(OutputState::Unspent(row))
-                    if !self.own_transactions.contains(&at.transaction) =>
-                {
-                    self.removed.push((at, row));
+            match view.outputs.insert(at, OutputState::Spent(id)) {
+                Some(OutputState::Unspent(_)) if own_outputs.contains(&at) => {
+                    decisions.transient.insert(at);
                 }
-                // Created and spent in this block, so the state hash never contained it.
-                Some(OutputState::Unspent(_)) => {}
+                Some(OutputState::Unspent(row)) => decisions.removed.push((at, row)),
                 other => panic!("the rules let {id} spend {at:?}, which is {other:?}"),
             }
-            self.changes.spent.push((at, id));
         }
         for (key, value) in transaction.entries() {
-            self.view.outputs.insert(*key, OutputState::Spent(*value));
-            self.changes.entries.push((*key, *value));
+            view.outputs.insert(*key, OutputState::Spent(*value));
         }
         for (index, output) in (0..).zip(transaction.outputs()) {
             let at = OutputReference { transaction: id, index };
-            let row = row_of(transaction.asset(), output);
-            self.view.outputs.insert(at, OutputState::Unspent(row.clone()));
-            self.changes.created.push((at, row));
-        }
-        if let Some(at) = transaction.retired().filter(|_| !planted!(RetiredStays)) {
-            self.view.outputs.insert(at, OutputState::Spent(id));
-            self.changes.spent.push((at, id));
-        }
-    }
-
-    /// Updates the state hash by the difference only. Outputs that the block both created and spent
-    /// would cancel out, and hashing them twice is expensive.
-    fn finish(self) -> Execution {
-        let Self { view, removed, outcomes, mut changes, .. } = self;
-        for (at, row) in &removed {
-            changes.state.remove(at, row);
-        }
-        for (at, row) in &changes.created {
-            if let Some(OutputState::Unspent(_)) = view.outputs.get(at) {
-                changes.state.add(at, row);
+            // The view has every output that a transaction of the block reads.
+            if let Some(state) = view.outputs.get_mut(&at) {
+                *state = OutputState::Unspent(row_of(transaction.asset(), output));
+                own_outputs.insert(at);
             }
         }
-        Execution { outcomes, changes }
+        if let Some(at) = retired(transaction) {
+            view.outputs.insert(at, OutputState::Spent(id));
+            decisions.transient.insert(at);
+        }
     }
+}
+
+fn retired(transaction: &Parsed) -> Option<OutputReference> {
+    transaction.retired().filter(|_| !planted!(RetiredStays))
 }
 
 /// The row that the state stores for an output.

@@ -10,7 +10,7 @@
 //! | [`Chunks`] | the state at a height, for a validator that joins | |
 //! | [`Scrub`] | the thread that finds damage in all files | |
 //!
-//! One write and one fdatasync of the block log commit a block with outcomes, certificate and position
+//! One record and one fdatasync of the block log commit a block with outcomes, certificate and position
 //! in the ordered log. Everything else is rebuilt from it. [`opening`] and [`replay`] are the start;
 //! [`install`] begins with the state of a peer, and [`backfill`] is the history before it.
 //!
@@ -69,6 +69,7 @@ use self::{
 use super::{
     DamageCounts, DamagedBlocks, Findings, Maintenance, Snapshots, Store, StoreError, StoreWriter,
     files::Directory,
+    pool,
     rows::Rows,
     threads::{Monitor, Workers},
 };
@@ -171,6 +172,7 @@ impl Embedded {
 
     /// Starts the threads.
     fn start(opened: Opened, options: Options, findings: &Findings) -> Result<Self, StoreError> {
+        pool::start();
         let store = Self::connect(opened, options, findings);
         let (indexer, directory) = (Arc::clone(&store.indexer), store.blocks.directory());
         store.workers.spawn("index", directory, move || indexer.run())?;
@@ -309,21 +311,22 @@ impl Store for Embedded {
 
 impl StoreWriter for Embedded {
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        let rows = Rows::of(block, changes);
         {
             // Detects errors of the caller before anything is written.
             let state = self.state.read();
             super::assert_next(&state.tip, block);
-            let after = state.outputs.len() + rows.created.len() as u64;
+            let after = state.outputs.len() + changes.created.len() as u64;
             assert_eq!(
-                after - rows.spent.len() as u64,
+                after - changes.spent.len() as u64,
                 changes.state.rows(),
                 "changes and their state hash count the same outputs"
             );
         }
         self.indexer.wait_for_index()?;
         self.directory.prepare_for(&block.header, self.blocks.genesis())?;
-        self.blocks.append(block)?;
+        let (rows, appended) =
+            pool::join(block.body.len(), || Rows::of(block, changes), || self.blocks.append(block));
+        appended?;
         self.blocks.cache(block);
         self.state.write().apply(block, rows, changes);
         self.work.notify();

@@ -20,6 +20,7 @@ mod files;
 mod findings;
 pub mod memory;
 mod pending;
+pub mod pool;
 mod recent;
 pub mod retrying;
 mod rows;

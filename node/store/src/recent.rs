@@ -25,16 +25,20 @@ impl Recent {
         Some(block)
     }
 
-    pub(super) fn put(&mut self, block: Arc<Block>) {
+    /// Returns the blocks that have left the cache.
+    pub(super) fn put(&mut self, block: Arc<Block>) -> Vec<Arc<Block>> {
+        let mut evicted = Vec::new();
         if self.get(block.header.height).is_some() {
-            return;
+            return evicted;
         }
         self.bytes += size(&block);
         self.blocks.push_back(block);
         while self.blocks.len() > BLOCKS_MAX || (self.bytes > BYTES_MAX && self.blocks.len() > 1) {
             let dropped = self.blocks.pop_front().expect("there is more than one");
             self.bytes -= size(&dropped);
+            evicted.push(dropped);
         }
+        evicted
     }
 }
 

@@ -4,7 +4,7 @@
 //! replayed. All tables of all stores are written from them, so that both ways lead to the same
 //! rows.
 
-use std::{collections::HashMap, ops::Range, sync::Arc};
+use std::{ops::Range, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Place},
@@ -60,29 +60,20 @@ impl Rows {
     /// # Panics
     /// When the changes do not belong to the block.
     pub(super) fn of(block: &Block, changes: &Changes) -> Self {
-        let index_of: HashMap<_, _> = changes.committed.iter().copied().collect();
-        let mut asset_of = HashMap::with_capacity(changes.committed.len());
-        let created = changes
-            .created
-            .iter()
-            .map(|(at, row)| {
-                asset_of.insert(at.transaction, row.asset);
-                let index = *index_of
-                    .get(&at.transaction)
-                    .expect("only committed transactions make outputs");
-                Created { at: *at, index, row: row.clone() }
-            })
-            .collect();
-        let committed = changes
-            .committed
-            .iter()
-            .map(|(id, index)| Committed {
-                id: *id,
-                index: *index,
-                // Every committed transaction has outputs, and all of them have the same asset.
-                asset: asset_of.get(id).copied().unwrap_or(*id),
-            })
-            .collect();
+        let mut committed = Vec::with_capacity(changes.committed.len());
+        let mut created = Vec::with_capacity(changes.created.len());
+        // Both lists are in the order of the block.
+        let mut outputs = changes.created.iter().peekable();
+        for &(id, index) in &changes.committed {
+            // Every committed transaction has outputs, and all of them have the same asset.
+            let mut asset = id;
+            while let Some((at, row)) = outputs.next_if(|(at, _)| at.transaction == id) {
+                asset = row.asset;
+                created.push(Created { at: *at, index, row: row.clone() });
+            }
+            committed.push(Committed { id, index, asset });
+        }
+        assert!(outputs.next().is_none(), "only committed transactions make outputs");
         Self {
             height: block.header.height,
             ends: ends(block),

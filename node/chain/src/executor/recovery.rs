@@ -1,8 +1,11 @@
 //! Recoveries: blocks that members approve with their member keys, because too few validators can
 //! vote.
 
+use std::sync::Arc;
+
 use cairn_ledger::{
     block::{self, Block, Body},
+    cores::OneCore,
     execution::{Outcome, candidates, committed},
     federation::FederationTip,
     recovery::is_recovery,
@@ -18,22 +21,23 @@ impl Executor {
     /// # Errors
     /// A sentence that says why the chain cannot be recovered like this.
     pub fn recovery(&self, registrations: &Body) -> Result<(Block, FederationTip), String> {
-        let Executed { candidates, execution, federation, link } =
+        let Executed { candidates, decisions, federation, link } =
             self.execute_recovery(registrations)?;
-        for outcome in &execution.outcomes {
+        for outcome in &decisions.outcomes {
             if let Outcome::Refused(why) = outcome {
                 return Err(format!("a registration is refused: {}", why.text));
             }
         }
         let (tip, _) = self.store.tip();
-        let header = block::seal_with(link, (&tip, tip.order), (&candidates, &execution), 0, 0);
+        let decided = (&*candidates, &*decisions.outcomes);
+        let header = block::seal_on(&OneCore, (&tip, tip.order, link), decided, (0, 0));
         let certificate = Certificate {
             height: header.height,
             round: 0,
             block: header.id(),
             signatures: Vec::new(),
         };
-        let (body, outcomes) = (registrations.clone(), execution.outcomes);
+        let (body, outcomes) = (registrations.clone(), decisions.outcomes);
         Ok((Block { header, body, outcomes, certificate }, federation))
     }
 
@@ -85,19 +89,19 @@ impl Executor {
     }
 
     pub(super) fn execute_recovery(&self, body: &Body) -> Result<Executed, String> {
-        let candidates = candidates(body, |_| None);
-        let execution = self.run(&candidates, 0).map_err(|error| error.to_string())?;
+        let candidates: Arc<[_]> = candidates(body, |_| None).into();
+        let decisions = self.run(&candidates, 0).map_err(|error| error.to_string())?;
         let height = self.store.tip().0.height.next();
-        let committed = committed(&candidates, &execution.outcomes);
+        let committed = committed(&candidates, &decisions.outcomes);
         #[cfg(feature = "planted-bugs")]
         if self.plant == Some(super::ExecutorPlant::RecoveryWithQuorum) {
             let (federation, link) = self.federation.after(height, committed);
             let extension = cairn_ledger::recovery::MARK;
             let link = link.map(|link| block::FederationLink { extension, ..link });
-            return Ok(Executed { candidates, execution, federation, link });
+            return Ok(Executed { candidates, decisions, federation, link });
         }
         let recovered = self.federation.recovered(height, committed);
         let (federation, link) = recovered.map_err(|error| error.to_string())?;
-        Ok(Executed { candidates, execution, federation, link: Some(link) })
+        Ok(Executed { candidates, decisions, federation, link: Some(link) })
     }
 }

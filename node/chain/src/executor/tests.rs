@@ -1,11 +1,11 @@
 //! Blocks are built, examined and stored, by two validators with stores in memory.
 
-use cairn_ledger::{execution::Outcome, ids::PublicKey};
+use cairn_ledger::{cores::SHARE, ids::PublicKey, state::StateHash};
 
 use super::*;
 use cairn_order::Batch;
-use cairn_store::memory::MemoryStore;
-use cairn_store::testing::{Federation, Signed, create, key};
+use cairn_store::testing::{Federation, Signed, create, key, transfer};
+use cairn_store::{DamagedBlocks, StoreReader, embedded::Embedded, memory::MemoryStore};
 
 fn entry(position: u64, transactions: &[&Signed]) -> Ordered {
     let transactions = transactions.iter().map(|one| Arc::clone(&one.bytes)).collect();
@@ -137,9 +137,10 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
         let mut executor = executor(&federation);
         executor.take(prepare(&entries, |_| None));
         let (tip, candidates) = (executor.store.tip().0, candidates(&body, |_| None));
-        let execution = executor.run(&candidates, 0).unwrap();
+        let outcomes = executor.run(&candidates, 0).unwrap().outcomes;
+        let decided = (&*candidates, &*outcomes);
         let header = match protocol {
-            1 => block::seal(&tip, Position(1), &candidates, &execution, 0, 1000),
+            1 => block::seal_on(&AllCores, (&tip, Position(1), None), decided, (0, 1000)),
             _ => executor.build_block(proposer(&federation), 1000).unwrap().unwrap(),
         };
         let stored = executor.commit(&header, federation.certify(&header)).unwrap();
@@ -160,4 +161,45 @@ fn a_body_from_the_journal_outlasts_any_number_of_others() {
         restarted.offer_body(BlockId([other; 32]), Vec::new());
     }
     assert!(restarted.commit(&header, federation.certify(&header)).is_ok());
+}
+
+#[test]
+fn blocks_of_many_shares_give_the_results_of_one_core() {
+    let (federation, owner) = (Federation::newest(4), key(1));
+    let path = std::env::temp_dir().join(format!("cairn-executor-{}", std::process::id()));
+    let open =
+        || Embedded::open(&path, Arc::clone(&federation.genesis), DamagedBlocks::Refuse).unwrap();
+    let mut executor = Executor::new(Arc::new(open()), FederationTip::founded(&federation.genesis));
+    let plain = MemoryStore::new(&federation.genesis);
+    // The first block takes two writes.
+    let assets: Vec<_> = (0..2 * SHARE + 9).map(|at| asset(&format!("{at:04000}"))).collect();
+    let spend = |it: &Signed| transfer(it.id, &[(&owner, it.output(0))], &[(&[owner.public()], 1)]);
+    let transfers: Vec<_> = assets.iter().map(spend).collect();
+    let mut blocks = Vec::new();
+    // Some outputs are spent in their own block. The second block refuses those transfers.
+    for body in [assets.iter().chain(&transfers[..50]), transfers.iter().chain(&assets[..3])] {
+        let body: Body = body.map(|one| Arc::clone(&one.bytes)).collect();
+        let block = federation.commit(&plain, &body);
+        executor.offer_body(block.header.id(), body);
+        assert!(executor.commit(&block.header, block.certificate.clone()).unwrap().block == block);
+        blocks.push(block);
+    }
+    let (last, mut unspent) = (candidates(&blocks[1].body, |_| None), StateHash::default());
+    for (signed, parsed) in transfers.iter().zip(last.iter().filter_map(Candidate::admitted)) {
+        unspent.add(&signed.output(0), &execution::row_of(parsed.asset(), &parsed.outputs()[0]));
+    }
+    assert_eq!(executor.store.tip().1, unspent);
+    executor.store.stop();
+    drop(executor);
+
+    let (store, mut reads) = (open(), execution::reads_of(&last, &federation.electorate()));
+    reads.outputs.extend(transfers.iter().map(|one| one.output(0)));
+    assert_eq!(store.tip(), plain.tip());
+    assert!(store.view(&reads).unwrap().outputs == plain.view(&reads).unwrap().outputs);
+    for block in blocks {
+        // Reading computes the Merkle tree in one piece.
+        assert!(store.block(block.header.height).unwrap() == Some(block));
+    }
+    drop(store);
+    std::fs::remove_dir_all(path).unwrap();
 }

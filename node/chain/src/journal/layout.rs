@@ -132,9 +132,12 @@ impl Owner {
         kind: u8,
         fill: impl FnOnce(&mut Writer),
     ) {
-        let mut payload = Writer::default();
-        fill(&mut payload);
-        let payload = payload.finish();
+        // The payload is written in its place, because a body has megabytes.
+        let start = buffer.len();
+        let mut writer = Writer::after(std::mem::take(buffer));
+        fill(writer.raw(&[0; RECORD_HEADER]));
+        *buffer = writer.finish();
+        let (header, payload) = buffer[start..].split_at_mut(RECORD_HEADER);
         let length = u32::try_from(payload.len()).expect("limits keep a record below 4 GiB");
         let mut head = Writer::default();
         head.u32(length)
@@ -142,10 +145,8 @@ impl Owner {
             .u64(stamp.height.0)
             .u64(stamp.synced << 8 | u64::from(kind));
         let head = head.finish();
-        let checksum = self.checksum(&[&head, &payload]);
-        buffer.extend_from_slice(&checksum.to_be_bytes());
-        buffer.extend_from_slice(&head);
-        buffer.extend_from_slice(&payload);
+        header[..4].copy_from_slice(&self.checksum(&[&head, payload]).to_be_bytes());
+        header[4..].copy_from_slice(&head);
         buffer.resize(buffer.len().next_multiple_of(ALIGN), 0);
     }
 

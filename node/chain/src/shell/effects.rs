@@ -385,6 +385,7 @@ impl<H: Host> Chain<H> {
         let times = DecisionTimes { proposed: proposed.map(|seen| seen.watch), ..times };
         self.host.stored(stored, &times, self.executor.bytes());
         self.batches_decided(&stored.block);
+        self.executor.free_stored();
         let (count, waiting) = (stored.block.body.len(), self.waiting());
         self.pace.stored(proposed.map(|seen| seen.at), self.timers.now(), count, waiting);
         self.count(&stored.block);

@@ -23,6 +23,7 @@ use super::{
 use crate::{
     Findings, Problem, StoreError, certified,
     files::{corrupt, damaged_path},
+    pool,
     recent::Recent,
 };
 
@@ -76,11 +77,13 @@ impl BlockFiles {
 
     /// Writes and syncs a block above the last one.
     pub(super) fn append(&self, block: &Block) -> Result<(), StoreError> {
-        self.log.append(block.header.height, &block.encode(self.genesis.validators().len()))
+        let validators = self.genesis.validators().len();
+        block.with_slices(validators, |payload| self.log.append(block.header.height, payload))
     }
 
     pub(super) fn cache(&self, block: &Arc<Block>) {
-        self.recent.lock().put(Arc::clone(block));
+        let evicted = self.recent.lock().put(Arc::clone(block));
+        pool::free(evicted.iter().map(|block| block.body.len()).sum(), evicted);
     }
 
     pub(super) fn cached(&self, height: Height) -> Option<Arc<Block>> {

@@ -19,12 +19,16 @@ use cairn_ledger::{
     ids::{OutputReference, PublicKey, TransactionId},
     limits::CONDITION_KEYS_MAX,
     rules::OutputRow,
-    state::StateHash,
+    state::{Changes, StateHash},
 };
 use hashbrown::{HashTable, hash_table::Entry};
 
+use crate::pool;
+
 /// The number of shards: one for each first byte of a transaction id.
 pub(super) const SHARDS: usize = 256;
+/// The shards that one thread changes in one pass over the changes of a block.
+const SHARDS_TOGETHER: usize = 32;
 
 /// Passes each step and its output to a function.
 pub(super) fn split<'a>(
@@ -98,7 +102,7 @@ const _: () = assert!(size_of::<Row>() == 112);
 
 impl Row {
     /// The row of an output, and the output itself if it does not fit.
-    fn of(at: OutputReference, output: OutputRow) -> (Self, Option<OutputRow>) {
+    fn of(at: OutputReference, output: &OutputRow) -> (Self, Option<OutputRow>) {
         let OutputReference { transaction, index } = at;
         let (asset, amount) = (output.asset, output.amount);
         let single = match *output.owners {
@@ -107,7 +111,7 @@ impl Row {
         };
         let owner = single.unwrap_or(PublicKey([0; 32]));
         let row = Self { transaction, asset, owner, amount, index, is_wide: single.is_none() };
-        (row, row.is_wide.then_some(output))
+        (row, row.is_wide.then(|| output.clone()))
     }
 
     fn at(&self) -> OutputReference {
@@ -138,7 +142,7 @@ impl OutputChange {
         }
         let asset = TransactionId(reader.array()?);
         if kind != 0 {
-            let (row, wide) = Row::of(at, decode_wide(reader, asset)?);
+            let (row, wide) = Row::of(at, &decode_wide(reader, asset)?);
             return Ok(Self::Comes(row, wide));
         }
         // The fields are copied without hashing.
@@ -196,26 +200,49 @@ impl Shard {
         true
     }
 
-    fn remove(&mut self, seed: Seed, at: &OutputReference) -> Option<OutputRow> {
-        let number = self.find(seed, at)?;
-        let output = self.output(&self.rows[number as usize]);
-        self.wide.remove(at);
+    /// Removes an output. Returns false if it does not exist.
+    fn remove(&mut self, seed: Seed, at: &OutputReference) -> bool {
+        let Some(number) = self.find(seed, at) else { return false };
         let entry = self.table.find_entry(seed.hash(at), |found| *found == number);
         entry.expect("it was just found").remove();
-        self.rows.swap_remove(number as usize);
+        if self.rows.swap_remove(number as usize).is_wide {
+            self.wide.remove(at);
+        }
         if let Some(moved) = self.rows.get(number as usize) {
             let old = u32::try_from(self.rows.len()).expect("row numbers fit");
             let slot = self.table.find_mut(seed.hash(&moved.at()), |found| *found == old);
             *slot.expect("every row is in the table") = number;
         }
-        Some(output)
+        true
+    }
+
+    /// Does [`Shard::insert`], and records the step.
+    fn create(
+        &mut self,
+        seed: Seed,
+        (at, output): &(OutputReference, OutputRow),
+        steps: &mut Writer,
+    ) -> bool {
+        let (row, wide) = Row::of(*at, output);
+        let is_new = self.insert(seed, row, wide);
+        if is_new {
+            self.encode(&row, steps);
+        }
+        is_new
+    }
+
+    /// Removes an output that exists, and records the step.
+    fn spend(&mut self, seed: Seed, at: &OutputReference, steps: &mut Writer) {
+        let existed = self.remove(seed, at);
+        assert!(existed, "only unspent outputs are spent");
+        steps.u8(GOES).raw(&at.transaction.0).u32(at.index);
     }
 
     /// Applies a step. Returns false if it contradicts the existing outputs.
     fn take(&mut self, seed: Seed, step: OutputChange) -> bool {
         match step {
             OutputChange::Comes(row, wide) => self.insert(seed, row, wide),
-            OutputChange::Goes(at) => self.remove(seed, &at).is_some(),
+            OutputChange::Goes(at) => self.remove(seed, &at),
         }
     }
 
@@ -256,20 +283,38 @@ impl Outputs {
     /// Inserts an output. Returns false, without a change, if it exists already.
     #[must_use]
     pub(super) fn insert(&mut self, at: OutputReference, output: OutputRow) -> bool {
-        let (row, wide) = Row::of(at, output);
-        let shard = &mut self.shards[shard_of(&at)];
-        let is_new = shard.insert(self.seed, row, wide);
-        if is_new {
-            shard.encode(&row, &mut self.steps);
-        }
-        is_new
+        self.shards[shard_of(&at)].create(self.seed, &(at, output), &mut self.steps)
     }
 
     /// Removes an output, if it exists.
     pub(super) fn remove(&mut self, at: &OutputReference) -> Option<OutputRow> {
-        let output = self.shards[shard_of(at)].remove(self.seed, at)?;
-        self.steps.u8(GOES).raw(&at.transaction.0).u32(at.index);
+        let output = self.get(at)?;
+        self.shards[shard_of(at)].spend(self.seed, at, &mut self.steps);
         Some(output)
+    }
+
+    /// Applies the changes of a block. The steps of each shard keep their order.
+    ///
+    /// # Panics
+    /// When the changes contradict the outputs.
+    pub(super) fn apply(&mut self, Changes { created, spent, .. }: &Changes) {
+        let (seed, groups) = (self.seed, self.shards.chunks_mut(SHARDS_TOGETHER));
+        let steps = pool::map_parts(created.len().max(spent.len()), groups, |(group, shards)| {
+            let is_here = |at| shard_of(at) / SHARDS_TOGETHER == group;
+            let mut steps = Writer::default();
+            for output @ (at, _) in created.iter().filter(|(at, _)| is_here(at)) {
+                let is_new =
+                    shards[shard_of(at) % SHARDS_TOGETHER].create(seed, output, &mut steps);
+                assert!(is_new, "{at:?} is made once");
+            }
+            for (at, _) in spent.iter().filter(|(at, _)| is_here(at)) {
+                shards[shard_of(at) % SHARDS_TOGETHER].spend(seed, at, &mut steps);
+            }
+            steps.finish()
+        });
+        for steps in steps {
+            self.steps.raw(&steps);
+        }
     }
 
     /// The steps since the last call. The caller must call this regularly, because steps

@@ -1,9 +1,10 @@
 //! Reads: the state in memory answers first, and the query index and the block log answer the rest.
 
-use std::{collections::HashSet, ops::RangeInclusive, sync::Arc};
+use std::{collections::HashMap, hash::Hash, ops::RangeInclusive, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
+    cores::Cores,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads, View},
     state::StateHash,
@@ -12,7 +13,10 @@ use tokio::sync::watch;
 
 use super::{Embedded, replay::Decode};
 use crate::{
-    AssetRange, Located, Spent, StoreError, StoreReader, pending::TransactionStatus, whole_blocks,
+    AssetRange, Located, Spent, StoreError, StoreReader,
+    pending::TransactionStatus,
+    pool::{self, AllCores},
+    whole_blocks,
 };
 
 impl StoreReader for Embedded {
@@ -27,27 +31,26 @@ impl StoreReader for Embedded {
 
     fn view(&self, reads: &Reads) -> Result<View, StoreError> {
         self.index.read(|state, index| {
-            let mut view = View::default();
-            view.outputs.reserve(reads.outputs.len());
-            view.transactions.reserve(reads.transactions.len());
+            let outputs = look_up(&reads.outputs, |at| state.output(index, at))?;
             // A transaction with an unspent output is committed, so the index is not needed.
-            let mut committed = HashSet::new();
-            for at in &reads.outputs {
-                let output = state.output(index, at)?;
-                if matches!(output, OutputState::Unspent(_)) {
-                    committed.insert(at.transaction);
-                }
-                view.outputs.insert(*at, output);
-            }
-            for id in &reads.transactions {
-                let is_committed = committed.contains(id)
+            let unspent = reads.outputs.iter().zip(outputs.iter().flatten());
+            let unspent = unspent.filter(|(_, output)| matches!(output, OutputState::Unspent(_)));
+            let mut committed: Vec<_> = unspent.map(|(at, _)| at.transaction).collect();
+            committed.sort_unstable();
+            let is_committed = |id: &TransactionId| {
+                Ok(committed.binary_search(id).is_ok()
                     || matches!(
                         state.status(index, id)?,
                         Some(TransactionStatus::Committed { .. })
-                    );
-                view.transactions.insert(*id, is_committed);
-            }
-            Ok(view)
+                    ))
+            };
+            let ids = &reads.transactions;
+            let (outputs, transactions) = pool::join(
+                reads.outputs.len(),
+                || by_key(&reads.outputs, outputs),
+                || look_up(ids, is_committed).map(|found| by_key(ids, found)),
+            );
+            Ok(View { transactions: transactions?, outputs })
         })
     }
 
@@ -192,4 +195,19 @@ impl Embedded {
         }
         self.blocks.block(height, decode)
     }
+}
+
+/// The value of each key, in shares.
+fn look_up<K: Sync, V: Send>(
+    keys: &[K],
+    find: impl Fn(&K) -> Result<V, StoreError> + Sync,
+) -> Result<Vec<Vec<V>>, StoreError> {
+    let find_all = |_, share: &[K]| share.iter().map(&find).collect::<Result<_, _>>();
+    AllCores.map(keys, find_all).into_iter().collect()
+}
+
+fn by_key<K: Copy + Eq + Hash, V>(keys: &[K], shares: Vec<Vec<V>>) -> HashMap<K, V> {
+    let mut values = HashMap::with_capacity(keys.len());
+    values.extend(keys.iter().copied().zip(shares.into_iter().flatten()));
+    values
 }

@@ -13,7 +13,12 @@
 
 use std::ops::Range;
 
-use cairn_ledger::ids::{ChainId, Height};
+use cairn_ledger::{
+    cores::SHARE,
+    ids::{ChainId, Height},
+};
+
+use crate::pool;
 
 /// The unit that a disk writes atomically.
 pub(super) const SECTOR: usize = 512;
@@ -21,6 +26,8 @@ const PIECE: usize = SECTOR - 8;
 const MARK: [u8; 4] = *b"CRNs";
 const MAGIC: [u8; 4] = *b"CRNb";
 const HEAD: usize = 16;
+/// So many sectors are as much work as one item of the [`pool`].
+const SECTORS_PER_ITEM: usize = 4;
 
 /// The state of a sector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +56,11 @@ impl Head {
         (HEAD + self.length).div_ceil(PIECE)
     }
 
+    fn encode(&self) -> Vec<u8> {
+        let length = u32::try_from(self.length).expect("limits keep a block below 4 GiB");
+        [&MAGIC[..], &length.to_be_bytes(), &self.height.0.to_be_bytes()].concat()
+    }
+
     /// Reads the header without checking the checksum.
     pub(super) fn claimed(sector: &[u8]) -> Option<Self> {
         let rest = sector.strip_prefix(&MAGIC)?;
@@ -56,6 +68,50 @@ impl Head {
         let (height, _) = rest.split_first_chunk::<8>()?;
         let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
         Some(Self { height: Height(u64::from_be_bytes(*height)), length })
+    }
+}
+
+/// The payload of a record, in slices that lie anywhere.
+pub(super) struct Payload<'a> {
+    head: Head,
+    slices: &'a [&'a [u8]],
+    /// The end of each slice in the payload.
+    ends: Vec<usize>,
+}
+
+impl<'a> Payload<'a> {
+    pub(super) fn new(height: Height, slices: &'a [&'a [u8]]) -> Self {
+        let mut length = 0;
+        let end = |slice: &&[u8]| {
+            length += slice.len();
+            length
+        };
+        let ends = slices.iter().map(end).collect();
+        Self { head: Head { height, length }, slices, ends }
+    }
+
+    /// The number of sectors of its record.
+    pub(super) fn sectors(&self) -> usize {
+        self.head.sectors()
+    }
+
+    /// Writes the piece of a sector.
+    fn fill(&self, number: usize, mut piece: &mut [u8]) {
+        if number == 0 {
+            piece[..HEAD].copy_from_slice(&self.head.encode());
+            piece = &mut piece[HEAD..];
+        }
+        let mut at = (number * PIECE).saturating_sub(HEAD);
+        let first = self.ends.partition_point(|end| *end <= at);
+        for (slice, end) in self.slices[first..].iter().zip(&self.ends[first..]) {
+            let rest = &slice[slice.len() - (end - at)..];
+            if let Some(last) = rest.get(..piece.len()) {
+                return piece.copy_from_slice(last);
+            }
+            piece[..rest.len()].copy_from_slice(rest);
+            (piece, at) = (&mut piece[rest.len()..], *end);
+        }
+        piece.fill(0);
     }
 }
 
@@ -70,31 +126,20 @@ impl Framing {
         Self { seed: crc32fast::hash(&chain.0) }
     }
 
-    /// Encodes the record of a block into the given buffer.
+    /// Overwrites `sectors` with those of a record, from number `first` on.
     ///
     /// # Panics
     /// When the payload has 4 GiB or more, which the limits exclude.
-    pub(super) fn frame(&self, height: Height, payload: &[u8], buffer: Vec<u8>) -> Vec<u8> {
-        let head = Head { height, length: payload.len() };
-        let length = u32::try_from(payload.len()).expect("limits keep a block below 4 GiB");
-        let mut record = buffer;
-        record.clear();
-        record.reserve(head.sectors() * SECTOR);
-        record.extend(MAGIC);
-        record.extend(length.to_be_bytes());
-        record.extend(height.0.to_be_bytes());
-        let mut rest = payload;
-        for number in 0..head.sectors() {
-            let (start, end) = (number * SECTOR, number * SECTOR + PIECE);
-            let (piece, after) = rest.split_at(rest.len().min(end - record.len()));
-            rest = after;
-            record.extend(piece);
-            record.resize(end, 0);
-            let checksum = self.checksum(height, number, &record[start..]);
-            record.extend(checksum.to_be_bytes());
-            record.extend(MARK);
-        }
-        record
+    pub(super) fn frame(&self, payload: &Payload<'_>, first: usize, sectors: &mut [[u8; SECTOR]]) {
+        let items = sectors.len() / SECTORS_PER_ITEM;
+        pool::map_parts(items, sectors.chunks_mut(SHARE), |(share, sectors)| {
+            for (number, sector) in (first + share * SHARE..).zip(sectors) {
+                let (piece, tail) = sector.split_at_mut(PIECE);
+                payload.fill(number, piece);
+                let checksum = self.checksum(payload.head.height, number, piece);
+                tail.copy_from_slice([checksum.to_be_bytes(), MARK].as_flattened());
+            }
+        });
     }
 
     /// The sectors that contain a part of the payload.
@@ -181,12 +226,25 @@ mod tests {
         Framing::new(&ChainId([1; 32]))
     }
 
+    /// Frames in two steps, into a used buffer.
+    fn framed(slices: &[&[u8]]) -> Vec<u8> {
+        let payload = Payload::new(HEIGHT, slices);
+        let mut sectors = vec![[0xAA; SECTOR]; payload.sectors()];
+        framing().frame(&payload, 0, &mut sectors[..1]);
+        framing().frame(&payload, 1, &mut sectors[1..]);
+        sectors.into_flattened()
+    }
+
     #[test]
     fn payloads_of_every_length_come_back() {
-        for length in [0, 1, 487, 488, 489, 991, 992, 993, 5000] {
+        for length in [0, 1, 487, 488, 489, 991, 992, 993, 5000, 600_000] {
             let payload: Vec<_> = (0..length).map(|at| (at * 31 % 251) as u8).collect();
-            let record = framing().frame(HEIGHT, &payload, Vec::new());
-            assert_eq!(record.len() % SECTOR, 0);
+            let record = framed(&[&payload]);
+            assert!(!record[..record.len() - 8].ends_with(&[0xAA; 2]), "zeros follow the payload");
+            for size in [61, 488, 1100] {
+                let slices: Vec<_> = payload.chunks(size).flat_map(|it| [it, &[]]).collect();
+                assert!(framed(&slices) == record, "{length} in slices of {size}");
+            }
             let head = framing().head(&record[..SECTOR]).unwrap();
             assert_eq!((head.height, head.length), (HEIGHT, length));
             assert_eq!(head.sectors() * SECTOR, record.len());
@@ -197,7 +255,7 @@ mod tests {
     #[test]
     fn every_part_of_a_payload_can_be_read_alone() {
         let payload: Vec<_> = (0..1600).map(|at| (at * 31 % 251) as u8).collect();
-        let record = framing().frame(HEIGHT, &payload, Vec::new());
+        let record = framed(&[&payload]);
         for start in (0..1600).step_by(7) {
             for end in [start, start + 1, (start + 488).min(1600), 1600] {
                 let part = start..end;
@@ -217,7 +275,7 @@ mod tests {
 
     #[test]
     fn a_flipped_bit_is_damage_and_not_an_interrupted_write() {
-        let record = framing().frame(HEIGHT, &[b'x'; 600], Vec::new());
+        let record = framed(&[&[b'x'; 600]]);
         for bit in 0..record.len() * 8 {
             let mut flipped = record.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
@@ -234,7 +292,7 @@ mod tests {
 
     #[test]
     fn a_truncated_record_has_an_unwritten_sector() {
-        let record = framing().frame(HEIGHT, &[b'x'; 600], Vec::new());
+        let record = framed(&[&[b'x'; 600]]);
         for cut in 0..record.len() {
             let mut torn = record.clone();
             torn[cut..].fill(0);
@@ -250,7 +308,7 @@ mod tests {
 
     #[test]
     fn a_sector_in_the_wrong_place_is_damage() {
-        let record = framing().frame(HEIGHT, &[b'x'; 1200], Vec::new());
+        let record = framed(&[&[b'x'; 1200]]);
         let second = &record[SECTOR..2 * SECTOR];
         assert_eq!(framing().sector_state(HEIGHT, 1, second), Sector::Whole);
         assert_eq!(framing().sector_state(HEIGHT, 2, second), Sector::Damaged);

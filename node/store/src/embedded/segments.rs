@@ -1,7 +1,7 @@
 //! The block log: the only file that is written and synced when a block is committed.
 //!
 //! Segments are files of a fixed size that are filled with zeros before they are used. So writing a
-//! block changes data and no metadata: it takes one write and one fdatasync, and the disk cannot
+//! block changes data and no metadata: it takes one fdatasync, and the disk cannot
 //! become full in between. The next segment is allocated in the background.
 //!
 //! Nothing is overwritten. A damaged block is written again at the end of the log, and the file
@@ -11,7 +11,6 @@ use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, Write},
-    mem,
     ops::Range,
     os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
@@ -28,7 +27,7 @@ use cairn_ledger::{
 use parking_lot::{Mutex, RwLock};
 
 use super::{
-    record::{Framing, SECTOR},
+    record::{Framing, Payload, SECTOR},
     scan::{Found, Scan},
 };
 use crate::{
@@ -40,8 +39,8 @@ use crate::{
 /// files.
 pub(super) const SEGMENT_BYTES: u64 = 32 * 1024 * 1024;
 
-/// A larger buffer is freed after the write.
-const BUFFER_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// A larger record takes several writes, in order.
+const WRITE_SECTORS_MAX: usize = 2 * 1024 * 1024 / SECTOR;
 
 // A full block with its checksums fits into a segment.
 const _: () = assert!(SEGMENT_BYTES as usize > FRAME_BYTES_MAX / 504 * 512 + 4096);
@@ -120,8 +119,8 @@ struct Tail {
     next: Option<JoinHandle<Result<(), StoreError>>>,
     /// A write or sync failed, so nothing more is written.
     poisoned: bool,
-    /// The buffer of the last record, which is reused because allocating a new one is slower.
-    buffer: Vec<u8>,
+    /// The buffer of the last write, which is reused because allocating a new one is slower.
+    buffer: Vec<[u8; SECTOR]>,
 }
 
 impl Log {
@@ -211,7 +210,7 @@ impl Log {
     /// Writes and syncs the record of a block above the last one. Blocks in between are missing.
     /// After an error nothing more is written, because the kernel marks pages clean that could not
     /// be synced, so that a later sync would succeed.
-    pub(super) fn append(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
+    pub(super) fn append(&self, height: Height, payload: &[&[u8]]) -> Result<(), StoreError> {
         let span = self.write(height, payload)?;
         let mut spans = self.spans.write();
         let before = usize::try_from(height.0 - 1).expect("spans fit memory");
@@ -222,7 +221,7 @@ impl Log {
 
     /// Writes and syncs the record of a damaged or missing block.
     pub(super) fn write_again(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
-        let span = self.write(height, payload)?;
+        let span = self.write(height, &[payload])?;
         self.change_place(height, span)
     }
 
@@ -298,31 +297,39 @@ impl Log {
         replace(&path, |file| file.write_all(&entries)).map(|()| path)
     }
 
-    fn write(&self, height: Height, payload: &[u8]) -> Result<Span, StoreError> {
+    fn write(&self, height: Height, payload: &[&[u8]]) -> Result<Span, StoreError> {
         let mut tail = self.tail.lock();
-        let record = self.framing.frame(height, payload, mem::take(&mut tail.buffer));
+        let payload = Payload::new(height, payload);
         let path = segment_path(&self.directory, tail.segment);
         if tail.poisoned {
             let source = io::Error::other("an earlier write or sync failed; start the node again");
             return Err(io_error("committing", &path)(source));
         }
-        let sectors = u32::try_from(record.len() / SECTOR).expect("a record fits a segment");
+        let sectors = u32::try_from(payload.sectors()).expect("a record fits a segment");
         let capacity = self.segment_bytes / SECTOR as u64;
         if u64::from(tail.sector) + u64::from(sectors) > capacity {
             self.roll(&mut tail)?;
         }
         let path = segment_path(&self.directory, tail.segment);
-        let at = u64::from(tail.sector) * SECTOR as u64;
         tail.poisoned = true;
-        tail.file.write_all_at(&record, at).map_err(io_error("writing a block", &path))?;
+        self.write_sectors(&mut tail, &payload).map_err(io_error("writing a block", &path))?;
         tail.file.sync_data().map_err(io_error("FSYNC_FAILED: syncing a block", &path))?;
         tail.poisoned = false;
         let span = Span { segment: tail.segment, sector: tail.sector, sectors };
         tail.sector += sectors;
-        if record.capacity() <= BUFFER_BYTES_MAX {
-            tail.buffer = record;
-        }
         Ok(span)
+    }
+
+    fn write_sectors(&self, tail: &mut Tail, payload: &Payload<'_>) -> io::Result<()> {
+        for first in (0..payload.sectors()).step_by(WRITE_SECTORS_MAX) {
+            let count = WRITE_SECTORS_MAX.min(payload.sectors() - first);
+            tail.buffer.resize(count.max(tail.buffer.len()), [0; SECTOR]);
+            let sectors = &mut tail.buffer[..count];
+            self.framing.frame(payload, first, sectors);
+            let at = (u64::from(tail.sector) + first as u64) * SECTOR as u64;
+            tail.file.write_all_at(sectors.as_flattened(), at)?;
+        }
+        Ok(())
     }
 
     /// Reads a record.

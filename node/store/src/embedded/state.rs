@@ -13,6 +13,7 @@ use super::{index::Index, outputs::Outputs, snapshot::End};
 use crate::{
     StoreError,
     pending::{Pending, TransactionStatus},
+    pool,
     rows::Rows,
 };
 
@@ -34,21 +35,17 @@ impl State {
     }
 
     pub(super) fn apply(&mut self, block: &Block, rows: Rows, changes: &Changes) {
-        for created in &rows.created {
-            let is_new = self.outputs.insert(created.at, created.row.clone());
-            assert!(is_new, "{:?} is made once", created.at);
-        }
-        for (at, _) in &rows.spent {
-            let row = self.outputs.remove(at);
-            assert!(row.is_some(), "only unspent outputs are spent");
-        }
         self.tip = Tip::after(&block.header, changes.state.root());
         self.header = Some(block.header.clone());
         self.hash = changes.state.clone();
-        // Behind a gap, the rows are read together with those of the blocks in it.
-        if self.pending.end().next() == self.tip.height {
-            self.pending.push(self.tip.block, Arc::new(rows));
-        }
+        let Self { tip, outputs, pending, .. } = self;
+        let push = || {
+            // Behind a gap, the rows are read together with those of the blocks in it.
+            if pending.end().next() == tip.height {
+                pending.push(tip.block, Arc::new(rows));
+            }
+        };
+        pool::join(block.body.len(), push, || outputs.apply(changes));
     }
 
     /// Whether the rows of all blocks are in the index, or pending.

@@ -420,16 +420,16 @@ fn an_error_of_the_disk_poisons_the_store() {
     let scratch = Scratch::new();
     let chain = ChainId([3; 32]);
     let log = open_log(&scratch.0, &chain).unwrap();
-    log.append(Height(1), b"one").unwrap();
+    log.append(Height(1), &[b"one"]).unwrap();
     log.break_disk();
-    assert!(matches!(log.append(Height(2), b"two"), Err(StoreError::Io { .. })));
+    assert!(matches!(log.append(Height(2), &[b"two"]), Err(StoreError::Io { .. })));
     log.restore_disk();
     // Also after the disk works again, because data that was not synced may be lost.
-    assert!(matches!(log.append(Height(2), b"two"), Err(StoreError::Io { .. })));
+    assert!(matches!(log.append(Height(2), &[b"two"]), Err(StoreError::Io { .. })));
     assert_eq!(log.height(), Height(1));
     drop(log);
     let log = open_log(&scratch.0, &chain).unwrap();
-    log.append(Height(2), b"two").unwrap();
+    log.append(Height(2), &[b"two"]).unwrap();
     assert_eq!(log.read(Height(2)).unwrap().unwrap(), b"two");
 }
 
@@ -440,17 +440,17 @@ fn a_full_disk_is_detected_before_a_write() {
     let open = || open_log(&scratch.0, &chain);
     let log = open().unwrap();
     let large = vec![b'x'; 20 * SECTOR];
-    log.append(Height(1), &large).unwrap();
+    log.append(Height(1), &[&large]).unwrap();
     // A directory in the place of the next segment prevents its creation, like a full disk.
     log.finish_preparing();
     let next = scratch.0.join("00000001.seg");
     fs::remove_file(&next).unwrap();
     fs::create_dir(scratch.0.join("00000001.new")).unwrap();
-    assert!(log.append(Height(2), &large).is_err());
+    assert!(log.append(Height(2), &[&large]).is_err());
     assert_eq!(log.height(), Height(1));
     fs::remove_dir(scratch.0.join("00000001.new")).unwrap();
     // The store is not poisoned, and continues when there is space.
-    log.append(Height(2), &large).unwrap();
+    log.append(Height(2), &[&large]).unwrap();
     drop(log);
     assert_eq!(open().unwrap().height(), Height(2));
 }

@@ -1,0 +1,73 @@
+//! The changes that follow from the outcomes of a block. No vote on the block needs them, because only the next
+//! header commits to the state after it.
+
+use std::collections::HashSet;
+
+use super::{Candidate, Execution, Outcome, retired, row_of};
+use crate::{
+    cores::{Cores, OneCore},
+    ids::OutputReference,
+    rules::OutputRow,
+    state::{Changes, StateHash},
+};
+
+/// The outcomes of a block, and all that its changes need from the state.
+#[derive(Clone, Debug, Default)]
+pub struct Decisions {
+    /// One outcome for each transaction, in block order.
+    pub outcomes: Vec<Outcome>,
+    /// The rows of the parent state that the block spends.
+    pub(super) removed: Vec<(OutputReference, OutputRow)>,
+    /// The outputs that the block both creates and spends. They would cancel out in the state hash.
+    pub(super) transient: HashSet<OutputReference>,
+}
+
+impl Decisions {
+    /// The changes that the decided `transactions` make to the state with the hash `state`.
+    ///
+    /// # Panics
+    /// When other transactions were decided.
+    pub fn changes(
+        &self,
+        cores: &impl Cores,
+        transactions: &[Candidate],
+        state: StateHash,
+    ) -> Changes {
+        assert_eq!(transactions.len(), self.outcomes.len(), "these are what was decided");
+        let mut changes = Changes::none(state);
+        changes.committed.reserve(transactions.len());
+        changes.created.reserve(transactions.len());
+        changes.spent.reserve(self.removed.len() + self.transient.len());
+        for (index, (candidate, outcome)) in (0..).zip(transactions.iter().zip(&self.outcomes)) {
+            let (Some(transaction), Outcome::Committed) = (candidate.admitted(), outcome) else {
+                continue;
+            };
+            let id = transaction.id();
+            changes.committed.push((id, index));
+            let spends = transaction.inputs().iter().filter_map(|input| input.spends);
+            changes.spent.extend(spends.chain(retired(transaction)).map(|at| (at, id)));
+            changes.entries.extend(transaction.entries());
+            changes.created.extend((0..).zip(transaction.outputs()).map(|(index, output)| {
+                (OutputReference { transaction: id, index }, row_of(transaction.asset(), output))
+            }));
+        }
+        let removed = cores.map(&self.removed, |_, rows| hash_rows(rows.iter()));
+        let added = cores.map(&changes.created, |_, rows| {
+            hash_rows(rows.iter().filter(|(at, _)| !self.transient.contains(at)))
+        });
+        removed.iter().for_each(|rows| changes.state.subtract(rows));
+        added.iter().for_each(|rows| changes.state.merge(rows));
+        changes
+    }
+
+    pub(super) fn into_execution(self, transactions: &[Candidate], state: &StateHash) -> Execution {
+        let changes = self.changes(&OneCore, transactions, state.clone());
+        Execution { outcomes: self.outcomes, changes }
+    }
+}
+
+fn hash_rows<'a>(rows: impl Iterator<Item = &'a (OutputReference, OutputRow)>) -> StateHash {
+    let mut hash = StateHash::default();
+    rows.for_each(|(at, row)| hash.add(at, row));
+    hash
+}
