@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Shows how validators use CPU time under load: a flame graph, and the microseconds of a transaction by step.
 
-  flames.py [--workload W1] [--per-request 100] [--seconds 12] [--out docs/internals/bench]
+  flames.py [--workload W1] [--per-request 100] [--seconds 12] [--out docs/internals/bench] [flags of cairn-bench]
 
 Runs cairn-bench, and samples all threads of its validators with perf, from the first transaction to the last. Needs a
 release build (`make bench`), perf, and root or kernel.perf_event_paranoid below 1. Exit code 75 if something that it
@@ -25,17 +25,17 @@ VALIDATORS = 4
 # A stack belongs to the first step that matches one of its frames, starting at the innermost:
 # copying and allocating belong to the code that caused them.
 STEPS = [
-    ("checking signatures", r"curve25519|ed25519|ledger::signature"),
+    ("checking signatures", r"curve25519|ed25519|ledger::signature|simd::(curve|field|point|edwards)"),
     ("hashing canonical text (SHA3-256)", r"keccak|sha3::"),
-    ("search index", r"tantivy|node::search"),
+    ("search index", r"tantivy|cairn_search"),
     ("query index and its files", r"fjall|lsm_tree|embedded::index|embedded::rows"),
     ("the state's hash (BLAKE3)", r"blake3|ledger::state"),
     ("reading JSON, canonical text, conditions", r"ledger::(json|transaction|condition|ids)"),
     ("the ledger's rules, merkle trees, blocks", r"ledger::"),
-    ("block log and votes", r"node::(store|chain)"),
-    ("the ordered log (Raft)", r"openraft|node::order"),
-    ("between validators (TCP, framing)", r"node::mesh"),
-    ("HTTP and intake", r"hyper|axum|node::(api|intake|streams)"),
+    ("block log and votes", r"cairn_(store|chain|consensus|direct)|malachite"),
+    ("the ordered log (Raft)", r"openraft|cairn_order"),
+    ("between validators (TCP, framing)", r"cairn_mesh|rustls"),
+    ("HTTP and mempool", r"hyper|axum|cairn_(api|mempool|query)"),
 ]
 
 
@@ -63,11 +63,11 @@ def validators(bench):
     sys.exit("flames.py: the benchmark ended before its validators ran")
 
 
-def record(asked, folder):
+def record(asked, flags, folder):
     """Runs the benchmark once; returns its report, and the sampled stacks, one on each line with its count."""
     bench = subprocess.Popen(
         [os.path.join(ROOT, "target/release/cairn-bench"), "--workload", asked.workload, "--per-request", str(asked.per_request)]
-        + ["--loads", "", "--again", "0", "--seconds", str(asked.seconds), "--output", "json"],
+        + ["--loads", "", "--again", "0", "--seconds", str(asked.seconds), "--output", "json", *flags],
         cwd=ROOT, stdout=subprocess.PIPE, text=True,
     )  # fmt: skip
     data = os.path.join(folder, "perf.data")
@@ -103,13 +103,13 @@ def main():
     parser.add_argument("--per-request", type=int, default=100)
     parser.add_argument("--seconds", type=float, default=12)
     parser.add_argument("--out", default=os.path.join(ROOT, "docs/internals/bench"))
-    asked = parser.parse_args()
+    asked, flags = parser.parse_known_args()
     for program, how in [("perf", "apt-get install linux-perf"), ("target/release/cairn-bench", "make bench")]:
         if not shutil.which(program, path=f"{os.environ['PATH']}:{ROOT}") and not os.path.exists(os.path.join(ROOT, program)):
             print(f"flames.py: there is no {program}: {how}, then try again", file=sys.stderr)
             return 75
     with tempfile.TemporaryDirectory() as folder:
-        report, stacks = record(asked, folder)
+        report, stacks = record(asked, flags, folder)
     name = f"{asked.workload}-{asked.per_request}"
     title = f"Validators under {asked.workload}, {asked.per_request} a request"
     with open(os.path.join(asked.out, f"flames-{name}.svg"), "w", encoding="utf-8") as out:

@@ -82,7 +82,8 @@ pub(crate) struct Flags {
     /// each request (or as few as there are) [default: 25,50,80; 50 with --against].
     #[arg(long, value_name = "PERCENT,...")]
     loads: Option<String>,
-    /// Growth curves to measure: ledger, validators, payload, connections.
+    /// Growth curves to measure: ledger, validators, payload, connections; outputs compares 100000
+    /// live outputs with --live-outputs.
     #[arg(long, value_name = "WHAT,...")]
     grow: Option<String>,
     /// Transactions of the largest ledger on its growth curve [default: 100000; 1000000 with --full].
@@ -196,14 +197,17 @@ pub(crate) enum Grow {
     Payload,
     /// The number of client connections.
     Connections,
+    /// Unspent outputs.
+    Outputs,
 }
 
 impl Grow {
-    const ALL: [(&str, Self); 4] = [
+    const ALL: [(&str, Self); 5] = [
         ("ledger", Self::Ledger),
         ("validators", Self::Validators),
         ("payload", Self::Payload),
         ("connections", Self::Connections),
+        ("outputs", Self::Outputs),
     ];
 
     /// Its name.
@@ -381,7 +385,7 @@ impl Plan {
 fn grown(name: &str) -> Result<Grow, String> {
     let known = Grow::ALL.iter().find(|(known, _)| *known == name);
     known.map(|(_, grow)| *grow).ok_or_else(|| {
-        format!("--grow: {name:?} is none of ledger, validators, payload, connections")
+        format!("--grow: {name:?} is none of ledger, validators, payload, connections, outputs")
     })
 }
 

@@ -61,6 +61,9 @@ const CONNECTIONS: [usize; 6] = [1, 4, 16, 64, 256, 1024];
 /// Transactions of the smallest ledger; each further one is ten times as large.
 const LEDGER: usize = 10_000;
 
+/// Live outputs of the small ledger.
+const OUTPUTS: usize = 100_000;
+
 /// Most bytes in a request; the API accepts four times as many.
 const REQUEST_BYTES: usize = 1024 * 1024;
 
@@ -81,6 +84,7 @@ pub(crate) async fn measure(suite: &mut Suite, cairn: &Path, grow: Grow) -> anyh
         Grow::Validators => validators(suite, cairn).await?,
         Grow::Payload => payloads(suite, cairn).await?,
         Grow::Connections => connections(suite, cairn).await?,
+        Grow::Outputs => outputs(suite, cairn).await?,
     };
     let measured = format!("{} with {} a request", row.0, row.1);
     Ok(Curve { what: grow.name(), measured, points })
@@ -168,6 +172,26 @@ async fn ledger(suite: &mut Suite, cairn: &Path) -> anyhow::Result<(Row, Vec<Poi
         size *= 10;
     }
     ended(federation).await?;
+    Ok((row, points))
+}
+
+/// A small ledger before and after the large one, which takes minutes to fill.
+async fn outputs(suite: &mut Suite, cairn: &Path) -> anyhow::Result<(Row, Vec<Point>)> {
+    let row = (Workload::Transfers, BATCH);
+    let kinds = suite.plan.kinds.clone();
+    // As many TRANSFERs as the small ledger has outputs. A repeated window would add outputs.
+    let size = suite.plan.size(OUTPUTS, BATCH);
+    if size.live_outputs <= OUTPUTS {
+        bail!("--grow outputs needs more than {OUTPUTS} --live-outputs");
+    }
+    let mut task = Task { size, again: 0, ..suite.task(row, 0.0, Offered::Most) };
+    let mut points = Vec::new();
+    for outputs in [OUTPUTS, size.live_outputs, OUTPUTS] {
+        let federation = suite.start(cairn, &kinds).await?;
+        task.size.live_outputs = outputs;
+        points.push(point(&federation, outputs, task).await?);
+        ended(federation).await?;
+    }
     Ok((row, points))
 }
 

@@ -64,9 +64,9 @@ pub(crate) async fn measure(
             break;
         }
         // In sixty rounds, the first program of a round was about 3 % faster; so the order
-        // alternates.
+        // alternates. The other program begins, because the first run sets the load of all open loops.
         let mut pair = [(flags.cairn.as_path(), &kinds), (against, &other_kinds)];
-        let turned = round % 2 == 0;
+        let turned = round % 2 == 1;
         if turned {
             pair.reverse();
         }
@@ -101,7 +101,7 @@ const CLOSED: &[Figure] = &[
         name: "processor time",
         unit: "µs",
         more_is_better: false,
-        of: |window| window.validators_us,
+        of: |window| window.validators_us + window.behind_us,
     },
     Figure {
         name: "busiest thread",
