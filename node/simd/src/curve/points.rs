@@ -164,3 +164,24 @@ impl Addends {
 fn small(number: i64) -> Reduced {
     Reduced::splat([number, 0, 0, 0, 0])
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fearless_simd::kernel!(
+        fn identity_lanes(_avx512: Avx512, coordinates: [i64; 4]) -> u8 {
+            let [x, y, z, t] = coordinates.map(|number| small(number).wide());
+            Points { x, y, z, t }.identity_lanes()
+        }
+    );
+
+    #[test]
+    fn the_identity_has_x_zero_and_y_equal_to_a_z_that_is_not_zero() {
+        let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
+        assert_eq!(identity_lanes(avx512, [0, 2, 2, 0]), 0xFF);
+        for other in [[0, 0, 0, 0], [1, 2, 2, 0], [0, 1, 2, 0]] {
+            assert_eq!(identity_lanes(avx512, other), 0, "{other:?}");
+        }
+    }
+}

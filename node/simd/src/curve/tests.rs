@@ -68,3 +68,21 @@ fn encodings_around_zero_and_p_decode_as_in_the_library_in_every_lane() {
         }
     }
 }
+
+#[test]
+fn extreme_words_of_a_scalar_carry_into_the_next() {
+    let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
+    let point = EdwardsPoint::mul_base(&Scalar::ONE) + EIGHT_TORSION[1];
+    let edges = [0, 1, 0x7777_7777, 0x7777_7778, 0x8888_8888, u32::MAX];
+    for (first, later) in edges.into_iter().flat_map(|it| edges.map(|later| (it, later))) {
+        for at in 0..7 {
+            let mut words = [0; 8];
+            words[at..].fill(later);
+            (words[at], words[7]) = (first, later >> 4);
+            let bytes = words.map(u32::to_le_bytes).as_flattened().try_into().unwrap();
+            let scalar = Scalar::from_canonical_bytes(bytes).unwrap();
+            let terms = [(scalar, point.compress()), (Scalar::ONE, (-scalar * point).compress())];
+            assert!(sum_is_small_order(avx512, &terms), "{words:x?}");
+        }
+    }
+}
