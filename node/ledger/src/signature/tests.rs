@@ -204,6 +204,25 @@ fn large_batches_agree_with_single_verification() {
 }
 
 #[test]
+fn each_coefficient_depends_on_all_parts_of_every_claim() {
+    let claim = Claim { key: PublicKey([0; 32]), message: b"", signature: [0; 64] };
+    let of = |claims: [Claim<'_>; 3]| {
+        coefficients(&claims.iter().filter_map(Equation::of).enumerate().collect::<Vec<_>>())
+    };
+    let mut others = [claim; 4];
+    others[0].key.0[0] = 1;
+    others[1].message = b"other";
+    others[2].signature[0] = 1;
+    others[3].signature[32] = 1;
+    let before = of([claim; 3]);
+    for other in others {
+        for after in [of([other, claim, claim]), of([claim, claim, other])] {
+            assert!((0..3).all(|at| after[at] != before[at]), "{other:?}");
+        }
+    }
+}
+
+#[test]
 fn a_key_is_multiplied_once_and_errors_of_its_signatures_do_not_cancel() {
     let signer = SigningKey::from_seed([7; 32]);
     let mut claims =

@@ -108,6 +108,44 @@ fn the_scanner_reads_usual_transactions_up_to_each_limit() {
     }
 }
 
+/// `serde_json` finds the data of a leaf that was not scanned, so it must read all that the scanner reads.
+#[test]
+fn the_readers_agree_on_extreme_data() {
+    let plain = create(r#"{"a":0}"#, r#"{"a":0}"#);
+    let with = |value: &str| plain.replace(r#"{"a":0}"#, &format!(r#"{{"a":{value}}}"#));
+    let huge = "9".repeat(400);
+    #[rustfmt::skip]
+    let table = [
+        // scanned                           left to the tree
+        (huge.as_str(),                      "1e+400"),
+        ("1.7976931348623157e+308",          "1.7976931348623158e+308"),
+        ("5e-324",                           "1e-400"),
+        ("-0.0",                             "-0"),
+        (r#""\u0000\"\\""#,                  r#""\/""#),
+        ("\"\u{7F}\u{2028}\u{10FFFF}\"",     r#""\uD800""#),
+        (r#"{"":1,"\n":1}"#,                 r#"{"a":1,"a":1}"#),
+        (r#"{"\n":1,"A":1}"#,                r#"{"A":1,"\n":1}"#),
+        ("{\"\u{FFFF}\":1,\"\u{10000}\":1}", "{\"\u{10000}\":1,\"\u{FFFF}\":1}"),
+        (r#"{"id":1,"metadata":1}"#,         r#"1},"metadata":{"a":1"#),
+    ];
+    for (scanned, other) in table {
+        assert!(compare(with(scanned).as_bytes()), "{scanned}");
+        assert!(!compare(with(other).as_bytes()), "{other}");
+    }
+}
+
+/// The scanner decodes keys whose characters no schema has checked.
+#[test]
+fn malformed_keys_are_left_to_the_tree() {
+    let key = KEY.public().to_string();
+    for character in ["1", "z", "0", " ", "\u{7F}", "é", "\u{10FFFF}"] {
+        for length in [44, 45, 1000] {
+            let text = USUAL[0].replace(&key, &character.repeat(length / character.len()));
+            assert!(!compare(text.as_bytes()), "{text}");
+        }
+    }
+}
+
 #[test]
 fn the_readers_agree_after_an_edit_at_any_byte() {
     let edits: [&[u8]; 7] = [b"", b"0", b"A", b" ", b"\\", b"-", "é".as_bytes()];
