@@ -80,6 +80,13 @@ fn admissions_follow_commands_and_files_and_outlive_their_member() {
     lists(&nodes[0], &["validator-1/tax", "validator-0/court", "validator-0/c", "validator-0/d"]);
     shell.says(&["observer", "revoke", "c", stays]);
     reports(&nodes[0], "was revoked by command");
+    // A key that has left the file belongs to the command again.
+    fs::write(&file, format!("[observers]\nA = '{tax}'\nd = '{}'", key(5))).unwrap();
+    reports(&nodes[0], "a-z");
+    shell.says(&["observer", "admit", "c", &key(4), stays]);
+    fs::write(&file, format!("[observers]\ne = '{}'", key(6))).unwrap();
+    lists(&nodes[0], &["validator-1/tax", "validator-0/court", "validator-0/c", "validator-0/e"]);
+    shell.says(&["observer", "revoke", "c", stays]);
     fs::write(&file, "[observers]").unwrap();
     lists(&nodes[0], &["validator-1/tax", "validator-0/court"]);
     assert!(shell.fails(1, &["observer", "revoke", "tax", leaves]).contains("not the member key"));

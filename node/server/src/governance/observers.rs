@@ -120,11 +120,12 @@ impl ObserverAdmissions {
         }
         let previous = record.last_observer_change(&member);
         let admitted = record.observers().iter().filter(|it| it.is_of(&own.name));
-        let listed =
+        let mut listed =
             self.remember(&desired, admitted.map(|it| it.key).collect(), previous, last)?;
         let mut result = Ok(());
-        let changes = desired.changes(record.observers(), &own.name);
-        for (action, key) in changes.into_iter().filter(|(_, key)| listed.contains(key)) {
+        let mut changes = desired.changes(record.observers(), &own.name);
+        changes.retain(|(it, key)| matches!(it, ObserverAction::Admit(_)) || listed.contains(key));
+        for (action, key) in changes {
             if listed.revoked.contains(&key) {
                 let remedy = "remove its entry, or run `cairn observer admit`";
                 result =
@@ -133,14 +134,19 @@ impl ObserverAdmissions {
             }
             let change = ObserverChange { action, key, previous };
             match self.check(record, &change) {
-                Ok(()) => return self.send(record, change, &mut last.submitted).and(result),
+                Ok(()) => {
+                    if listed.add_pending(key, previous) {
+                        listed.write(&self.data)?;
+                    }
+                    return self.send(record, change, &mut last.submitted).and(result);
+                }
                 Err(why) => result = result.and(Err(format!("observer {key}: {why}"))),
             }
         }
         result
     }
 
-    /// Stores the listed keys before any is admitted, and notes those that a command has revoked.
+    /// Stores the listed keys that are admitted, and notes those that a command has revoked.
     fn remember(
         &self,
         desired: &DesiredObservers,

@@ -15,7 +15,7 @@ const FILE: &str = "listed-observers.json";
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct ListedKeys {
-    /// Each with the member's last change while it was listed. Its admission may be pending until the next one.
+    /// Each with the member's last change when it was noted. Its admission may be pending until the next one.
     keys: BTreeMap<PublicKey, Option<TransactionId>>,
     /// The listed keys that a command has revoked.
     pub(super) revoked: BTreeSet<PublicKey>,
@@ -43,14 +43,19 @@ impl ListedKeys {
         self.keys.contains_key(key)
     }
 
-    /// Adds the keys that are listed now, and forgets those that are neither listed, admitted nor pending.
+    /// Notes that a change of a key is about to be submitted. Returns whether that is new.
+    pub(super) fn add_pending(&mut self, key: PublicKey, previous: Option<TransactionId>) -> bool {
+        self.keys.insert(key, previous) != Some(previous)
+    }
+
+    /// Adds the listed keys that are admitted, and forgets those that are neither admitted nor pending.
     pub(super) fn update(
         &mut self,
         listed: &BTreeSet<PublicKey>,
         admitted: &BTreeSet<PublicKey>,
         last_change: Option<TransactionId>,
     ) {
-        self.keys.extend(listed.iter().map(|key| (*key, last_change)));
+        self.keys.extend(listed.intersection(admitted).map(|key| (*key, last_change)));
         self.keys.retain(|key, change| admitted.contains(key) || *change == last_change);
         self.revoked.retain(|key| listed.contains(key) && !admitted.contains(key));
     }
