@@ -274,7 +274,9 @@ def test_one_false_refusal_frees_no_output(
         return [{"id": it["id"], "status": "refused", "reason": reason, "as_of": 1} for it in members]
 
     with liar(federation, refuse) as url:
-        line = ["--url", f"{url},{federation.url}", *flags(federation, database)[2:]]
+        # The turn of the validator that is down passes to the liar, just before the liar's own.
+        urls = f"http://127.0.0.1:{ports()},{url},{federation.url}"
+        line = ["--url", urls, *flags(federation, database)[2:]]
         installed(spawn("sink", "postgres", *line), database)
         database.rows("""CREATE TABLE refusals (code text);
             CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql

@@ -213,14 +213,15 @@ impl Ledger {
     }
 
     /// POSTs a request that may be sent twice. Each call begins with the next source, so that no source
-    /// can swallow all of them.
+    /// can swallow all of them. The source with the URL `last` is asked only if no other serves it.
     pub async fn post(
         &self,
         path: &str,
         kind: BodyKind,
         body: Vec<u8>,
+        last: Option<&str>,
     ) -> Result<Answer, SinkError> {
-        self.send(request(path, Some((kind, body)))).await
+        self.send(request(path, Some((kind, body))), last).await
     }
 
     /// All sources in a circle; those without a known tip are last.
@@ -231,9 +232,11 @@ impl Ledger {
         order
     }
 
-    async fn send(&self, request: Request) -> Result<Answer, SinkError> {
+    async fn send(&self, request: Request, last: Option<&str>) -> Result<Answer, SinkError> {
         let (mut unserved, mut silent) = (None, Vec::new());
-        for at in self.sources_from(self.turn.fetch_add(1, Relaxed)) {
+        let mut order = self.sources_from(self.turn.fetch_add(1, Relaxed));
+        order.sort_by_key(|at| Some(self.sources[*at].transport.name()) == last);
+        for at in order {
             let transport = &self.sources[at].transport;
             let url = transport.name().to_owned();
             match transport.send(request.clone()).await {

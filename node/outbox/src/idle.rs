@@ -24,7 +24,7 @@ pub(crate) async fn pass_deadline(context: &Context, until: Option<u64>) -> Resu
         .add_to("null")
         .and_then(|metadata| build::create("null", &metadata, &[Share::to(key.public(), 1)], &key))
         .expect("its fields are valid");
-    match post(context, "certify=true", expired).await? {
+    match post(context, "certify=true", expired, None).await? {
         answer if answer.status == 200 => Ok(()),
         answer => Err(rejected("get a block after a deadline", &answer)),
     }

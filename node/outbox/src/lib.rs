@@ -115,9 +115,15 @@ async fn query(on: &Connection, statement: &str, texts: &[&str]) -> Result<Vec<R
     timed(on.query_typed(statement, &values)).await.map_err(SinkError::retry)
 }
 
-async fn post(context: &Context, query: &str, body: Vec<u8>) -> Result<Answer, SinkError> {
+async fn post(
+    context: &Context,
+    query: &str,
+    body: Vec<u8>,
+    last: Option<&str>,
+) -> Result<Answer, SinkError> {
     let path = format!("/api/v2/transactions?{query}");
-    let answer = timeout(POST_TIMEOUT, context.ledger.post(&path, BodyKind::Json, body)).await;
+    let answer =
+        timeout(POST_TIMEOUT, context.ledger.post(&path, BodyKind::Json, body, last)).await;
     answer.map_err(|_| SinkError::retry(format!("no block was decided in {POST_TIMEOUT:?}")))?
 }
 

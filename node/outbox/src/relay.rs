@@ -81,26 +81,32 @@ impl<'a> Relay<'a> {
         Ok(Some(entries))
     }
 
-    /// A refusal frees the entry's inputs for other payments, so the next validator has to repeat it.
+    /// A refusal frees the entry's inputs for other payments, so another validator has to repeat it, if one answers.
     async fn confirmed_answers(&mut self, entries: &[Entry]) -> Result<Value, SinkError> {
-        let first = self.send(entries).await?;
+        let (first, source) = self.send(entries, None).await?;
         if first.iter().all(|it| it["code"].is_null()) {
             return Ok(first.into());
         }
-        let pairs = first.iter().zip(self.send(entries).await?);
+        let pairs = first.iter().zip(self.send(entries, Some(&source)).await?.0);
         Ok(pairs.filter(|(one, other)| one["code"] == other["code"]).map(|it| it.1).collect())
     }
 
     /// It waits for the block, so that any validator knows the change that the next entries spend.
-    async fn send(&mut self, entries: &[Entry]) -> Result<Vec<Value>, SinkError> {
+    /// Returns the answers and their source.
+    async fn send(
+        &mut self,
+        entries: &[Entry],
+        last: Option<&str>,
+    ) -> Result<(Vec<Value>, String), SinkError> {
         let texts: Vec<_> = entries.iter().map(|entry| entry.transactions.join(",")).collect();
         let body = format!("[{}]", texts.join(",")).into_bytes();
-        let reports = post(self.context, "wait=committed", body).await.and_then(|answer| {
+        let reports = post(self.context, "wait=committed", body, last).await.and_then(|answer| {
             serde_json::from_slice::<Vec<Report>>(&answer.body)
                 .map_err(|_| rejected("send the outbox", &answer))
+                .map(|reports| (reports.into_iter(), answer.url))
         });
-        let mut reports =
-            reports.inspect_err(|_| self.window = entries.len().div_ceil(2))?.into_iter();
+        let (mut reports, source) =
+            reports.inspect_err(|_| self.window = entries.len().div_ceil(2))?;
         let answer = |entry: &Entry| {
             let members = reports.by_ref().take(entry.transactions.len());
             let cause = members
@@ -114,6 +120,6 @@ impl<'a> Relay<'a> {
                 cause.map(|it| (printable(&it.code.to_string()), printable(&it.message))).unzip();
             json!({"key": entry.key, "code": code, "message": message})
         };
-        Ok(entries.iter().map(answer).collect())
+        Ok((entries.iter().map(answer).collect(), source))
     }
 }
