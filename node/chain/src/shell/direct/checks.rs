@@ -3,6 +3,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, Weak},
 };
 
@@ -125,7 +126,9 @@ impl Checks {
                 return drop(thread);
             }
             drop(waiting);
-            check_now(&taken, &self.inbox, &self.metrics);
+            // After a panic, which the hook has printed, the waiting batches still need this thread.
+            let _ =
+                catch_unwind(AssertUnwindSafe(|| check_now(&taken, &self.inbox, &self.metrics)));
         }
     }
 }
