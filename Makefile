@@ -354,7 +354,7 @@ PARSER ?= json
 FUZZ_SECONDS ?= 600
 CORPUS = $(abspath $(TARGET))/fuzz/corpus/$(PARSER)
 
-# The workspace forbids unsafe code, so no sanitizer is needed, and with it no nightly compiler.
+# The parsers have no unsafe code, so no sanitizer is needed, and with it no nightly compiler.
 .PHONY: fuzz
 fuzz: $(CARGO_FUZZ) ## Fuzzes PARSER=json, conditions, frames, blocks, journal, receipts or filters for FUZZ_SECONDS=600; needs a C++ compiler
 	@cp Cargo.lock node/fuzz/targets/ && mkdir -p "$(CORPUS)"

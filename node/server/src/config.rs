@@ -584,8 +584,10 @@ fn checked_peers(
 ) -> Result<BTreeMap<String, String>, String> {
     let mut peers = BTreeMap::new();
     for (peer, address) in written {
-        let is_setting =
-            |text: &&str| ["order", "store", "role"].contains(&&*peer) && !text.contains(':');
+        let is_setting = |text: &&str| {
+            peer == "search_url"
+                || (["order", "store", "role"].contains(&&*peer) && !text.contains(':'))
+        };
         let Some(address) = address.as_str().filter(|it| !is_setting(it)).map(str::to_owned) else {
             return Err(format!(
                 "peers.{peer}: must be an address. Lines below [peers] belong to that table: move other settings to the top of the file"

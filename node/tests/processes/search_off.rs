@@ -1,11 +1,26 @@
 //! A validator whose search index is switched off, and on again.
 
-use cairn_client::{Client, Query};
+use cairn_base::clock::unix_ms;
+use cairn_client::{Client, Create, GroupState, Query, SigningKey, Wait};
 use cairn_testing::stub::Stub;
 
 use super::federation::{Federation, until};
 
 const ELSEWHERE: &str = "https://search.example";
+
+/// Commits a group of two new assets, and reviews it before and after.
+fn commit_group(url: &str) {
+    let (client, key) = (Client::new([url]).unwrap(), SigningKey::from_seed([9; 32]));
+    let members = [r#"{"part":1}"#, r#"{"part":2}"#]
+        .map(|data| client.prepare_create(&Create::new(data), key.public()).unwrap());
+    let unsigned = client.bind(&members, unix_ms() + 600_000).unwrap();
+    let mut review = client.review(unsigned.clone()).unwrap();
+    assert_eq!(review.state, GroupState::Open);
+    review.group.sign(&[&key]);
+    client.send_group(&review.group.signed().unwrap(), Wait::Committed).unwrap();
+    let state = client.review(unsigned).unwrap().state;
+    assert!(matches!(&state, GroupState::Committed(sent) if sent.len() == 2), "{state:?}");
+}
 
 #[test]
 fn without_the_index_searches_name_another_node_and_later_find_everything() {
@@ -22,6 +37,7 @@ fn without_the_index_searches_name_another_node_and_later_find_everything() {
     node.stop();
 
     let mut command = node.command();
+    command.env("CAIRN_SEARCH_ON", "misspelt");
     node.start_by(command.args(["--search=false", "--search-url", ELSEWHERE]));
     node.serves();
     let id = node.commits().to_string();
@@ -49,9 +65,11 @@ fn without_the_index_searches_name_another_node_and_later_find_everything() {
     assert!(node.asks(node.admin, "/metrics").unwrap().1.contains("cairn_search_off 1"));
     let other = Stub::start(vec![(200, r#"{"count":7,"as_of":9}"#)]);
     assert_eq!(count(&[&url, &other.url]), Some(7), "a client asks its next URL");
+    commit_group(&url);
     node.stop();
+    assert!(node.logged().contains("search_on names no known validator"));
 
     node.start_and_serve();
-    until("the index has both assets", || count(&[&url]).filter(|it| *it == 2));
+    until("the index has all assets", || count(&[&url]).filter(|it| *it == 4));
     assert!(!node.logged().contains("is built again"));
 }

@@ -7,8 +7,8 @@ use cairn_ledger::transaction::{admit, group::leading};
 
 use super::Group;
 use crate::{
-    Client, Condition, Error, Fault, Origin, OutputReference, PaymentError, PublicKey, Query,
-    Result, Sent, TermsError, TransactionId, Unspent, transfer::output_of,
+    Client, Condition, Error, Fault, Origin, OutputReference, PaymentError, PublicKey, Result,
+    Sent, TermsError, TransactionId, Unspent, transfer::output_of,
 };
 
 /// A group with its effects. They follow from its members and from transactions whose ids were checked.
@@ -133,9 +133,12 @@ impl Client {
         Ok(None)
     }
 
-    /// A validator has to show each member with its signatures.
+    /// A validator has to show each member with its signatures. These reads need no search index.
     fn committed_members(&self, group: &Group) -> Result<Option<Vec<Sent>>> {
-        let steps = self.transactions(Query::new().group(&group.hash)).items();
+        let body = group.members[0].prepared.body_hash();
+        let Some(report) = self.committed_body(&body)? else { return Ok(None) };
+        let unproven = || Error::invalid(self.url(), Fault::UnprovenGroup);
+        let steps = self.group(&report.id.ok_or_else(unproven)?).items();
         let (mut members, mut transactions) = (Vec::new(), Vec::new());
         for step in steps.take(group.members.len()) {
             let step = step?;
@@ -150,15 +153,11 @@ impl Client {
             });
             transactions.push(transaction);
         }
-        let Some(first) = transactions.first() else { return Ok(None) };
+        let first = transactions.first().ok_or_else(unproven)?;
         let is_proven = first.group().is_some_and(|it| it.hash == group.hash)
             && leading(&transactions).is_some()
             && admit(transactions).iter().all(Result::is_ok);
-        if is_proven {
-            Ok(Some(members))
-        } else {
-            Err(Error::invalid(self.url(), Fault::UnprovenGroup))
-        }
+        if is_proven { Ok(Some(members)) } else { Err(unproven()) }
     }
 }
 

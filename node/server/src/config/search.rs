@@ -53,6 +53,7 @@ mod tests {
             ("search_url = 'http://b.example/api/v2/'", None,      "bob",        "ask http://b.example."),
             ("search_url = 'http://u:p@b.example'",    None,       "",           "without a password"),
             ("search_url = 'b.example:9984'",          None,       "",           "an HTTP URL"),
+            ("[peers]\nsearch_url = 'http://b:9984'",  None,       "",           "to the top"),
         ];
         for (lines, search, names, expected) in table {
             let text = format!("name = 'alice'\ndata = 'd'\ngenesis = 'g'\nkey = 'k'\n{lines}");

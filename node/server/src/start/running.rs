@@ -95,7 +95,7 @@ impl Running {
             query: Some(Arc::clone(query)),
             recovery: participation.recovery(),
         };
-        let search = open_search(config, store, metrics)?;
+        let search = open_search(config, store, query, metrics)?;
         let accounts = open_accounts(config, store, metrics)?;
         store.scrub_every(config.scrub_every).map_err(store_failure)?;
         search.scrub_every(config.scrub_every).map_err(store_failure)?;

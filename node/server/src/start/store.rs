@@ -6,6 +6,7 @@ use cairn_accounts::{Accounts, AccountsSettings};
 use cairn_base::exit::Failure;
 use cairn_history::History;
 use cairn_ledger::genesis::Genesis;
+use cairn_query::Query;
 use cairn_search::Search;
 use cairn_store::{DamagedBlocks, Findings, Store, StoreError, embedded::Embedded};
 use cairn_telemetry::metrics::Metrics;
@@ -91,10 +92,20 @@ pub(super) fn open_accounts(
 pub(super) fn open_search(
     config: &Config,
     store: &Arc<dyn Store>,
+    query: &Query,
     metrics: &Arc<Metrics>,
 ) -> Result<Arc<Search>, Failure> {
     let (store, metrics) = (Arc::clone(store), Arc::clone(metrics));
     if let Some(off) = config.search_off.clone() {
+        let tip = query.history().tip();
+        let is_known = |name: &String| {
+            tip.set().validators().iter().any(|it| it.name == *name)
+                || tip.record().observers().iter().any(|it| it.name == *name)
+        };
+        if !off.nodes.is_empty() && !off.nodes.iter().any(is_known) {
+            let subject = off.nodes.join(",");
+            tracing::warn!(target: "cairn_node::node", subject, "the search index is off, and search_on names no known validator or observer");
+        }
         metrics.search_off.set(1);
         return Ok(Arc::new(Search::switched_off(store, off)));
     }
