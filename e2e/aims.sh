@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # aims.sh RELEASED [FOLDER]
 #
-# Measures the first table of docs/internals/benchmarks.md: the release build in turns with the program RELEASED, then
+# Measures the aims of speed and memory: the release build in turns with the program RELEASED, then
 # CometBFT. It writes the raw data of each part into FOLDER (docs/internals/bench/aims), and takes a quarter of an hour,
 # 16 GiB of memory and 25 GB of disk.
 set -euo pipefail
