@@ -24,8 +24,8 @@ HEAD = """\
 """
 TRANSACTIONS = 2000
 TOLERANCE = 0.1
-# What a class may add to the instructions of a CREATE and a TRANSFER together, as a share of one plain transaction.
-CLASS_SHARE_MAX = 0.15
+# What a class may add to the instructions of a CREATE and a TRANSFER together: 15 % of a plain transaction of commit fca89d8.
+CLASS_INSTRUCTIONS_MAX = 48_900
 
 
 def build():
@@ -87,9 +87,9 @@ def main():
             print(f"{step:<8} {now:>10.1f} {what:<12} {'were' if is_off else 'as'} {was:.1f}{' before' if is_off else ''}")
     if off:
         print("a transaction costs more or less than in docs/internals/bench/costs.txt: correct that, or store the new counts with e2e/costs.py --write")
-    share = 2 * (sum(instructions(program, "class").values()) / sum(work.values()) - 1)
-    print(f"a class adds {share:.1%} of a transaction to a CREATE and a TRANSFER together; {CLASS_SHARE_MAX:.0%} are allowed")
-    return int(off or share > CLASS_SHARE_MAX)
+    added = 2 * (sum(instructions(program, "class").values()) - sum(work.values()))
+    print(f"a class adds {added:.0f} instructions to a CREATE and a TRANSFER together; {CLASS_INSTRUCTIONS_MAX} are allowed")
+    return int(off or added > CLASS_INSTRUCTIONS_MAX)
 
 
 if __name__ == "__main__":

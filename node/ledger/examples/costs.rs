@@ -9,12 +9,12 @@ use std::{collections::BTreeMap, convert::Infallible, hint::black_box, sync::Arc
 
 use allocation_counter::measure;
 use cairn_ledger::{
-    block::{Tip, seal},
+    block::{FederationLink, Tip, seal_with},
     class::Class,
     election::Electorate,
     execution::{Candidate, Execution, execute_at, reads_of},
     genesis::{Genesis, Validator},
-    ids::{OutputReference, Position},
+    ids::{Hash, Height, OutputReference, Position},
     json::Strictness,
     protocol::Protocol,
     rules::{OutputState, Reads, View},
@@ -63,7 +63,10 @@ fn step_execute(
 
 #[inline(never)]
 fn step_seal(tip: &Tip, block: &[Candidate], execution: &Execution) {
-    black_box(seal(tip, Position(1), block, execution, 0, 1));
+    // Without a link, the leaves would be those of protocol 1.
+    let (current, next, changed) = (Hash([0; 32]), Hash([0; 32]), Height(0));
+    let link = FederationLink { current, next, changed, extension: [0; 16], lineage: None };
+    black_box(seal_with(Some(link), (tip, Position(1)), (block, execution), 0, 1));
 }
 
 /// The number of allocations of each step.
