@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# aims.sh RELEASED [FOLDER]
+# aims.sh RELEASED FOLDER
 #
 # Measures the aims of speed and memory: the release build in turns with the program RELEASED, then
-# CometBFT. It writes the raw data of each part into FOLDER (docs/internals/bench/aims), and takes a quarter of an hour,
+# CometBFT. It writes the raw data of each part into FOLDER, and takes a quarter of an hour,
 # 16 GiB of memory and 25 GB of disk.
 set -euo pipefail
-released=$(realpath "${1:?usage: aims.sh RELEASED [FOLDER]}")
-folder=$(realpath --canonicalize-missing "${2:-$(dirname "$0")/../docs/internals/bench/aims}")
+released=$(realpath "${1:?usage: aims.sh RELEASED FOLDER}")
+folder=$(realpath --canonicalize-missing "${2:?usage: aims.sh RELEASED FOLDER}")
 cd "$(dirname "$0")/.."
 mkdir -p "$folder"
 
