@@ -192,10 +192,10 @@ SUITES := test-sinks test-openapi test-planted test-dashboards test-wasm test-ex
 test-rest: licences test-images test-rust # all tests that `make test` leaves out
 	@$(MAKE) $(THREE_AT_ONCE) $(filter-out $(LATER),$(SUITES))
 
-# Three at a time, because they mostly wait. Those with TiKV are last: its servers can be built meanwhile.
+# Two at a time: a third starves them on two cores. Those with TiKV are last: its servers can be built meanwhile.
 .PHONY: test-rust test-kubernetes test-outages test-tikv-federation test-tikv
 test-rust: debug kubernetes-build # the Rust tests that `make test` leaves out
-	@$(MAKE) $(THREE_AT_ONCE) test-kubernetes test-outages test-tikv-federation test-tikv
+	@$(MAKE) $(TWO_AT_ONCE) test-kubernetes test-outages test-tikv-federation test-tikv
 
 test-kubernetes:
 	$(TEST) --test kubernetes
