@@ -53,11 +53,17 @@ def children(process):
     return subprocess.run(["pgrep", "-P", str(process), "-x", "cairn"], capture_output=True, text=True).stdout.split()
 
 
+def has_chain(process: str) -> bool:
+    threads = subprocess.run(["ps", "-L", "-o", "comm=", "-p", process], capture_output=True, text=True).stdout
+    return "chain" in threads.split()
+
+
 def validators(bench):
-    """Process ids of the benchmark's validators, once all of them run."""
+    """Process ids of the benchmark's validators, once all have started: perf misses threads that begin while it attaches."""
     while bench.poll() is None:
         found = [node for launcher in children(bench.pid) for node in children(launcher)]
-        if len(found) == VALIDATORS:
+        if len(found) == VALIDATORS and all(map(has_chain, found)):
+            time.sleep(0.3)
             return found
         time.sleep(0.2)
     sys.exit("flames.py: the benchmark ended before its validators ran")
