@@ -266,7 +266,7 @@ pub(crate) fn four_with(field: &str, value: Value) -> Value {
 }
 
 /// Installs the CRDs and the StorageClass once.
-fn install(servers: &Servers) {
+pub(crate) fn install(servers: &Servers) {
     static DONE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
     let mut done = DONE.lock().unwrap_or_else(PoisonError::into_inner);
     if done.insert(servers.directory.clone()) {

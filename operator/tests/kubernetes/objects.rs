@@ -65,11 +65,7 @@ async fn change_as_other(
 
 /// Creates the cluster of `tests/objects/NAME.yaml` in its own namespace. Returns its manifests.
 async fn cluster(client: &Client, name: &str) -> (String, Vec<Manifest>) {
-    let crd = serde_json::to_string(&cairn_operator::crd::crd()).unwrap();
-    shared().kubectl_with(&["apply", "--server-side", "-f", "-"], &crd).unwrap();
-    shared()
-        .kubectl(&["wait", "--for=condition=Established", "crd/blockchainclusters.cairndb.io"])
-        .unwrap();
+    crate::environment::install(shared());
     let namespace = format!("objects-{name}");
     let file = if matches!(name, "drift" | "pods") { "everything" } else { name };
     let restricted = json!({
