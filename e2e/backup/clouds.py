@@ -18,7 +18,7 @@ KEYS = {"AWS_ACCESS_KEY_ID": "of-the-shell", "AWS_SECRET_ACCESS_KEY": "secret"}
 S3 = "s3://bucket/ledger"
 
 
-class Clouds(unittest.TestCase):
+class WithStore(unittest.TestCase):
     def setUp(self) -> None:
         home = tempfile.TemporaryDirectory()
         self.addCleanup(home.cleanup)
@@ -58,6 +58,8 @@ class Clouds(unittest.TestCase):
         self.assertEqual(done.returncode, code, f"{line}: {done.stderr}")
         return done.stderr if code else done.stdout
 
+
+class Clouds(WithStore):
     def ask(self, place: str, **variables: str) -> str:
         """Reads an empty place, and returns the header Authorization."""
         self.assertIn(

@@ -92,6 +92,17 @@ wait "$federation" || true
 "$cairn" dev --data "$data/copy" --base-port "$port" --validators 1 >"$data/copy.log" 2>&1 &
 federation=$!
 until grep -qx ready "$data/copy.log"; do sleep 0.1; done
+
+# An erasure leaves no copy in a plain bucket, and the one in a locked bucket is named.
+export CAIRN_URL="http://127.0.0.1:$port" CAIRN_ADMIN=${admins[0]}
+python3 -B erasure.py
+asset=$(cairn asset create --key "$data/key" --data '{"name": "Quillfeather"}' --output json | grep -oEm1 '[0-9a-f]{64}' | sed -n 1p)
+for bucket in backups locked; do cairn backup create --to "s3://$bucket/erased" >/dev/null; done
+cairn erase "$asset" --vote --key "$data/copy/members/validator-0.key" --yes >/dev/null
+said=$(cairn backup create --to s3://backups/erased)
+[[ $said != *"erased data"* && $(zcat "$data"/s3/backups/erased/*/*.gz | grep -ac Quillfeather) == 0 ]]
+[[ $(cairn backup create --to s3://locked/erased) == *"the bucket keeps version"* ]]
+
 [[ $(cairn backup copy "$place" --url "http://127.0.0.1:$port") == *"$((rows + 6)) transactions"* ]]
 kill -TERM "$federation"
 wait "$federation" || true

@@ -62,6 +62,9 @@ class Request(BaseHTTPRequestHandler):
             self.fail(*refusal)
         elif self.command == "PUT":
             self.put(body)
+        elif self.command == "DELETE":
+            store.objects.pop(self.key, None)
+            self.answer(204, b"")
         elif not self.key:
             self.answer(200, self.listing().encode())
         elif self.key in store.objects:
@@ -69,7 +72,7 @@ class Request(BaseHTTPRequestHandler):
         else:
             self.fail(404, "NoSuchKey")
 
-    do_GET = do_HEAD = do_PUT = serve
+    do_DELETE = do_GET = do_HEAD = do_PUT = serve
 
     def version(self) -> str:
         content = self.server.objects.get(self.key)

@@ -7,8 +7,9 @@ use std::{io, path::PathBuf};
 
 use cairn_ledger::{
     audit::AuditError,
-    block::BlockReference,
+    block::{BlockReference, Place},
     encoding::DecodeError,
+    erasure::{FalseMark, Mark},
     genesis::GenesisError,
     ids::{ChainId, Height},
     limits::FRAME_BYTES_MAX,
@@ -39,6 +40,10 @@ pub enum Error {
     Exists(PathBuf),
     #[error("the validator joined from a snapshot, and lacks earlier blocks")]
     StoreIncomplete,
+    #[error("the validator has pruned blocks 1 to {0}, and an export begins with block 1")]
+    StorePruned(Height),
+    #[error(transparent)]
+    StoredMark(FalseMark),
     #[error("the certificate of block {height}: {source}")]
     StoredCertificate { height: Height, source: CertificateError },
 
@@ -132,6 +137,11 @@ pub enum LedgerFault {
     Malformed { height: Height, source: DecodeError },
     #[error("block {height} does not hold: {source}")]
     Invalid { height: Height, source: AuditError },
+    #[error(
+        "transaction {} of block {} lacks its data, and its erasure would be in block {}, which is not there",
+        place.index, place.height, mark.height
+    )]
+    ErasureMissing { place: Place, mark: Mark },
 
     #[error("is not the trusted chain: {0}")]
     Untrusted(TrustError),
@@ -354,6 +364,8 @@ pub enum ValidatorFault {
     Genesis(GenesisError),
     #[error("the validator has only {0} blocks")]
     Behind(u64),
+    #[error("{0}")]
+    Mark(FalseMark),
     #[error("the validator has other blocks")]
     OtherBlocks,
     #[error("the validator's {0}")]

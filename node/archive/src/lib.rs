@@ -23,8 +23,8 @@
 //! # The format of a backup
 //!
 //! A backup has `genesis.json`, compressed files with the records of a stream, and `manifest.json`,
-//! which lists them and is written last. A file is written again only if it is damaged. The section
-//! "Format" of `docs/guides/backup.md` describes each file.
+//! which lists them and is written last. A file is written again only if it is damaged or has data
+//! that was erased. The section "Format" of `docs/guides/backup.md` describes each file.
 
 pub mod backup;
 pub mod error;

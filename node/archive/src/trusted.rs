@@ -4,8 +4,11 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     audit::Audit,
-    block::{BlockReference, Header},
+    block::{Block, BlockReference, Header, Place},
+    erasure::{ErasureSet, FalseMark},
     genesis::Genesis,
+    ids::Height,
+    recovery::is_recovery,
     trust::Trust,
 };
 
@@ -18,17 +21,47 @@ pub struct Trusted {
     /// Whether a recovery that is not confirmed is an error. Otherwise it is only shown: members
     /// restore their own backups with a genesis or a chain id, also unattended.
     is_strict: bool,
+    /// Whether data may be missing whose erasure would lie after the last block.
+    pub accepts_unproven: bool,
+    /// What was read ahead, also after the last block.
+    pub(crate) ahead: Erasures,
+}
+
+/// The erasures of certified blocks, and the recoveries that may have abandoned others.
+#[derive(Debug, Default)]
+pub(crate) struct Erasures {
+    pub(crate) set: ErasureSet,
+    pub(crate) recoveries: Vec<Height>,
+}
+
+impl Erasures {
+    pub(crate) fn note(&mut self, block: &Block) {
+        self.set.add(block.erasures());
+        self.recoveries.extend(is_recovery(&block.header).then_some(block.header.height));
+    }
+
+    /// The marks of a block that these neither prove nor explain.
+    pub(crate) fn false_marks(&self, block: &Block) -> impl Iterator<Item = FalseMark> {
+        let height = block.header.height;
+        block
+            .marks()
+            .filter(|(index, mark)| !self.set.proves(block, *index, *mark))
+            .filter(move |(_, mark)| {
+                !self.recoveries.iter().any(|it| height < *it && *it <= mark.height)
+            })
+            .map(move |(index, mark)| FalseMark { place: Place { height, index }, mark })
+    }
 }
 
 impl Trusted {
     /// Any chain with this genesis.
     pub fn of(genesis: Arc<Genesis>) -> Self {
-        Self { trust: Trust::of(genesis), is_strict: false }
+        Self { is_strict: false, ..Self::strictly(Trust::of(genesis)) }
     }
 
     /// The chain of a trust file, with no other recoveries than it confirms.
     pub fn strictly(trust: Trust) -> Self {
-        Self { trust, is_strict: true }
+        Self { trust, is_strict: true, accepts_unproven: false, ahead: Erasures::default() }
     }
 
     /// The genesis of the chain.

@@ -7,7 +7,7 @@ use std::{cell::RefCell, path::Path, sync::Arc};
 use cairn_archive::{Monitor, Trusted};
 use cairn_base::exit::Failure;
 use cairn_ledger::{
-    audit::{Audit, Totals},
+    audit::{Audit, ErasedTotals, Totals},
     trust::is_trust_file,
 };
 use serde_json::json;
@@ -65,6 +65,21 @@ pub(super) fn read_trusted(path: &Path) -> Result<Trusted, Failure> {
     })
 }
 
+/// The flag of the commands that verify a ledger.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Unproven {
+    /// Accept that data is missing whose erasure would lie after the last block
+    #[arg(long)]
+    accept_unproven_erasures: bool,
+}
+
+impl Unproven {
+    pub(super) fn apply(&self, mut trusted: Trusted) -> Trusted {
+        trusted.accepts_unproven = self.accept_unproven_erasures;
+        trusted
+    }
+}
+
 /// The summary of a verification.
 pub(super) fn summary(
     did: &'static str,
@@ -85,6 +100,7 @@ pub(super) fn summary(
         ("state root", tip.state_root.to_string()),
         ("took", format!("{seconds:.2} s, {rate:.0} transactions a second")),
     ];
+    let erased = add_erased(audit, trusted, &mut fields);
     let mut recoveries = Vec::new();
     for recovery in audit.recoveries() {
         let is_confirmed = trusted.confirms(recovery);
@@ -100,7 +116,36 @@ pub(super) fn summary(
         "blocks": blocks, "committed": committed, "refused": refused, "signatures": signatures,
         "block": tip.block, "time_ms": tip.time_ms, "time": (tip.height.0 > 0).then(|| dates::utc(tip.time_ms)),
         "state_root": tip.state_root, "seconds": seconds,
-        "recoveries": recoveries,
+        "recoveries": recoveries, "erased": erased,
     });
     Printed::fields(&fields, json)
+}
+
+/// Adds the lines on transactions that could not be checked again. Returns the same for programs.
+fn add_erased(
+    audit: &Audit,
+    trusted: &Trusted,
+    fields: &mut Vec<(&'static str, String)>,
+) -> serde_json::Value {
+    let ErasedTotals { committed, refused, erasures, abandoned } = audit.erased();
+    let later = audit.open_marks().count() as u64;
+    if committed + refused > 0 {
+        let limit =
+            "their ids, signatures and data were not checked again, and rest on the certificates";
+        fields.push(("erased", format!("{committed} committed, {refused} refused: {limit}")));
+    }
+    if later > 0 {
+        let proof = if trusted.accepts_unproven {
+            "NOT PROVEN"
+        } else {
+            "as later blocks of the backup show"
+        };
+        fields.push(("erased later", format!("{later} of them after the last block, {proof}")));
+    }
+    if abandoned > 0 {
+        let why = "their erasures would lie on a branch that a recovery has abandoned";
+        fields.push(("not proven", format!("{abandoned} of them: {why}")));
+    }
+    let unproven = abandoned + if trusted.accepts_unproven { later } else { 0 };
+    json!({"committed": committed, "refused": refused, "erasures": erasures, "later": later, "unproven": unproven})
 }

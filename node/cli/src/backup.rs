@@ -36,8 +36,8 @@ pub(super) enum Command {
     /// Copy what is new to a backup, from a running validator
     #[command(after_help = format!("\
         Each file is read back, and its hashes and certificates are checked. Earlier files that are missing,\n\
-        have another size or have failed a verification are written again. After a stop the same command\n\
-        continues. Several validators may write to one place. Run it every hour, by cron for instance.\n\n{PLACES}\n\n\
+        have another size, have failed a verification or have erased data are written again. After a stop the\n\
+        same command continues. Several validators may write to one place. Run it every hour, by cron for instance.\n\n{PLACES}\n\n\
         Examples:\n  \
         cairn backup create --to /mnt/backup/bikes\n  \
         cairn backup create --to s3://backups/bikes --admin demo-alice:9986,demo-bob:9986 --rate 20"))]

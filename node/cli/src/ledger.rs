@@ -20,7 +20,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    archive::{Terminal, failure, read_trusted, summary},
+    archive::{Terminal, Unproven, failure, read_trusted, summary},
     interrupt::Interrupt,
     print::Printed,
     trust, validator_config,
@@ -72,6 +72,8 @@ pub(super) struct Import {
     /// The data directory to create; it must be missing or empty
     #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
     data: PathBuf,
+    #[command(flatten)]
+    unproven: Unproven,
 }
 
 pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
@@ -94,7 +96,7 @@ pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
 }
 
 pub(super) fn import(arguments: &Import) -> Result<Printed, Failure> {
-    let trusted = read_trusted(&arguments.genesis)?;
+    let trusted = arguments.unproven.apply(read_trusted(&arguments.genesis)?);
     let mut source = open(&arguments.file, &trusted)?;
     let terminal = Terminal::reading("importing", Interrupt::listen()?);
     let watch = Stopwatch::start();
@@ -104,8 +106,12 @@ pub(super) fn import(arguments: &Import) -> Result<Printed, Failure> {
 }
 
 /// Verifies an exported ledger against a trust file or a genesis, which confirms no recovery.
-pub(super) fn verify(path: &Path, trust_file: &Path) -> Result<Printed, Failure> {
-    let trusted = Trusted::strictly(trust::read(trust_file)?.0);
+pub(super) fn verify(
+    path: &Path,
+    trust_file: &Path,
+    unproven: &Unproven,
+) -> Result<Printed, Failure> {
+    let trusted = unproven.apply(Trusted::strictly(trust::read(trust_file)?.0));
     let mut source = open(path, &trusted)?;
     let watch = Stopwatch::start();
     let audit = ledger::verify(&mut source, &trusted, &Terminal::verifying()).map_err(failure)?;

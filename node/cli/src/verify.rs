@@ -72,6 +72,8 @@ pub(super) enum Command {
         /// Your trust file, or the genesis of the chain that you trust
         #[arg(long, visible_alias = "trust", value_name = "FILE")]
         genesis: PathBuf,
+        #[command(flatten)]
+        unproven: crate::archive::Unproven,
     },
 }
 
@@ -80,7 +82,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Receipt { files, genesis } => receipts(files, genesis, context.output),
         Command::File(arguments) => file::run(arguments, context),
         Command::Read(arguments) => read::run(arguments),
-        Command::Ledger { file, genesis } => ledger::verify(file, genesis),
+        Command::Ledger { file, genesis, unproven } => ledger::verify(file, genesis, unproven),
     }
 }
 

@@ -25,6 +25,6 @@ fn a_copy_says_what_it_cannot_copy_before_it_writes() {
     assert!(said.contains("3 of the") && said.contains(text(&bound, "transaction_id")), "{said}");
     assert_eq!(target.nodes[0].height(), Some(0));
     let copied = shell.value(&words(&format!("{copy} --partial")));
-    let left = json!({"name_chain": 1, "have_deadline": 0, "dependent": 2});
+    let left = json!({"name_chain": 1, "have_deadline": 0, "dependent": 2, "erased": 0});
     assert_eq!((&copied["committed"], &copied["not_copied"]), (&json!(1), &left));
 }

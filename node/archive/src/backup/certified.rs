@@ -4,13 +4,12 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::Block,
+    block::{self, Block},
     execution::Outcome,
     federation::FederationTip,
     genesis::Genesis,
     ids::{BlockId, Height},
-    json::Strictness,
-    transaction::{Parsed, parse_all},
+    transaction::{Parsed, parse_all_stored},
 };
 
 use super::{
@@ -31,6 +30,8 @@ pub(super) struct CertifiedChain {
     height: Height,
     block: BlockId,
     changes: Vec<u64>,
+    /// Whether a checked block has an erasure or a mark.
+    has_erasures: bool,
 }
 
 impl CertifiedChain {
@@ -41,6 +42,7 @@ impl CertifiedChain {
             height: Height(0),
             block: BlockId(genesis.chain().0),
             changes: Vec::new(),
+            has_erasures: false,
             genesis,
         }
     }
@@ -84,11 +86,28 @@ impl CertifiedChain {
 
     /// Checks the next blocks. Returns the chain after them.
     pub(super) fn after(&self, records: &[u8]) -> Result<Self, InvalidBlock> {
+        self.visit(records, |_| {})
+    }
+
+    /// Continues before these blocks, whatever lies between. The same validators must have certified them.
+    pub(super) fn skip_to(&mut self, records: &[u8]) {
+        if let Some(header) = pairs(records).next().and_then(|it| block::front(it.0).ok()) {
+            (self.height, self.block) = (Height(header.height.0.saturating_sub(1)), header.parent);
+        }
+    }
+
+    /// Checks the next blocks, and passes each to a function. Returns the chain after them.
+    pub(super) fn visit(
+        &self,
+        records: &[u8],
+        mut each: impl FnMut(&Block),
+    ) -> Result<Self, InvalidBlock> {
         let mut chain = self.clone();
         for pair in pairs(records) {
-            chain
+            let block = chain
                 .take(pair)
                 .map_err(|fault| InvalidBlock { height: chain.height.next().0, fault })?;
+            each(&block);
         }
         Ok(chain)
     }
@@ -98,9 +117,12 @@ impl CertifiedChain {
         manifest.certified = self.height.0;
         manifest.block = self.block;
         manifest.changes.clone_from(&self.changes);
+        if self.has_erasures {
+            manifest.mark_erasures();
+        }
     }
 
-    fn take(&mut self, pair: (&[u8], &[u8])) -> Result<(), BlockFault> {
+    fn take(&mut self, pair: (&[u8], &[u8])) -> Result<Block, BlockFault> {
         let block = self.decode(pair)?;
         let header = &block.header;
         if (header.height, header.parent) != (self.height.next(), self.block) {
@@ -110,11 +132,13 @@ impl CertifiedChain {
         self.follow(&block)?;
         self.height = header.height;
         self.block = header.id();
-        Ok(())
+        self.has_erasures =
+            self.has_erasures || block.marks().next().is_some() || !block.erasures().is_empty();
+        Ok(block)
     }
 
     /// The hashes of the transactions are checked, too.
-    fn decode(&self, (chain, certificate): (&[u8], &[u8])) -> Result<Block, BlockFault> {
+    pub(super) fn decode(&self, (chain, certificate): (&[u8], &[u8])) -> Result<Block, BlockFault> {
         let whole = Block::join(chain, certificate)?;
         let founders = self.genesis.validators().len();
         Ok(Block::decode(&whole, founders)?)
@@ -127,7 +151,7 @@ impl CertifiedChain {
             let all = block.body.iter().zip(&block.outcomes);
             let committed = all.filter(|(_, outcome)| **outcome == Outcome::Committed);
             let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();
-            parsed = parse_all(&committed, Strictness::Strict).into_iter().flatten().collect();
+            parsed = parse_all_stored(&committed).into_iter().flatten().collect();
             self.changes.push(block.header.height.0);
         }
         let next = self.federation.follow(&block.header, &parsed);

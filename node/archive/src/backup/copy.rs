@@ -6,7 +6,6 @@ use cairn_ledger::{
     audit::Audit,
     execution::Outcome,
     ids::{Height, TransactionId},
-    json::Strictness,
     terms::Subject,
     transaction::{self, Operation, operation_of},
 };
@@ -28,7 +27,9 @@ pub struct Copied {
 /// The committed creations and transfers that another chain cannot repeat.
 #[derive(Debug, Default)]
 pub struct Uncopyable {
-    /// How many name their chain.
+    /// How many are erased: their signatures cover the data.
+    pub erased: u64,
+    /// How many others name their chain.
     pub name_chain: u64,
     /// How many others have a deadline or an escrow, whose outcome depends on the time of a block.
     pub have_deadline: u64,
@@ -42,13 +43,12 @@ pub struct Uncopyable {
 impl Uncopyable {
     /// The number of all.
     pub fn total(&self) -> u64 {
-        self.name_chain + self.have_deadline + self.dependent
+        self.erased + self.name_chain + self.have_deadline + self.dependent
     }
 
     /// Adds the next transaction of the chain if it cannot be copied, and returns whether that is so.
     fn add(&mut self, height: Height, bytes: &Arc<[u8]>) -> bool {
-        let parse = |strictness| transaction::parse(Arc::clone(bytes), strictness);
-        let Ok(parsed) = parse(Strictness::Strict).or_else(|_| parse(Strictness::Lenient)) else {
+        let Ok(parsed) = transaction::parse_stored(Arc::clone(bytes)) else {
             return false;
         };
         let spent = parsed.inputs().iter().filter_map(|input| Some(input.spends?.transaction));
@@ -58,6 +58,7 @@ impl Uncopyable {
         };
         let is_dependent = spent.chain(subject).any(|id| self.ids.contains(&id));
         match parsed.terms() {
+            _ if parsed.mark().is_some() => self.erased += 1,
             Some(terms) if terms.chain.is_some() => self.name_chain += 1,
             Some(terms) if terms.until.is_some() || !terms.escrow.is_empty() => {
                 self.have_deadline += 1

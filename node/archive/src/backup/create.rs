@@ -1,9 +1,6 @@
 //! Fetches blocks from the admin port of a validator, and adds them to a backup.
 
-use std::io::Write;
-
 use cairn_ledger::genesis::Genesis;
-use flate2::{Compression, write::GzEncoder};
 
 use super::{
     Notice,
@@ -13,7 +10,7 @@ use super::{
     manifest::{BlocksFile, GENESIS, MANIFEST, Manifest},
     manifest_file::ManifestFile,
     place::Place,
-    reader::summary,
+    reader::{compress, summary},
     survey::Survey,
     upstream::Upstream,
 };
@@ -22,8 +19,8 @@ use crate::{
     error::{Damage, FileFault, ValidatorFault},
 };
 
-/// Adds the blocks that are new, and writes damaged files again. Each file is read back and checked. After a
-/// stop the same call continues.
+/// Adds the blocks that are new, and writes files again that are damaged or have erased data. Each file is read
+/// back and checked. After a stop the same call continues.
 pub fn create(
     place: &Place,
     upstream: &Upstream<'_>,
@@ -80,12 +77,12 @@ fn claim(place: &Place, upstream: &Upstream<'_>) -> Result<(), Error> {
 }
 
 /// One attempt to bring a backup up to date.
-struct Writer<'a, 'p> {
-    place: &'a Place,
-    upstream: &'a Upstream<'a>,
-    monitor: &'a dyn Monitor,
-    file: &'a mut ManifestFile<'p>,
-    manifest: Manifest,
+pub(super) struct Writer<'a, 'p> {
+    pub(super) place: &'a Place,
+    pub(super) upstream: &'a Upstream<'a>,
+    pub(super) monitor: &'a dyn Monitor,
+    pub(super) file: &'a mut ManifestFile<'p>,
+    pub(super) manifest: Manifest,
 }
 
 impl Writer<'_, '_> {
@@ -106,6 +103,13 @@ impl Writer<'_, '_> {
                 return Err(self.place.fail(&file, FileFault::DamagedAgain(defect)));
             }
         }
+        // An erasure reads old files, and so finds damage that their sizes do not show.
+        if let Err(error) = self.erase() {
+            self.manifest.mark_damaged(&error.into_damage()?.file);
+            self.repair()?;
+            self.erase()?;
+        }
+        self.remove_superseded()?;
         Ok(self.manifest)
     }
 
@@ -147,7 +151,7 @@ impl Writer<'_, '_> {
         at: usize,
         before: &CertifiedChain,
     ) -> Result<CertifiedChain, Error> {
-        let (place, mut file) = (self.place, self.manifest.files[at].clone());
+        let (place, file) = (self.place, self.manifest.files[at].clone());
         let defect = match before.after_file(place, &file) {
             Ok(after) => {
                 after.record(&mut self.manifest);
@@ -158,9 +162,10 @@ impl Writer<'_, '_> {
             }
             Err(error) => error.into_damage()?.defect,
         };
-        let packed = self.upstream.blocks_of(&file).and_then(|records| pack(&records, before));
+        let fetched = self.fetch_again(&file, before);
+        let is_same = fetched.as_ref().is_ok_and(|(records, _)| summary(records).1 == file.sha256);
         let findings = Findings { place, read: &self.manifest };
-        if packed.is_err()
+        if !is_same
             && !matches!(findings.judge(&file, &self.upstream.genesis)?, Verdict::FileDamaged)
         {
             let error = findings.wrong_about(&file);
@@ -170,19 +175,23 @@ impl Writer<'_, '_> {
         }
         self.manifest.mark_damaged(&file.name);
         self.save()?;
-        let packed = match packed {
-            Ok(packed) => packed,
+        let (records, after) = match fetched {
+            Ok(fetched) => fetched,
             Err(cause) => {
                 return Err(place.fail(&file.name, FileFault::Unrepairable { defect, cause }));
             }
         };
-        place.put(&file.name, &packed)?;
-        file.bytes = packed.len() as u64;
-        let after = before.after_file(place, &file)?;
+        if is_same {
+            let packed = compress(&records);
+            place.put(&file.name, &packed)?;
+            self.manifest.files[at].bytes = packed.len() as u64;
+            before.after_file(place, &file)?;
+        } else {
+            self.replace(at, &records)?;
+        }
         place.notify(Notice::Rewritten { file: &file.name, defect: &defect });
         after.record(&mut self.manifest);
         self.manifest.mark_repaired(&file.name);
-        self.manifest.files[at] = file;
         self.save()?;
         Ok(after)
     }
@@ -228,11 +237,11 @@ impl Writer<'_, '_> {
     }
 
     /// Writes the manifest, unless this would begin a backup without its blocks.
-    fn save(&mut self) -> Result<(), Error> {
+    pub(super) fn save(&mut self) -> Result<(), Error> {
         if self.file.manifest().is_none() { Ok(()) } else { self.file.replace(&self.manifest) }
     }
 
-    fn check_interrupt(&self) -> Result<(), Error> {
+    pub(super) fn check_interrupt(&self) -> Result<(), Error> {
         let resumes_at = Some(self.manifest.certified + 1);
         if self.monitor.is_interrupted() { Err(Error::Interrupted { resumes_at }) } else { Ok(()) }
     }
@@ -241,8 +250,7 @@ impl Writer<'_, '_> {
 /// Checks and compresses the next blocks of a chain.
 fn pack(records: &[u8], chain: &CertifiedChain) -> Result<Vec<u8>, Error> {
     chain.after(records).map_err(ValidatorFault::Block)?;
-    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    Ok(packed.write_all(records).and_then(|()| packed.finish()).expect("writes to memory succeed"))
+    Ok(compress(records))
 }
 
 /// Removes a file that was to follow the manifest `earlier`, if no command can add it any more.

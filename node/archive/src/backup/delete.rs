@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::{
     Listing, Notice,
     damage::mark_visible,
+    erasure_cache,
     manifest::{BLOCKS, BlocksFile, DELETED, GENESIS, MANIFEST, Manifest},
     manifest_file::ManifestFile,
     place::Place,
@@ -42,6 +43,12 @@ pub fn delete(place: &Place, above: Option<u64>, chain: Option<&str>) -> Result<
         return Ok(Deleted::Nothing);
     };
     unlisted.iter().try_for_each(|name| place.remove(name))?;
+    if before.erased_to.is_some() && (above.is_none() || after.height < before.height) {
+        erasure_cache::clear(place)?;
+        if after.height > 0 {
+            place.notify(Notice::ErasuresDeleted);
+        }
+    }
     if above.is_some() {
         let seen = mark_visible(place, &mut after)?;
         return Ok(Deleted::Newest(Listing { manifest: after, seen }));

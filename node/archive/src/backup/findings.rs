@@ -1,6 +1,6 @@
 //! Decides what is at fault when a backup cannot be read, and records it in the manifest.
 
-use cairn_ledger::{block, genesis::Genesis};
+use cairn_ledger::{audit::AuditError, block, genesis::Genesis};
 
 use super::{
     certified::CertifiedChain,
@@ -45,7 +45,8 @@ impl Findings<'_> {
         let diagnosis = match (verdict, file) {
             (Some(Err(other)), _) => Diagnosis::Unknown(Box::new(other)),
             (Some(Ok(Verdict::ManifestWrong)), Some(file)) => return self.wrong_about(file),
-            (Some(Ok(Verdict::Intact)), _) => Diagnosis::Intact,
+            // No certificate covers a mark.
+            (Some(Ok(Verdict::Intact)), _) if !is_false_mark(&error) => Diagnosis::Intact,
             _ => Diagnosis::Damaged {
                 unrecorded: self.record(|it| it.mark_damaged(&name)).err().map(Box::new),
                 earlier: file.filter(|it| it.first > 1).map(|it| it.first - 1),
@@ -116,7 +117,17 @@ impl Findings<'_> {
         now.is_ok_and(|now| !now.manifest().is_some_and(|now| now.continues(self.read)))
     }
 
-    fn outdated(&self) -> Error {
+    pub(super) fn outdated(&self) -> Error {
         Error::Outdated { place: self.place.to_string() }
+    }
+}
+
+fn is_false_mark(error: &Error) -> bool {
+    match error {
+        Error::NotImported(cause) => is_false_mark(cause),
+        Error::Ledger { fault, .. } => {
+            matches!(**fault, LedgerFault::Invalid { source: AuditError::Mark(_), .. })
+        }
+        _ => false,
     }
 }

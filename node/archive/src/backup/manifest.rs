@@ -1,6 +1,6 @@
 //! `manifest.json`: what a backup has.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_base::clock;
 use cairn_ledger::{genesis::Genesis, ids::BlockId};
@@ -38,7 +38,7 @@ pub struct Manifest {
     pub certified: u64,
     /// The id of that block.
     #[serde(default)]
-    pub(super) block: BlockId,
+    pub block: BlockId,
     /// The blocks up to it that changed the validators.
     #[serde(default)]
     pub(super) changes: Vec<u64>,
@@ -51,6 +51,15 @@ pub struct Manifest {
     /// The files that were found damaged, and neither verified nor written since.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub damaged: BTreeSet<String>,
+    /// Up to this block every mark was checked, and every erasure was applied. Only format 2 has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) erased_to: Option<u64>,
+    /// The hash of the cached list of those erasures.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) erasures: Option<String>,
+    /// The replaced files with erased data that may still exist, each with its version in a bucket.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub superseded: BTreeMap<String, Option<String>>,
     /// The files of blocks, in height order and without gaps.
     pub files: Vec<BlocksFile>,
     /// Whether the file has a checksum. Earlier versions write none.
@@ -95,15 +104,15 @@ impl BlocksFile {
     }
 }
 
-/// The version of the format.
-pub(crate) const FORMAT: u32 = 1;
+/// The latest version of the format. A backup has version 1 until it has an erasure.
+pub(crate) const FORMAT: u32 = 2;
 /// The field with the hash of all other fields.
 const CHECKSUM: &str = "checksum";
 
 impl Manifest {
     pub(super) fn new(genesis: &Genesis) -> Self {
         Self {
-            format: FORMAT,
+            format: 1,
             federation: genesis.name().to_owned(),
             chain_id: genesis.chain().to_string(),
             height: 0,
@@ -113,6 +122,9 @@ impl Manifest {
             verified: 0,
             generation: new_generation(),
             damaged: BTreeSet::new(),
+            erased_to: None,
+            erasures: None,
+            superseded: BTreeMap::new(),
             files: Vec::new(),
             has_checksum: true,
         }
@@ -130,7 +142,7 @@ impl Manifest {
         if stored.is_some_and(|stored| stored != checksum(fields)) {
             return Err(fail(ManifestDefect::Checksum));
         }
-        if manifest.format != FORMAT {
+        if !(1..=FORMAT).contains(&manifest.format) {
             return Err(fail(ManifestDefect::Format(manifest.format)));
         }
         let mut next = 1;
@@ -143,6 +155,9 @@ impl Manifest {
                 return Err(fail(ManifestDefect::FileName(file.name.clone())));
             }
             next = file.last.saturating_add(1);
+        }
+        if let Some(name) = manifest.superseded.keys().find(|it| !manifest.is_leftover(it)) {
+            return Err(fail(ManifestDefect::FileName(name.clone())));
         }
         if manifest.height != next - 1 {
             return Err(fail(ManifestDefect::Height { stated: manifest.height, end: next - 1 }));
@@ -187,6 +202,31 @@ impl Manifest {
         format!("{BLOCKS}/{first:012}-{last:012}-{}.gz", hex::encode(&hash[..8]))
     }
 
+    /// Whether a name is that of a file of blocks or of its draft, and is not listed.
+    pub(super) fn is_leftover(&self, name: &str) -> bool {
+        let rest = name.strip_prefix(BLOCKS).and_then(|it| it.strip_prefix('/'));
+        rest.is_some_and(|it| it.contains(".gz") && !it.contains('/'))
+            && self.files.iter().all(|it| it.name != name)
+    }
+
+    /// Records that the blocks have an erasure, so that a version which would not apply it stays away.
+    pub(super) fn mark_erasures(&mut self) {
+        self.format = FORMAT;
+        self.erased_to.get_or_insert(0);
+    }
+
+    /// Whether a stopped backup has left erasures to apply.
+    pub fn has_pending_erasures(&self) -> bool {
+        self.erased_to.is_some_and(|it| it < self.height)
+    }
+
+    /// Gives up a file. No later file gets its name.
+    pub(super) fn supersede(&mut self, name: String, version: Option<String>) {
+        self.damaged.remove(&name);
+        self.superseded.insert(name, version);
+        self.generation = new_generation();
+    }
+
     /// The file that has a block.
     pub(super) fn file_with(&self, height: u64) -> Option<&BlocksFile> {
         self.files.iter().find(|file| (file.first..=file.last).contains(&height))
@@ -205,6 +245,8 @@ impl Manifest {
         self.damaged.retain(|name| is_kept(name));
         self.height = self.files.last().map_or(0, |file| file.last);
         self.verified = self.verified.min(self.height);
+        // The files that stay can have marks of erasures that go.
+        self.erased_to = self.erased_to.map(|it| if it > self.height { 0 } else { it });
         if self.certified > self.height {
             self.forget_certificates();
         }
@@ -220,10 +262,12 @@ impl Manifest {
         }
     }
 
-    /// Lowers `verified` to the block before a file.
+    /// Lowers `verified` and `erased_to` to the block before a file.
     pub(super) fn mark_unverified(&mut self, name: &str) {
         let file = self.files.iter().find(|file| file.name == name);
-        self.verified = self.verified.min(file.map_or(0, |file| file.first - 1));
+        let before = file.map_or(0, |file| file.first - 1);
+        self.verified = self.verified.min(before);
+        self.erased_to = self.erased_to.map(|it| it.min(before));
     }
 
     pub(super) fn mark_repaired(&mut self, name: &str) {

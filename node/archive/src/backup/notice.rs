@@ -20,6 +20,16 @@ pub enum Notice<'a> {
     ContinuesAfter(u64),
     /// A damaged file was written again.
     Rewritten { file: &'a str, defect: &'a Defect },
+    /// So many files were written again without erased data.
+    Erased(usize),
+    /// A file with erased data cannot be removed.
+    ErasedDataLocked(&'a Error),
+    /// This file has erased data, and stays because it also has blocks that the backup lacks.
+    ErasedDataUnlisted(&'a str),
+    /// A file cannot be read, so its erasures are not applied.
+    ErasuresUnknown(&'a Error),
+    /// A deletion has removed blocks whose erasures may prove marks in earlier ones.
+    ErasuresDeleted,
     /// A rebuilt manifest does not list this file.
     LeftOut(&'a LeftOut),
     /// A deletion keeps this file, which the manifest lacks, because it has blocks that are to stay.

@@ -13,6 +13,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cairn_base::files::sync_directory_of;
 use object_store::UpdateVersion;
 
 use self::{bucket::Bucket, directory::Draft, refusal::reason};
@@ -158,10 +159,24 @@ impl Place {
         match &self.location {
             Location::Directory(directory) => match fs::remove_file(directory.join(file)) {
                 Err(error) if error.kind() != ErrorKind::NotFound => Err(fail(error.to_string())),
-                Ok(()) | Err(_) => Ok(()),
+                Ok(()) => {
+                    sync_directory_of(&directory.join(file)).map_err(|it| fail(it.to_string()))
+                }
+                Err(_) => Ok(()),
             },
             Location::Bucket(bucket) => bucket.remove(file).map_err(|error| fail(reason(&error))),
         }
+    }
+
+    /// The version under which a bucket may keep a file after its removal.
+    pub(super) fn version(&self, file: &str) -> Result<Option<String>, Error> {
+        let Location::Bucket(bucket) = &self.location else { return Ok(None) };
+        bucket.version(file).map_err(|error| self.fail(file, FileFault::Unreadable(reason(&error))))
+    }
+
+    /// Whether a bucket has this version of a removed file, or does not say.
+    pub(super) fn may_keep(&self, file: &str, version: &str) -> bool {
+        matches!(&self.location, Location::Bucket(bucket) if bucket.may_keep(file, version))
     }
 
     /// The files in a folder: their names, which begin with the folder, and their sizes in bytes.

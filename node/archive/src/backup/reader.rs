@@ -1,12 +1,12 @@
 //! Reads the blocks of a backup as one exported stream.
 
 use std::{
-    io::{self, Cursor, Read},
+    io::{self, Cursor, Read, Write},
     sync::Arc,
 };
 
 use cairn_ledger::block;
-use flate2::bufread::GzDecoder;
+use flate2::{Compression, bufread::GzDecoder, write::GzEncoder};
 use sha2::{Digest, Sha256};
 
 use super::{
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// More than any file that is written.
-const FILE_BYTES_MAX: u64 = 1 << 30;
+pub(super) const FILE_BYTES_MAX: u64 = 1 << 30;
 
 pub(super) struct BackupReader {
     place: Arc<Place>,
@@ -111,6 +111,12 @@ pub(super) fn unpack(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error>
         return Err(fail(Defect::Changed));
     }
     Ok(records)
+}
+
+/// The content of a file with these bytes.
+pub(super) fn compress(bytes: &[u8]) -> Vec<u8> {
+    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
+    packed.write_all(bytes).and_then(|()| packed.finish()).expect("writes to memory succeed")
 }
 
 /// The number of blocks, and their hash without certificates.

@@ -2,20 +2,23 @@
 
 use std::{path::Path, sync::Arc};
 
-use cairn_ledger::audit::Audit;
+use cairn_ledger::{audit::Audit, genesis::Genesis};
 
 use super::{
-    damage::stored_genesis,
+    Notice,
+    certified::CertifiedChain,
+    damage::{damaged, stored_genesis},
     findings::Findings,
     manifest::{GENESIS, Manifest},
     manifest_file::ManifestFile,
     place::Place,
-    reader::{BackupReader, height_before},
+    reader::{BackupReader, content, height_before},
 };
 use crate::{
     Error, Monitor, Trusted,
-    error::{BackupFault, FileFault},
+    error::{BackupFault, Defect, FileFault},
     ledger::{LedgerReader, import},
+    trusted::Erasures,
 };
 
 /// A backup, as its manifest was when it was opened.
@@ -78,7 +81,7 @@ impl Backup {
     }
 
     /// Selects blocks, which must be those of the trusted chain.
-    pub fn blocks(&self, trusted: Trusted, until: Until) -> Result<Blocks<'_>, Error> {
+    pub fn blocks(&self, mut trusted: Trusted, until: Until) -> Result<Blocks<'_>, Error> {
         let Self { place, manifest } = self;
         let height = match until {
             Until::End => manifest.height,
@@ -89,7 +92,32 @@ impl Backup {
         if height > manifest.height {
             return Err(place.fail_whole(BackupFault::EndsAt(manifest.height)));
         }
+        if manifest.erased_to.is_some_and(|done| done.min(height) < manifest.height) {
+            trusted.ahead = self.erasures(trusted.genesis())?;
+        }
         Ok(Blocks { backup: self, reader: self.reader(height), trusted, height })
+    }
+
+    /// The erasures in all intact files, whose certificates are checked.
+    fn erasures(&self, genesis: &Genesis) -> Result<Erasures, Error> {
+        let (mut chain, mut erasures) =
+            (CertifiedChain::founded(genesis.clone()), Erasures::default());
+        for file in &self.manifest.files {
+            let after = content(&self.place, file).and_then(|records| {
+                chain.skip_to(&records);
+                let after = chain.visit(&records, |block| erasures.note(block));
+                after.map_err(|block| damaged(&self.place, file, Defect::Block(block)))
+            });
+            match after {
+                Ok(after) => chain = after,
+                Err(_) if self.findings().is_outdated() => return Err(self.findings().outdated()),
+                Err(error @ Error::Damaged { .. }) => {
+                    self.place.notify(Notice::ErasuresUnknown(&error))
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(erasures)
     }
 
     /// Reads from the first block up to a height.

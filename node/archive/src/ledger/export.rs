@@ -1,9 +1,14 @@
 //! Exports the ledger of a stopped validator.
 
-use std::{fs, io::Write, path::Path};
+use std::{fs, io::Write, path::Path, sync::Arc};
 
 use cairn_history::History;
-use cairn_ledger::{block::Block, genesis::Genesis, ids::Height};
+use cairn_ledger::{
+    block::Block,
+    erasure::{Claims, ErasureSet},
+    genesis::Genesis,
+    ids::Height,
+};
 use cairn_store::Store;
 
 use super::records::{DraftFile, RecordWriter, certificates_of};
@@ -33,6 +38,9 @@ pub struct Exported {
 impl<'a> Export<'a> {
     /// Prepares the export of an open store. `data` is its data directory.
     pub fn new(store: &'a dyn Store, genesis: &'a Genesis, data: &Path) -> Result<Self, Error> {
+        if store.pruned_to() > Height(0) {
+            return Err(Error::StorePruned(store.pruned_to()));
+        }
         if store.snapshots().is_some_and(|store| store.absent_count() > 0) {
             return Err(Error::StoreIncomplete);
         }
@@ -77,6 +85,19 @@ impl<'a> Export<'a> {
         Ok(Exported { height, transactions, bytes, sha256 })
     }
 
+    /// Reads all erasures, which the validator may not have carried out yet, and checks the marks.
+    fn erasures(&self, monitor: &dyn Monitor) -> Result<ErasureSet, Error> {
+        let (mut erasures, mut claims, mut next) =
+            (ErasureSet::default(), Claims::default(), Height(1));
+        while let Some(block) = self.store.block(next)? {
+            check_interrupt(monitor)?;
+            claims.note(&block).map_err(Error::StoredMark)?;
+            erasures.add(block.erasures());
+            next = next.next();
+        }
+        Ok(erasures)
+    }
+
     /// Passes every block to a function after checking its certificate. Returns the numbers of
     /// blocks and transactions.
     fn each(
@@ -85,12 +106,15 @@ impl<'a> Export<'a> {
         mut take: impl FnMut(&[u8], &[u8]) -> Result<(), Error>,
     ) -> Result<(Height, u64), Error> {
         let (mut last, mut transactions, total) = (Height(0), 0, self.store.tip().0.height.0);
+        let erasures = self.erasures(monitor)?;
         while let Some(block) = self.store.block(last.next())? {
             check_interrupt(monitor)?;
             let height = last.next();
             self.history
                 .verify(&block)
                 .map_err(|source| Error::StoredCertificate { height, source })?;
+            let mut block = Arc::unwrap_or_clone(block);
+            erasures.apply(&mut block);
             let (chain, certificate) = Block::encode_apart(&block, self.genesis.validators().len());
             take(&chain, &certificate)?;
             transactions += u64::from(block.header.transactions);

@@ -1,6 +1,7 @@
 //! Creates a data directory from an exported ledger, atomically.
 
 use std::{
+    collections::HashSet,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
@@ -8,8 +9,8 @@ use std::{
 };
 
 use cairn_base::files::sync_directory_of;
-use cairn_ledger::audit::Audit;
-use cairn_store::{DamagedBlocks, Store, StoreWriter, embedded::Embedded};
+use cairn_ledger::{audit::Audit, erasure::ErasureSet, ids::Height};
+use cairn_store::{DamagedBlocks, Maintenance, Store, StoreWriter, embedded::Embedded};
 
 use super::{records::LedgerReader, walk};
 use crate::{Error, Monitor, Trusted, error::DirectoryFault};
@@ -24,16 +25,32 @@ pub fn import(
 ) -> Result<Audit, Error> {
     let (draft, genesis) = (DraftDirectory::new(directory)?, trusted.genesis());
     let store = Embedded::open(&draft.path, Arc::clone(genesis), DamagedBlocks::Refuse)?;
+    let (mut erasures, mut marks) = (ErasureSet::default(), HashSet::new());
     let audit = walk(source, trusted, monitor, |block, changes| {
+        erasures.add(block.erasures());
+        marks.extend(block.marks().map(|(_, mark)| mark));
         Ok(store.commit(&Arc::new(block), &changes)?)
     });
     let audit = audit.map_err(|error| Error::NotImported(Box::new(error)))?;
     store.require(audit.rules())?;
+    let last = audit.tip().height;
+    // The ledger may have been written between an erasure and the removal of its data.
+    if !erasures.all().is_empty() {
+        let heights: Vec<_> = (1..=last.0).map(Height).collect();
+        store.erase(&heights, &mut |block| _ = erasures.apply(block))?;
+    }
     store.stop();
     drop(store);
     // A validator that makes its keys itself finds its chain by this file.
     let pinned = draft.path.join("genesis.json");
     fs::write(&pinned, genesis.to_json()).map_err(|error| Error::unwritable(&pinned, error))?;
+    let later = marks.iter().filter(|it| it.height > last);
+    let later: String = later.map(|it| it.erasure.to_string() + "\n").collect();
+    if !later.is_empty() {
+        let path = draft.path.join(LATER_ERASURES);
+        let written = fs::write(&path, later).and_then(|()| File::open(&path)?.sync_all());
+        written.map_err(|error| Error::unwritable(&path, error))?;
+    }
     let mark = draft.path.join(IMPORTED);
     fs::write(&mark, "").map_err(|error| Error::unwritable(&mark, error))?;
     draft.publish(directory)?;
@@ -56,6 +73,8 @@ struct DraftDirectory {
 
 /// The file that marks a data directory as imported.
 const IMPORTED: &str = "imported";
+/// The ids of the erasures after the last block, whose marks the validator must not take for damage.
+const LATER_ERASURES: &str = "later-erasures";
 /// The name of the marker file.
 const MARK: &str = "importing";
 /// Its name while the files of a complete draft are moved up.

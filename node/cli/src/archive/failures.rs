@@ -46,6 +46,17 @@ pub(crate) fn sentence(error: &Error) -> String {
         }
         Error::Exists(_) => format!("{error}: choose another name"),
         Error::StoreIncomplete => format!("{error}; start it, and wait until it is ready"),
+        Error::StorePruned(_) => {
+            format!("{error}: export a node that keeps all blocks, or use the backup")
+        }
+        Error::StoredMark(_) => {
+            format!("{error}; start the validator, which fetches that block again")
+        }
+        Error::Validator(ValidatorFault::Mark(_)) => {
+            format!(
+                "{error}; back up again when the validator is ready, or name another one with --admin"
+            )
+        }
         Error::Ledger { name, fault, .. } => format!("{name}: {}", of_ledger(fault)),
         Error::NotImported(cause) => format!("{}; nothing was imported", sentence(cause)),
         Error::Directory(DirectoryFault::NotEmpty(_)) => {
@@ -90,7 +101,7 @@ fn exit_code(error: Error) -> ExitCode {
         }
         Error::Store(error) => store_failure(error).code,
         Error::Unwritable { source, .. } => ExitCode::Failed.or_full(&source),
-        Error::StoredCertificate { .. } => ExitCode::Corrupt,
+        Error::StoredCertificate { .. } | Error::StoredMark(_) => ExitCode::Corrupt,
         Error::Directory(_) => ExitCode::DataDirectory,
         Error::NotImported(cause) | Error::Diagnosed { cause, .. } => exit_code(*cause),
         _ => ExitCode::Failed,
@@ -105,6 +116,9 @@ fn of_ledger(fault: &LedgerFault) -> String {
         LedgerFault::BeforeCheckpoint { .. } => {
             format!("{fault}: only a trust file with an earlier checkpoint or none accepts it")
         }
+        LedgerFault::ErasureMissing { .. } => format!(
+            "{fault}: continue the backup or export again, or do without the proof by --accept-unproven-erasures"
+        ),
         LedgerFault::UnconfirmedRecoveries(all) => format!("has {}", trust::how_to_confirm(all)),
         _ => fault.to_string(),
     }

@@ -72,7 +72,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         "elections": elections, "chain_id": chain, "time_ms": audit.tip().time_ms,
         "not_copied": {
             "name_chain": uncopyable.name_chain, "have_deadline": uncopyable.have_deadline,
-            "dependent": uncopyable.dependent,
+            "dependent": uncopyable.dependent, "erased": uncopyable.erased,
         },
     });
     let mut printed = Printed::fields(&fields, json);
@@ -92,6 +92,7 @@ fn check_whole(uncopyable: &Uncopyable, is_partial: bool) -> Result<(), Failure>
     let mut message =
         format!("{} of the transactions cannot be copied to another chain:\n", uncopyable.total());
     let kinds = [
+        (uncopyable.erased, "erased, so that their signatures cannot be checked"),
         (
             uncopyable.name_chain,
             "signed for their own chain, as classes and their assets, swaps, escrows and statements are",

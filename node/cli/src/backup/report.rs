@@ -33,6 +33,20 @@ pub(super) fn print_notice(place: &Place, notice: Notice<'_>) {
         Notice::Rewritten { file, defect } => {
             note!("{place}/{file} {defect}: it was written again")
         }
+        Notice::Erased(count) => note!("files that were written again for erasures: {count}"),
+        Notice::ErasedDataLocked(error) => {
+            note!(
+                "warning: erased data stays until a later backup may remove it: {}",
+                sentence(error)
+            );
+        }
+        Notice::ErasedDataUnlisted(name) => note!(
+            "warning: {place}/{name} may have erased data, and has blocks that the backup lacks: remove it unless you need them"
+        ),
+        Notice::ErasuresUnknown(error) => note!("warning: {error}; its erasures are not known"),
+        Notice::ErasuresDeleted => note!(
+            "warning: if the deleted blocks had erasures, a restore needs --accept-unproven-erasures until the next backup"
+        ),
         Notice::LeftOut(file) => note!("left out: {}", left_out(file)),
         Notice::UnlistedFileKept(name) => {
             note!("{name} stays, although the manifest lacks it: cairn backup rebuild lists it");
@@ -53,7 +67,8 @@ pub(super) fn json(manifest: &Manifest, place: &Place) -> serde_json::Value {
         "place": place.to_string(), "height": manifest.height, "files": manifest.files.len(),
         "bytes": manifest.bytes(), "chain_id": manifest.chain_id, "federation": manifest.federation,
         "certified": manifest.certified, "verified": manifest.verified,
-        "damaged": manifest.damaged,
+        "block": manifest.block, "damaged": manifest.damaged,
+        "erasures_pending": manifest.has_pending_erasures(), "erased_copies": manifest.superseded.len(),
     })
 }
 
@@ -81,6 +96,20 @@ pub(super) fn printed(
         ("chain", manifest.chain_id.clone()),
         ("verified", verified),
     ];
+    if manifest.has_pending_erasures() {
+        fields.push(("erasures", format!("not all applied: cairn backup create --to {place}")));
+    }
+    let copies = manifest.superseded.iter().map(|(name, version)| match version {
+        Some(version) => format!(
+            "the bucket keeps version {version} of {name}, until you or its rules remove it"
+        ),
+        None => format!("{name} is not removed yet: each backup tries again"),
+    });
+    fields.extend(copies.take(DAMAGED_SHOWN).map(|line| ("erased data", harmless(&line))));
+    if let more @ 1.. = manifest.superseded.len().saturating_sub(DAMAGED_SHOWN) {
+        fields
+            .push(("erased data", format!("{more} more, which the manifest lists as superseded")));
+    }
     let damaged = manifest.damaged.iter().map(|name| {
         let why = seen.iter().find(|it| it.file == *name).map(|it| it.defect.to_string());
         harmless(&format!("{name} {}", why.as_deref().unwrap_or("has failed its last check")))

@@ -12,7 +12,7 @@ use clap::Args;
 
 use super::open_place;
 use crate::{
-    archive::{failure, failure_naming_chain, read_trusted, summary},
+    archive::{Unproven, failure, failure_naming_chain, read_trusted, summary},
     dates, number,
     print::Printed,
 };
@@ -36,6 +36,8 @@ pub(crate) struct Source {
     /// Read the blocks up to this time, or of the whole day; without a zone it is UTC
     #[arg(long, value_name = "TIME", value_parser = dates::moment)]
     to_time: Option<dates::Moment>,
+    #[command(flatten)]
+    unproven: Unproven,
 }
 
 impl Source {
@@ -51,7 +53,7 @@ impl Source {
     }
 
     pub(super) fn blocks<'a>(&self, backup: &'a Backup) -> Result<Blocks<'a>, Failure> {
-        let trusted = self.trusted(backup)?;
+        let trusted = self.unproven.apply(self.trusted(backup)?);
         let until = match self.to_time {
             Some(time) => {
                 time.note_zone("--to-time");

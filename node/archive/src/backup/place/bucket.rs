@@ -10,8 +10,8 @@ use std::{
 
 use futures_util::TryStreamExt;
 use object_store::{
-    Error, ObjectStore, ObjectStoreExt, ObjectStoreScheme, PutMode, Result as StoreResult,
-    UpdateVersion, path::Path as ObjectPath,
+    Error, GetOptions, ObjectStore, ObjectStoreExt, ObjectStoreScheme, PutMode,
+    Result as StoreResult, UpdateVersion, path::Path as ObjectPath,
 };
 use tokio::runtime::Runtime;
 
@@ -128,6 +128,18 @@ impl Bucket {
     pub(super) fn size(&self, file: &str) -> StoreResult<Option<u64>> {
         let found = unless_missing(self.runtime.block_on(self.store.head(&self.path(file))))?;
         Ok(found.map(|it| it.size))
+    }
+
+    pub(super) fn version(&self, file: &str) -> StoreResult<Option<String>> {
+        let found = unless_missing(self.runtime.block_on(self.store.head(&self.path(file))))?;
+        Ok(found.and_then(|it| it.version))
+    }
+
+    pub(super) fn may_keep(&self, file: &str, version: &str) -> bool {
+        let options =
+            GetOptions { version: Some(version.to_owned()), head: true, ..GetOptions::default() };
+        let found = self.runtime.block_on(self.store.get_opts(&self.path(file), options));
+        !matches!(unless_missing(found), Ok(None))
     }
 
     fn write(&self, file: &str, content: &[u8], mode: PutMode) -> StoreResult<UpdateVersion> {
