@@ -153,12 +153,12 @@ class Federation(Stoppable):
         """An overloaded machine can lack a quorum for a while, so it retries often."""
         return Client(self.urls, retries=100)
 
-    def restore(self, backup: Path) -> None:
+    def restore(self, backup: Path, *flags: object) -> None:
         """Take a chain of one validator back to a backup, and continue it by a recovery."""
         [validator], data = self.validators, self.configs[0].with_name("data")
         validator.kill()
         shutil.rmtree(data)
-        cairn("backup", "restore", backup, "--genesis", self.genesis, "--data", data)
+        cairn("backup", "restore", backup, "--genesis", self.genesis, "--data", data, *flags)
         validator.start()
         recover, admin = ["federation", "recover"], ["--admin", self.admin_urls[0]]
         document = self.directory / f"recovery-{next(_names)}.json"
@@ -200,6 +200,7 @@ class _Server(Stoppable):
     """PostgreSQL and PgBouncer refuse root. For root they run as `nobody`, in a directory of that user."""
 
     process: Process
+    stop_signal = signal.SIGQUIT
 
     def __init__(self, is_durable: bool = False) -> None:
         self.port = ports()
@@ -225,7 +226,7 @@ class _Server(Stoppable):
         return Process(self.directory / "log", program(name), *arguments, **self._options)
 
     def stop(self) -> None:
-        self.process.stop(signal.SIGQUIT)
+        self.process.stop(self.stop_signal)
         shutil.rmtree(self.directory)
 
 
@@ -280,6 +281,9 @@ class Postgres(_Server):
 
 class PgBouncer(_Server):
     """In transaction mode, for the role `postgres`. It changes the server connection as often as it can."""
+
+    # Older versions have no handler for SIGQUIT, which the background jobs of a shell ignore.
+    stop_signal = signal.SIGKILL
 
     def __init__(self, postgres: Postgres) -> None:
         super().__init__()

@@ -27,6 +27,13 @@ def height(database: Database) -> int:
     return int(database.value("SELECT height FROM cairn.position") or 0)
 
 
+def contents(database: Database) -> dict[str, list[str]]:
+    query = "SELECT tablename FROM pg_tables WHERE schemaname = 'cairn' AND tablename !~ 'migrations|outbox'"
+    with database.connect() as connection:
+        tables = connection.execute(query).fetchall()
+        return {it: sorted(connection.execute(f"SELECT t::text FROM cairn.{it} t")) for (it,) in tables}
+
+
 def creation(data: dict[str, Any], metadata: dict[str, Any] | None = None) -> bytes:
     key = SigningKey.generate()
     return Prepared.create(data, metadata, [Share(key.public, 1)], [key.public]).sign(key).signed()

@@ -494,7 +494,8 @@ def test_a_closed_chain_proves_an_expiry_to_a_resolver_with_a_key(
     tmp_path: Path, database: Database, followed: Database, spawn: Spawn
 ) -> None:
     with Federation(tmp_path / "closed") as federation, federation.client() as client:
-        assert cairn("sink", "resolve", *flags(federation, followed), check=False).returncode == 10
+        ended = cairn("sink", "resolve", *flags(federation, followed), check=False)
+        assert ended.returncode == 1 and "another chain" in ended.stderr
         shop, [validator], [config] = Shop(client, database), federation.validators, federation.configs
         member = federation.directory / "members/validator-0.key"
         cairn("policy", "vote", "--assets=classes-only", "--key", member, "--url", federation.url)

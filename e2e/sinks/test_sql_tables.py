@@ -15,7 +15,7 @@ from cairn_client import Client, Create, Escrow, SigningKey, Threshold, Transfer
 from cairn_client.transaction import AMOUNT_MAX
 
 from harness import CAIRN, ROOT, Database, Federation, Postgres, Process, cairn, listens, ports, program
-from sql_support import assert_accounts_equal_the_api, check, creation, flags, height, load
+from sql_support import assert_accounts_equal_the_api, check, contents, creation, flags, height, load
 
 GUIDE = (ROOT / "docs/guides/sql.md").read_text()
 SETUP, *QUESTIONS, INDEXES, RIGHTS = re.findall(r"```sql\n(.*?)```", GUIDE, re.DOTALL)
@@ -176,13 +176,6 @@ def test_the_reference_has_the_comment_of_every_column(story: Story) -> None:
     if os.environ.get("UPDATE_GOLDENFILES"):
         page.write_text(text)
     assert page.read_text() == text, "UPDATE_GOLDENFILES=1 writes the page"
-
-
-def contents(database: Database) -> dict[str, list[str]]:
-    query = "SELECT tablename FROM pg_tables WHERE schemaname = 'cairn' AND tablename !~ 'migrations|outbox'"
-    with database.connect() as connection:
-        tables = connection.execute(query).fetchall()
-        return {it: sorted(connection.execute(f"SELECT t::text FROM cairn.{it} t")) for (it,) in tables}
 
 
 def test_the_check_finds_and_repairs_rows_of_every_table(

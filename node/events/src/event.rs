@@ -3,11 +3,14 @@
 use cairn_api_types::{BlockEvent, TransactionEvent};
 use cairn_base::clock;
 use cairn_feed::{Ledger, SinkError};
-use cairn_ledger::ids::{Height, TransactionId};
+use cairn_ledger::{
+    erasure::Erasable,
+    ids::{Height, TransactionId},
+};
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::cursor::Cursor;
+use crate::{cursor::Cursor, erasure::ErasureEvent};
 
 pub(crate) const CONTENT_TYPE: &str = "application/cloudevents+json";
 
@@ -17,6 +20,8 @@ pub(crate) struct Event {
     /// The place after this event.
     pub(crate) cursor: Cursor,
     pub(crate) data: EventData,
+    /// Which erasures cover the data in this event.
+    pub(crate) erasable: Option<Erasable>,
     truncated: bool,
 }
 
@@ -25,6 +30,8 @@ pub(crate) struct Event {
 pub(crate) enum EventData {
     Transaction(Box<TransactionEvent>),
     Block(BlockEvent),
+    /// It takes the place of the event of its transaction.
+    Erasure(ErasureEvent),
     /// Earlier events of blocks above `height` are void.
     Restored {
         height: Height,
@@ -53,13 +60,14 @@ impl Event {
     pub(crate) fn new(cursor: Cursor, data: EventData) -> Self {
         let place = match &data {
             EventData::Transaction(it) => it.index.to_string(),
+            EventData::Erasure(it) => it.index.to_string(),
             EventData::Block(_) => "block".to_owned(),
             EventData::Restored { .. } => "restored".to_owned(),
             EventData::Ping {} => format!("ping{}", clock::unix_ns()),
         };
         // After a restore, other blocks have the same heights.
         let id = format!("{}-{place}-{:.16}", cursor.height, cursor.block.to_string());
-        Self { id, cursor, data, truncated: false }
+        Self { id, cursor, data, erasable: None, truncated: false }
     }
 
     /// The event that takes a receiver from a block that the chain has lost back to the last one that it has kept.
@@ -71,8 +79,13 @@ impl Event {
 
     /// Leaves out the largest optional part. `false` if none is left.
     pub(crate) fn truncate(&mut self) -> bool {
-        let EventData::Transaction(data) = &mut self.data else { return false };
-        let removed = data.transaction.take().is_some() || data.asset.take().is_some();
+        let removed = match &mut self.data {
+            EventData::Transaction(it) => {
+                it.transaction.take().is_some() || it.asset.take().is_some()
+            }
+            EventData::Erasure(it) => it.targets.take().is_some(),
+            _ => false,
+        };
         self.truncated |= removed;
         removed
     }
@@ -84,6 +97,7 @@ impl Event {
                 ("io.cairndb.transaction.committed", it.asset_id, time())
             }
             EventData::Transaction(it) => ("io.cairndb.transaction.refused", it.asset_id, time()),
+            EventData::Erasure(_) => ("io.cairndb.data.erased", None, time()),
             EventData::Block(_) => ("io.cairndb.block.decided", None, time()),
             EventData::Restored { .. } => ("io.cairndb.chain.restored", None, None),
             EventData::Ping {} => ("io.cairndb.ping", None, None),

@@ -5,6 +5,7 @@
 //! message itself.
 
 mod cursor;
+mod erasure;
 mod event;
 pub mod nats;
 mod origins;

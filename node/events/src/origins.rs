@@ -62,5 +62,11 @@ async fn fetch(asset: TransactionId, height: Height, ledger: &Ledger) -> Result<
         let parsed = transaction::parse(text.get().as_bytes().into(), Strictness::Strict);
         parsed.ok().filter(|it| it.id() == asset)
     };
-    ledger.get_verified(&format!("/api/v2/transactions/{asset}?min_height={height}"), verify).await
+    match ledger
+        .get_verified(&format!("/api/v2/transactions/{asset}?min_height={height}"), verify)
+        .await
+    {
+        Err(error) => ledger.erased_transaction(asset).await.ok_or(error),
+        found => found,
+    }
 }

@@ -2,7 +2,10 @@
 
 use cairn_api_types::{Reason, TransactionEvent};
 use cairn_feed::{Block, Context, Feed, Ledger, Position, SinkError, Transaction};
-use cairn_ledger::block::Header;
+use cairn_ledger::{
+    block::Header,
+    erasure::{CommittedErasure, ErasureSet},
+};
 use cairn_query::streams::{
     Filter,
     events::{TransactionFields, block_event},
@@ -10,6 +13,7 @@ use cairn_query::streams::{
 
 use crate::{
     cursor::Cursor,
+    erasure::ErasureEvent,
     event::{Event, EventData},
     origins::OriginCache,
 };
@@ -27,6 +31,8 @@ pub(crate) struct EventReader {
 /// The selected events of a block, and the position after it.
 pub(crate) struct SelectedBlock {
     pub(crate) events: Vec<Event>,
+    /// Also those that are not selected.
+    pub(crate) erasures: Vec<CommittedErasure>,
     pub(crate) position: Position,
 }
 
@@ -50,14 +56,22 @@ impl EventReader {
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<SelectedBlock>>, SinkError> {
         let Some(batch) = self.feed.next().await? else { return Ok(None) };
         let mut selected = Vec::new();
-        for block in batch.blocks {
-            let events = self.events_of(&block).await?;
-            selected.push(SelectedBlock { events, position: block.position });
+        let mut all = ErasureSet::default();
+        all.add(batch.blocks.iter().flat_map(Block::erasures));
+        for mut block in batch.blocks {
+            block.erase(&all);
+            let erasures: Vec<_> = block.erasures().collect();
+            let events = self.events_of(&block, &erasures).await?;
+            selected.push(SelectedBlock { events, erasures, position: block.position });
         }
         Ok(Some(selected))
     }
 
-    async fn events_of(&mut self, block: &Block) -> Result<Vec<Event>, SinkError> {
+    async fn events_of(
+        &mut self,
+        block: &Block,
+        erasures: &[CommittedErasure],
+    ) -> Result<Vec<Event>, SinkError> {
         let end = Cursor::after(&block.position);
         let first = self.start.next.filter(|_| end.height == self.start.height);
         if first.is_some() && end.block != self.start.block {
@@ -66,9 +80,14 @@ impl EventReader {
         let mut events = Vec::new();
         for (index, transaction) in (0..).zip(&block.transactions).skip(first.unwrap_or(0) as usize)
         {
-            if let Some(data) = self.select(&block.header, index, transaction).await? {
-                let cursor = Cursor { next: Some(index + 1), ..end };
-                events.push(Event::new(cursor, EventData::Transaction(Box::new(data))));
+            let cursor = Cursor { next: Some(index + 1), ..end };
+            if let Some(erasure) = erasures.iter().find(|it| it.index == index) {
+                let data = ErasureEvent::selected(erasure, &self.filter);
+                events.extend(data.map(|it| Event::new(cursor, EventData::Erasure(it))));
+            } else if let Some(data) = self.select(&block.header, index, transaction).await? {
+                let mut event = Event::new(cursor, EventData::Transaction(Box::new(data)));
+                event.erasable = transaction.erasable(&block.header);
+                events.push(event);
             }
             // Inside a node, the API shares this runtime.
             tokio::task::consume_budget().await;
@@ -98,7 +117,7 @@ impl EventReader {
             fields.origin =
                 Some(Box::new(self.origins.of(parsed, header.height, &self.ledger).await?));
         }
-        if !details.transaction {
+        if !details.transaction || transaction.mark().is_some() {
             // The text of a refusal can repeat data of the transaction.
             reason = reason.map(|it| Reason { message: String::new(), field: None, ..it });
         }

@@ -106,6 +106,8 @@ impl WebhookSender<'_> {
     async fn follow(&mut self, filter: &Filter) -> Result<(), SinkError> {
         let mut reader = EventReader::open(self.position.cursor(), filter, self.context).await?;
         while let Some(blocks) = reader.next().await? {
+            let erasures: Vec<_> = blocks.iter().flat_map(|it| &it.erasures).collect();
+            self.letters.erase(&erasures).await?;
             for block in blocks {
                 let end = Cursor::after(&block.position);
                 // The file names a block before the receiver learns of it, so that its loss is always noticed.

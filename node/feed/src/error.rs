@@ -62,6 +62,10 @@ pub(crate) enum Fault {
     Unreachable(String),
     #[error("sent an invalid answer: {0}")]
     Invalid(String),
+    #[error("has pruned the blocks: {0}")]
+    Pruned(String),
+    #[error("lacks data of block {0}, and cannot show its erasure")]
+    Unproven(Height),
     #[error("is on another branch of the chain")]
     OtherBranch,
     #[error("is behind: it lacks block {0}")]
@@ -82,10 +86,10 @@ impl Fault {
     /// Its name in metrics and logs.
     pub(crate) fn label(&self) -> &'static str {
         match self {
-            Self::Unreachable(_) => "unreachable",
+            Self::Unreachable(_) | Self::Pruned(_) => "unreachable",
             Self::Invalid(_) | Self::OtherBranch => "invalid",
             Self::Lagging(_) => "lagging",
-            Self::Withholding(_) => "withholding",
+            Self::Withholding(_) | Self::Unproven(_) => "withholding",
         }
     }
 }

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     Batch, Context, LOG_TARGET, Ledger, Position, Reporter, SinkError,
+    erasures::MarkChecker,
     error::Fault,
     ledger::{NOT_CURRENT, Tips},
     position::Branch,
@@ -44,6 +45,7 @@ pub(crate) struct Follower {
     /// The last fault of each source, until it serves a request.
     faults: Vec<Option<(Instant, Fault)>>,
     delivery_timeout: Duration,
+    marks: MarkChecker,
     /// Whether a source has shown that the chain has the position.
     pub(crate) was_on_chain: bool,
 }
@@ -70,6 +72,7 @@ impl Follower {
             current: None,
             faults: vec![None; ledger.sources.len()],
             delivery_timeout: DELIVERY_TIMEOUT_MIN,
+            marks: MarkChecker::default(),
             was_on_chain: false,
             ledger,
             position,
@@ -181,6 +184,13 @@ impl Follower {
             && best.has_abandoned(&last.position)
         {
             return Err(Fault::OtherBranch);
+        }
+        if let Some(height) = self.marks.check(&ledger, source, &blocks).await? {
+            // Another source may have the data.
+            if self.faults.iter().enumerate().any(|(other, fault)| other != at && fault.is_none()) {
+                return Err(Fault::Unproven(height));
+            }
+            tracing::warn!(target: LOG_TARGET, height = height.0, "takes an erased transaction whose erasure no source has");
         }
         (self.voters, self.current, self.faults[at]) = (voters, Some(at), None);
         if !is_full && known.0 >= next.0 + LAG_BLOCKS_MAX {

@@ -204,6 +204,7 @@ impl Ledger {
                     }
                     None => "an invalid answer".to_owned(),
                 },
+                Ok((410, body)) => rejection(410, &body),
                 Ok((status, _)) => format!("status {status}"),
                 Err(why) => why,
             };
@@ -225,7 +226,7 @@ impl Ledger {
     }
 
     /// All sources in a circle; those without a known tip are last.
-    fn sources_from(&self, first: usize) -> Vec<usize> {
+    pub(crate) fn sources_from(&self, first: usize) -> Vec<usize> {
         let mut order: Vec<_> = (0..self.sources.len()).collect();
         order.rotate_left(first % self.sources.len());
         order.sort_by_cached_key(|at| self.tip_of(*at).is_none());
@@ -338,7 +339,7 @@ impl Ledger {
     }
 }
 
-fn request(path: &str, body: Option<(BodyKind, Vec<u8>)>) -> Request {
+pub(crate) fn request(path: &str, body: Option<(BodyKind, Vec<u8>)>) -> Request {
     let timeout = if body.is_some() { WRITE_TIMEOUT } else { WAIT };
     Request { path: path.to_owned(), body, bytes_max: PAGE_BYTES_MAX, timeout }
 }

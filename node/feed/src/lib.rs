@@ -4,12 +4,14 @@
 //! is trusted. Read in this order:
 //!
 //! * `verify`: what is checked of a block.
+//! * `erasures`: what is checked of erased transactions.
 //! * `position`: what a sink stores, and how two branches of a chain are told apart.
 //! * `transport`, `source`, `ledger`: requests, verified reads from one node, and from several.
 //! * `follower`: chooses the source, and notices a restored chain.
 //! * `context`, `reporter`: the interface of a sink.
 
 mod context;
+mod erasures;
 mod error;
 mod follower;
 mod ledger;

@@ -54,6 +54,16 @@ impl Source {
         if position.height == height { Ok(position) } else { Err(Fault::Lagging(height)) }
     }
 
+    /// A certified block at this height, of any branch; `None` if the source has none.
+    pub(crate) async fn block_at(&self, height: Height) -> Result<Option<Block>, Fault> {
+        let page = self.page(format!("from={height}&to={height}"), Duration::ZERO).await?;
+        let (_, headers) = self.outline(&page)?;
+        let Some(header) = headers.first().filter(|it| it.height == height) else {
+            return Ok(None);
+        };
+        Ok(self.verify(self.voters_of(header).await?, page).await?.1.into_iter().next())
+    }
+
     /// A page that is not verified yet.
     pub(crate) async fn page(&self, query: String, wait: Duration) -> Result<Vec<u8>, Fault> {
         self.get(query, wait, (PAGE_BYTES_MAX, PAGE_TIMEOUT)).await
@@ -176,6 +186,7 @@ impl Source {
         let request = Request { path, body: None, bytes_max, timeout: wait + timeout };
         match self.transport.send(request).await.map_err(Fault::Unreachable)? {
             (200, page) => Ok(page),
+            (410, body) => Err(Fault::Pruned(rejection(410, &body))),
             (status, body) => Err(Fault::Unreachable(rejection(status, &body))),
         }
     }

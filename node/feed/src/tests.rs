@@ -291,3 +291,27 @@ async fn it_fails_while_all_sources_are_cut_off() {
         assert_eq!(sink.context.reporter.status().state, state);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn data_is_missing_only_by_an_erasure_or_if_no_source_has_it_after_a_recovery() {
+    let whole = Chain::new(3).grown(2);
+    let erased = whole.with_erasure();
+    let mark = erased.blocks[0].marks().next().unwrap().1;
+    let marked = |chain: &Chain, at: usize| {
+        let mut chain = chain.clone();
+        assert!(chain.blocks[at].erase(1, mark).unwrap());
+        chain
+    };
+    // The erasure covers another transaction; its block is not there; that block has no erasure.
+    for (honest, at) in [(&erased, 1), (&whole, 0), (&whole.grown(1), 0)] {
+        let liar = Node::honest(&marked(honest, at));
+        let (blocks, error) = TestSink::of(&[&liar]).read(None).await;
+        assert!(blocks.is_empty() && error.unwrap().to_string().contains("no erasure covers"));
+        TestSink::of(&[&liar, &Node::honest(honest)]).assert_reads(None, honest).await;
+    }
+    let recovered = whole.recovered();
+    let restored = marked(&recovered, 0);
+    let node = Node::honest(&restored);
+    TestSink::of(&[&node, &node]).assert_reads(None, &restored).await;
+    TestSink::of(&[&node, &Node::honest(&recovered)]).assert_reads(None, &recovered).await;
+}

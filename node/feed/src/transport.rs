@@ -74,6 +74,7 @@ pub(crate) fn rejection(status: u16, body: &[u8]) -> String {
     });
     let advice = match status {
         401 | 403 => ": set CAIRN_API_KEY or --api-key-file",
+        410 => ": add a node that keeps all blocks to --url",
         404 => ": it is not the API of a node, or its version has no feed",
         _ => "",
     };

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     block::{self, Header},
+    erasure::refused_id,
     execution::Outcome,
     federation::FederationTip,
     ids::TransactionId,
-    json::Strictness,
     refusal::RecordedRefusal,
-    transaction::{Parsed, claimed_id, parse_all},
+    transaction::{Parsed, parse_all_stored},
     trust::{Trust, TrustError},
     validator_set::ValidatorSet,
     vote::Certificate,
@@ -103,8 +103,7 @@ impl Voters {
         self.check(&header, &certificate, trust)?;
         let committed = body.iter().zip(&outcomes).filter(|(_, it)| **it == Outcome::Committed);
         let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();
-        let parsed: Result<Vec<_>, _> =
-            parse_all(&committed, Strictness::Strict).into_iter().collect();
+        let parsed: Result<Vec<_>, _> = parse_all_stored(&committed).into_iter().collect();
         let parsed = parsed.map_err(|_| Fault::in_block(height, TOO_NEW))?;
         let voters = Arc::clone(&self.set);
         if header.changes_federation() {
@@ -118,9 +117,11 @@ impl Voters {
         let mut parsed = parsed.into_iter();
         let decided = body.into_iter().zip(outcomes).map(|(bytes, outcome)| match outcome {
             Outcome::Committed => Transaction::Committed(parsed.next().expect("each was parsed")),
-            Outcome::Refused(refusal) => {
-                Transaction::Refused { id: claimed_id(&bytes), bytes, refusal }
-            }
+            Outcome::Refused(ref refusal) => Transaction::Refused {
+                id: refused_id(&bytes, &outcome),
+                bytes,
+                refusal: refusal.clone(),
+            },
         });
         let position = Position::after(&header, Arc::clone(&self.membership));
         let (transactions, next_voters) = (decided.collect(), Arc::clone(&self.set));

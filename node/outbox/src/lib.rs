@@ -37,6 +37,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/2-decisions.sql"),
     include_str!("../migrations/3-wallet.sql"),
     include_str!("../migrations/4-applications.sql"),
+    include_str!("../migrations/5-erasures.sql"),
 ];
 
 /// The tables are polled, because neither PgBouncer nor a prepared transaction can pass a notification.

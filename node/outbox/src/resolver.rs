@@ -4,7 +4,7 @@ use std::{collections::HashMap, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_feed::{Context, Pending, SinkError};
-use cairn_sql::{Connection, Settings, timed};
+use cairn_sql::{Connection, Settings, other_chain, timed};
 use tokio_postgres::error::SqlState;
 
 use crate::{POLL, RETRY, query};
@@ -19,6 +19,8 @@ pub(crate) struct Resolver<'a> {
     context: &'a Context,
     connection: Connection,
     started: Stopwatch,
+    /// When erasures were last applied to the entries.
+    erased: Option<Stopwatch>,
     /// Only its role or a superuser may end a prepared transaction. Each other role gets a connection, because
     /// `SET ROLE` would reach other clients of a PgBouncer.
     roles: HashMap<String, Result<Connection, (Stopwatch, SinkError)>>,
@@ -51,6 +53,7 @@ impl<'a> Resolver<'a> {
             context,
             connection,
             started: Stopwatch::start(),
+            erased: None,
             roles: HashMap::new(),
         })
     }
@@ -69,9 +72,7 @@ impl<'a> Resolver<'a> {
                 )));
             }
             if let Some(other) = followed.filter(|it| *it != chain) {
-                return Err(SinkError::config(format!(
-                    "the schema {schema} has the chain {other}, and the ledger is {chain}: correct --url or --database"
-                )));
+                return Err(other_chain(schema, other, self.context.ledger.chain()));
             }
             let number = |column| row.get::<_, Option<i64>>(column).map(i64::unsigned_abs);
             let (is_prepared, count) = (row.get("is_prepared"), number("count").unwrap_or(0));
@@ -85,6 +86,10 @@ impl<'a> Resolver<'a> {
                 let settled: i64 = query(&self.connection, &settle, &[]).await?[0].get(0);
                 reporter.delivered(settled.unsigned_abs());
             }
+        }
+        if self.erased.as_ref().is_none_or(|it| it.elapsed() >= RETRY) {
+            query(&self.connection, &format!("SELECT {schema}.outbox_erase()"), &[]).await?;
+            self.erased = Some(Stopwatch::start());
         }
         // A large backlog does not keep the database busy.
         pass.pause = (2 * began.elapsed()).clamp(pass.pause, RETRY);

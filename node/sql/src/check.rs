@@ -1,10 +1,12 @@
 //! Compares every row with the one that the ledger gives, and repairs.
 //!
-//! The server compares, because only it knows which `jsonb` values are equal. Rows up to the position do not change,
-//! and each comparison of others is one statement. So a check needs no long snapshot, and a sink may run meanwhile.
+//! The server compares, because only it knows which `jsonb` values are equal. Only an erasure changes rows up to the
+//! position, and each comparison of others is one statement.
+//! So a check needs no long snapshot, and a sink may run meanwhile.
 
 use cairn_feed::{Context, Position, SinkError};
-use cairn_ledger::{block::BlockReference, ids::Height};
+use cairn_ledger::{block::BlockReference, erasure::ErasureSet, ids::Height};
+use cairn_seal::ReaderKeys;
 
 use crate::{
     Connection, Error, Report, Schema, Settings,
@@ -41,16 +43,34 @@ pub async fn check(settings: &CheckSettings, context: &Context) -> Result<Report
                 schema.name()
             ))));
         }
+        let keys = settings.settings.reader_keys()?;
+        if keys.is_none() && has_opened_fields(connection, schema).await? {
+            return Err(Error::Config(
+                "the tables have sealed fields in clear: name the sink's --reader-key".to_owned(),
+            ));
+        }
         let (repairs, report) = (settings.repair, Report::default());
-        Check { connection, schema, context, repairs, report }.run().await
+        Check { connection, schema, context, keys, repairs, report, erased_to: Height(0) }
+            .run()
+            .await
     };
     work.await.map_err(|error| error.in_run(context))
+}
+
+async fn has_opened_fields(connection: &Connection, schema: &Schema) -> Result<bool, Error> {
+    let query = format!("SELECT FROM {schema}.transactions WHERE opened LIMIT 1");
+    connection.begin().await?;
+    let rows = connection.watched(connection.query_typed(&query, &[])).await?;
+    connection.commit().await.map(|()| !rows.is_empty())
 }
 
 struct Check<'a> {
     connection: &'a Connection,
     schema: &'a Schema,
     context: &'a Context,
+    keys: Option<ReaderKeys>,
+    /// The expected rows reflect the erasures of the tables up to this height.
+    erased_to: Height,
     repairs: bool,
     report: Report,
 }
@@ -131,6 +151,7 @@ impl Check<'_> {
     async fn check_blocks(&mut self, end: &Position) -> Result<(), Error> {
         let mut position = self.context.ledger.beginning();
         let mut feed = self.context.follow(&position);
+        let mut erasures = ErasureSet::default();
         while position.height < end.height {
             let ended =
                 || SinkError::stop(format!("the check has ended before block {}", end.height));
@@ -139,7 +160,13 @@ impl Check<'_> {
             let part =
                 format!("height > {} AND height <= {}", position.height, batch.position().height);
             position = batch.position().clone();
-            let changes = Changes::compute(batch.blocks).await;
+            // A source that still has erased data must not bring it back by a repair.
+            for height in self.new_erasures().await? {
+                erasures.add(self.context.ledger.erasures_at(height).await?);
+                self.erased_to = height;
+            }
+            batch.blocks.iter_mut().for_each(|it| it.erase(&erasures));
+            let changes = Changes::compute(batch.blocks, self.keys.clone()).await;
             for rows in changes.tables {
                 if rows.table.name != UNSPENT {
                     self.compare(Comparison::of(&rows, part.clone())).await?;
@@ -165,6 +192,13 @@ impl Check<'_> {
         position::lock(connection, schema).await?;
         if self.stored().await?.is_none_or(|it| it.height < self.report.height) {
             return Err(moved());
+        }
+        if comparison.table.name != UNSPENT
+            && self.new_erasures().await?.last().is_some_and(|it| *it > self.report.height)
+        {
+            return Err(
+                SinkError::stop("an erasure has arrived during the repair: run it again").into()
+            );
         }
         for statement in comparison.repairs(schema) {
             connection
@@ -192,6 +226,21 @@ impl Check<'_> {
             extra: first.try_get(3)?,
             examples: rows.iter().map(|it| it.try_get(0)).collect::<Result<_, _>>()?,
         }))
+    }
+
+    /// The heights above `erased_to` at which the tables have erasures.
+    async fn new_erasures(&self) -> Result<Vec<Height>, Error> {
+        let Self { schema, erased_to, .. } = self;
+        let query = format!(
+            "SELECT DISTINCT height FROM {schema}.erasures \
+             WHERE height > {erased_to} AND height <= (SELECT height FROM {schema}.position) ORDER BY height"
+        );
+        self.connection
+            .rows(&query)
+            .await?
+            .iter()
+            .map(|it| Ok(Height(it.try_get::<_, i64>(0)?.unsigned_abs())))
+            .collect()
     }
 
     async fn stored(&self) -> Result<Option<Position>, Error> {

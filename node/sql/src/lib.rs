@@ -2,7 +2,7 @@
 //!
 //! Every row follows from one block alone, and has that block's height. So [`run`] only adds rows, a rewind deletes
 //! them by height, and [`check`] computes them again. The table `unspent` is the exception: it has the outputs without
-//! a row in `spends`.
+//! a row in `spends`. An erasure changes earlier rows into those that follow from the erased blocks.
 //!
 //! Rows and position are one transaction, which moves the position only from the block before its rows. That makes
 //! a second sink, a lost answer and a restored database the same case: the sink reads the position again.
@@ -38,6 +38,7 @@ pub use connection::{Connection, timed};
 pub use database::Database;
 pub use error::Error;
 pub use migration::{migrate, migrate_ledger};
+pub use position::other_chain;
 pub use report::Report;
 pub use settings::{Schema, Settings};
 pub use sink::run;

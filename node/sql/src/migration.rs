@@ -6,11 +6,12 @@ use crate::{Connection, Error, Schema, timed};
 
 /// The component of the sink's tables, and its steps.
 pub(crate) const LEDGER: &str = "ledger";
-pub(crate) const LEDGER_STEPS: [&str; 4] = [
+pub(crate) const LEDGER_STEPS: [&str; 5] = [
     include_str!("../migrations/1-tables.sql"),
     include_str!("../migrations/2-views.sql"),
     include_str!("../migrations/3-functions.sql"),
     include_str!("../migrations/4-comments.sql"),
+    include_str!("../migrations/5-erasures.sql"),
 ];
 
 /// Applies the steps of `component` that the schema lacks, all or none. They run with the schema as their search

@@ -23,14 +23,19 @@ pub(crate) async fn read(
     let Some(row) = connection.rows(&query).await?.pop() else { return Ok(None) };
     let Ok(stored) = row.try_get::<_, &str>(0)?.parse::<Position>() else { return Ok(None) };
     if stored.chain != chain {
-        let (name, other) = (schema.name(), stored.chain);
-        return Err(Error::Sink(SinkError::stop(format!(
-            "the schema {name} has the chain {other}, and the ledger is another chain, {chain}: \
-             correct --url, or use another --schema"
-        ))));
+        return Err(other_chain(schema, &stored.chain.to_string(), chain).into());
     }
     let columns = format!("{chain} {} {} {}", stored.height, stored.block, stored.time_ms);
     Ok((row.try_get::<_, &str>(1)? == columns && row.try_get(2)?).then_some(stored))
+}
+
+/// The error for tables of another chain. Sink and resolver run in one process, and either may find it first.
+pub fn other_chain(schema: &Schema, found: &str, chain: ChainId) -> SinkError {
+    SinkError::stop(format!(
+        "the schema {} has the chain {found}, and the ledger is another chain, {chain}: \
+         correct --url, or use another --schema",
+        schema.name()
+    ))
 }
 
 /// The statement that adds the row, unless the tables are in use.

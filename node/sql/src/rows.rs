@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use cairn_feed::{Block, Transaction};
 use cairn_ledger::{
     condition::Condition,
+    erasure::{CommittedErasure, Erasable},
     genesis::Validator,
     ids::{Height, OutputReference, PublicKey},
     json::{self, Strictness, Value},
@@ -12,6 +13,7 @@ use cairn_ledger::{
     terms::{Declares, Subject, Terms},
     transaction::{Operation, Parsed},
 };
+use cairn_seal::{ReaderKeys, Sealed, in_clear, may_be_sealed};
 
 use crate::{
     binary::{TableRows, Timestamp},
@@ -31,17 +33,19 @@ pub(crate) struct Changes {
 
 impl Changes {
     /// Uses a thread of its own, because the runtime may also serve an API.
-    pub(crate) async fn compute(blocks: Vec<Block>) -> Self {
-        tokio::task::spawn_blocking(move || Self::of(&blocks)).await.expect("every block has rows")
+    pub(crate) async fn compute(blocks: Vec<Block>, keys: Option<ReaderKeys>) -> Self {
+        tokio::task::spawn_blocking(move || Self::of(&blocks, keys))
+            .await
+            .expect("every block has rows")
     }
 
-    fn of(blocks: &[Block]) -> Self {
+    fn of(blocks: &[Block], keys: Option<ReaderKeys>) -> Self {
         let inputs = blocks.iter().flat_map(|it| &it.transactions).flat_map(|it| match it {
             Transaction::Committed(parsed) => parsed.inputs(),
             Transaction::Refused { .. } => &[],
         });
         let mut builder =
-            Builder { rows: Rows::new(), spent: inputs.filter_map(|it| it.spends).collect() };
+            Builder { rows: Rows::new(), keys, spent: inputs.filter_map(|it| it.spends).collect() };
         blocks.iter().for_each(|block| builder.add_block(block));
         let mut earlier = Vec::from_iter(builder.spent);
         // This is the order of the index in which they are looked up.
@@ -55,6 +59,7 @@ impl Changes {
 
 struct Builder {
     rows: Rows,
+    keys: Option<ReaderKeys>,
     /// The outputs that the blocks spend, less those that they have made so far.
     spent: HashSet<OutputReference>,
 }
@@ -90,11 +95,47 @@ impl Builder {
             match transaction {
                 Transaction::Committed(parsed) => self.add_transaction(block, index, parsed),
                 Transaction::Refused { bytes, id, refusal } => {
-                    let (code, text) = (refusal.code(), without_nul(&refusal.text));
-                    self.rows.refusals.push(&[&height, &index, &time, id, &code, &text, &&**bytes]);
+                    let is_erased = transaction.mark().is_some();
+                    let text = if is_erased { String::new() } else { without_nul(&refusal.text) };
+                    let names = match transaction.erasable(header) {
+                        Some(Erasable::Refused(names)) => names,
+                        _ => Vec::new(),
+                    };
+                    self.rows.refusals.push(&[
+                        &height,
+                        &index,
+                        &time,
+                        id,
+                        &refusal.code(),
+                        &text,
+                        &(!is_erased).then_some(&**bytes),
+                        &names.first(),
+                        &names.get(1),
+                        &is_erased,
+                    ]);
                 }
             }
         }
+        block.erasures().for_each(|it| self.add_erasure(it));
+    }
+
+    fn add_erasure(&mut self, CommittedErasure { mark, signers, erasure, .. }: CommittedErasure) {
+        let (id, height, time) = (mark.erasure, mark.height, Timestamp(mark.time_ms));
+        let (ground, before) = (erasure.ground.name(), erasure.before_ms.map(Timestamp));
+        self.rows.erasures.push(&[&id, &height, &time, &ground, &distinct(signers), &before]);
+        for target in erasure.targets {
+            self.rows.erasure_targets.push(&[&target.transaction, &id, &height, &target.asset]);
+        }
+    }
+
+    /// The text with the fields that the keys open, if there is one. The views rely on the shape of declarations.
+    fn opened(&self, parsed: &Parsed) -> Option<String> {
+        let keys = self
+            .keys
+            .as_ref()
+            .filter(|_| parsed.declaration().is_none() && may_be_sealed(parsed.bytes()))?;
+        let fields = Sealed::read(parsed.bytes()).open(keys, &[]);
+        fields.iter().any(|it| it.value.is_ok()).then(|| in_clear(parsed.bytes(), &fields))
     }
 
     fn add_validators(&mut self, set: &[Validator], height: Height, from: Height) {
@@ -107,8 +148,14 @@ impl Builder {
     fn add_transaction(&mut self, block: &Block, index: u32, parsed: &Parsed) {
         let (id, height, time) =
             (parsed.id(), block.header.height, Timestamp(block.header.time_ms));
-        let mut value =
-            json::parse(parsed.bytes(), Strictness::Lenient).expect("it was parsed before");
+        let text = self.opened(parsed);
+        // No validator has seen a sealed value, so it may be beyond the limits of the ledger's JSON.
+        let opened =
+            text.as_ref().and_then(|it| json::parse(it.as_bytes(), Strictness::Strict).ok());
+        let is_opened = opened.is_some();
+        let mut value = opened.unwrap_or_else(|| {
+            json::parse(parsed.bytes(), Strictness::Lenient).expect("it was parsed before")
+        });
         let is_lossy = make_storable(&mut value);
         let no_terms = Terms::default();
         let terms = parsed.terms().unwrap_or(&no_terms);
@@ -133,6 +180,9 @@ impl Builder {
             &parsed.idempotency_key().map(|it| it.payer),
             &is_lossy,
             &is_lossy.then_some(&**parsed.bytes()),
+            &Erasable::committed(&block.header, parsed).is_ok(),
+            &parsed.mark().is_some(),
+            &is_opened,
         ]);
         self.add_outputs(&source);
         let inputs =
@@ -178,6 +228,8 @@ impl Builder {
                     Declares::PolicyVote => "policy_vote",
                     Declares::Policy => "policy",
                     Declares::Observer => "observer",
+                    Declares::Erasure => "erasure",
+                    Declares::ErasureVote => "erasure_vote",
                 };
                 rows.declarations.push(&[&id, height, time, signers, &kind, &data]);
                 kind

@@ -7,9 +7,10 @@ use std::{
 };
 
 use cairn_feed::{Secret, SinkError};
+use cairn_seal::ReaderKeys;
 use serde::Deserialize;
 
-use crate::{Connection, Database};
+use crate::{Connection, Database, Error};
 
 /// Where the tables are.
 #[derive(Clone, Debug, Default, PartialEq, clap::Args, Deserialize)]
@@ -25,12 +26,25 @@ pub struct Settings {
     /// The schema of the tables
     #[arg(long, value_name = "NAME", default_value = "cairn")]
     pub schema: Schema,
+    /// The file with a reader's keys: the fields that are sealed for it are stored in clear
+    #[arg(long, value_name = "FILE")]
+    pub reader_key: Option<PathBuf>,
 }
 
 impl Settings {
     /// Joins relative paths to `directory`.
     pub fn resolve(&mut self, directory: &Path) {
         self.database_file = self.database_file.take().map(|file| directory.join(file));
+        self.reader_key = self.reader_key.take().map(|file| directory.join(file));
+    }
+
+    /// Reads the reader's keys.
+    pub(crate) fn reader_keys(&self) -> Result<Option<ReaderKeys>, Error> {
+        self.reader_key
+            .as_ref()
+            .map(ReaderKeys::load)
+            .transpose()
+            .map_err(|it| Error::File(it.to_string()))
     }
 
     /// Reads the connection string.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cairn_feed::{Batch, Context, Position, SinkError};
+use cairn_feed::{Batch, Context, Feed, Position, SinkError};
 use cairn_ledger::ids::Height;
 use tokio::time::{Instant, timeout};
 use tokio_postgres::error::SqlState;
@@ -22,9 +22,10 @@ const KEYS_PAUSE: Duration = Duration::from_secs(60);
 pub async fn run(settings: &Settings, context: &Context) -> Result<(), SinkError> {
     let (database, schema) = (settings.database()?, &settings.schema);
     let work = async {
+        settings.reader_keys()?;
         let connection = &database.connect().await?;
         migrate_ledger(connection, schema).await?;
-        Sink::open(connection, schema, context).await?.run().await
+        Sink::open(connection, settings, context).await?.run().await
     };
     work.await.map_err(|error| error.in_run(context))
 }
@@ -33,7 +34,10 @@ struct Sink<'a> {
     connection: &'a Connection,
     schema: &'a Schema,
     context: &'a Context,
+    settings: &'a Settings,
     stage: Stage,
+    /// Whether an erasure is known, which can also cover later rows.
+    erases: bool,
 }
 
 enum Stage {
@@ -47,25 +51,31 @@ enum Stage {
 impl<'a> Sink<'a> {
     async fn open(
         connection: &'a Connection,
-        schema: &'a Schema,
+        settings: &'a Settings,
         context: &'a Context,
     ) -> Result<Self, Error> {
+        let schema = &settings.schema;
         let initialize = position::initialize(schema, &context.ledger.beginning());
         connection.pipelined(connection.script(&initialize)).await?;
         let stage = match indexes::missing(connection, schema).await?.is_empty() {
             true => Stage::Indexed(Instant::now()),
             false => Stage::Loading(context.ledger.tip().await?.height),
         };
-        Ok(Self { connection, schema, context, stage })
+        Ok(Self { connection, schema, context, settings, stage, erases: false })
     }
 
     async fn run(&mut self) -> Result<(), Error> {
         let mut position = self.stored().await?;
-        let mut feed = self.context.follow(&position);
+        let mut feed = self.follow(&position).await?;
         loop {
             self.complete_load(position.height).await?;
             match timeout(IDLE_CHECK, feed.next()).await {
                 Ok(Ok(Some(batch))) => {
+                    self.erases |= batch.blocks.iter().any(|it| it.erasures().next().is_some());
+                    if self.erases {
+                        // An erasure finds its rows by the indexes.
+                        self.complete_load(Height(u64::MAX)).await?;
+                    }
                     let from = std::mem::replace(&mut position, batch.position().clone());
                     if self.append(&from, batch).await? {
                         self.context.reporter.reached(&position);
@@ -83,9 +93,15 @@ impl<'a> Sink<'a> {
             let stored = self.stored().await?;
             if stored.block != position.block {
                 position = stored;
-                feed = self.context.follow(&position);
+                feed = self.follow(&position).await?;
             }
         }
+    }
+
+    async fn follow(&mut self, position: &Position) -> Result<Feed, Error> {
+        let query = format!("SELECT FROM {}.erasures LIMIT 1", self.schema);
+        self.erases = !self.connection.pipelined(self.connection.rows(&query)).await?.is_empty();
+        Ok(self.context.follow(position))
     }
 
     async fn stored(&self) -> Result<Position, Error> {
@@ -97,9 +113,10 @@ impl<'a> Sink<'a> {
     /// Returns whether the tables end with the batch now, by this sink or by another one.
     async fn append(&self, from: &Position, batch: Batch) -> Result<bool, Error> {
         let (Self { connection, schema, context, .. }, to) = (self, &batch.position().clone());
-        let changes = Changes::compute(batch.blocks).await;
+        // A rotation adds a key to the file.
+        let changes = Changes::compute(batch.blocks, self.settings.reader_keys()?).await;
         let (step, count) = (Step { connection, schema, from, to }, changes.transactions);
-        match step.append(changes).await {
+        match step.append(changes, self.erases).await {
             Ok(true) => {
                 context.reporter.delivered(count);
                 Ok(true)

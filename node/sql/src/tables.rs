@@ -94,10 +94,12 @@ tables! {
     transactions [id: Text] {
         height: Bigint, index: Integer, time: Time, operation: Text, kind: Text, asset_id: Text,
         signers: Keys, metadata: Json, body_hash: Text, deadline: Time, group_hash: Text,
-        idempotency_key: Text, payer: Text, lossy: Boolean, original: Bytes
+        idempotency_key: Text, payer: Text, lossy: Boolean, original: Bytes,
+        erasable: Boolean, erased: Boolean, opened: Boolean
     }
     refusals [height: Bigint, index: Integer] {
-        time: Time, transaction_id: Text, code: Text, message: Text, original: Bytes
+        time: Time, transaction_id: Text, code: Text, message: Text, original: Bytes,
+        erasable_as: Text, repeats: Text, erased: Boolean
     }
     assets [id: Text] {
         height: Bigint, time: Time, issuers: Keys, class: Text, class_version: Bigint, data: Json
@@ -128,6 +130,12 @@ tables! {
     }
     declarations [id: Text] {
         height: Bigint, time: Time, signers: Keys, kind: Text, data: Json
+    }
+    erasures [id: Text] {
+        height: Bigint, time: Time, ground: Text, signers: Keys, before: Time
+    }
+    erasure_targets [transaction_id: Text, erasure_id: Text] {
+        height: Bigint, asset_id: Text
     }
     elections [id: Text] {
         height: Bigint, time: Time, proposer: Text, ballot_key: Text, validator: Text,

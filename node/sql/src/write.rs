@@ -27,13 +27,13 @@ pub(crate) struct Step<'a> {
 }
 
 impl Step<'_> {
-    /// Adds the rows of the blocks between the two positions.
-    pub(crate) async fn append(&self, mut changes: Changes) -> Result<bool, Error> {
+    /// Adds the rows of the blocks between the two positions. `erases` says whether they or the tables have an erasure.
+    pub(crate) async fn append(&self, mut changes: Changes, erases: bool) -> Result<bool, Error> {
         changes.tables.retain(|it| it.count > 0);
         if changes.transactions < COPY_FROM {
-            self.insert(changes).await
+            self.insert(changes, erases).await
         } else {
-            self.copy(changes).await
+            self.copy(changes, erases).await
         }
     }
 
@@ -57,8 +57,8 @@ impl Step<'_> {
         connection.commit().await.map(|()| is_moved)
     }
 
-    /// One statement, in one round trip.
-    async fn insert(&self, changes: Changes) -> Result<bool, Error> {
+    /// One round trip.
+    async fn insert(&self, changes: Changes, erases: bool) -> Result<bool, Error> {
         const IS_MOVED: &str = "EXISTS (SELECT FROM moved)";
         let Self { connection, schema, .. } = self;
         let mut parameters = Parameters::default();
@@ -76,12 +76,16 @@ impl Step<'_> {
         }
         statement += " SELECT FROM moved";
         let parameters = parameters.typed();
-        let moved =
-            connection.pipelined(timed(connection.query_typed(&statement, &parameters))).await?;
+        let insert = timed(connection.query_typed(&statement, &parameters));
+        let both = async {
+            let (moved, erased) = futures_util::future::join(insert, self.erase(erases)).await;
+            moved.and_then(|moved| erased.map(|()| moved))
+        };
+        let moved = connection.pipelined(both).await?;
         Ok(!moved.is_empty())
     }
 
-    async fn copy(&self, changes: Changes) -> Result<bool, Error> {
+    async fn copy(&self, changes: Changes, erases: bool) -> Result<bool, Error> {
         let Self { connection, schema, .. } = self;
         connection.begin().await?;
         if connection.rows(&self.advance()).await?.is_empty() {
@@ -101,7 +105,17 @@ impl Step<'_> {
         let mut parameters = Parameters::default();
         let delete = self.delete_spent(&changes.spent, &mut parameters);
         timed(connection.execute_typed(&delete, &parameters.typed())).await?;
+        self.erase(erases).await?;
         connection.commit().await.map(|()| true)
+    }
+
+    async fn erase(&self, erases: bool) -> Result<(), Error> {
+        if !erases {
+            return Ok(());
+        }
+        self.connection
+            .script(&format!("SELECT {}.apply_erasures({})", self.schema, self.from.height))
+            .await
     }
 
     fn advance(&self) -> String {

@@ -54,6 +54,10 @@ pub struct PostgresSink {
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub tls_secret_name: Option<String>,
+    /// A Secret with the file of a reader's keys. The tables have the fields that are sealed for that reader in
+    /// clear. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reader_key_secret: Option<SecretKeyRef>,
     /// Whether the observer also sends the outbox and settles the prepared transactions of this database. It
     /// needs forwardWrites. False by default.
     #[serde(default)]

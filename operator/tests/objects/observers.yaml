@@ -24,6 +24,7 @@ spec:
         schema: ledger
         caSecret: {name: ca, key: ca.crt}
         tlsSecretName: client
+        readerKeySecret: {name: regulator, key: regulator.reader}
         resolve: true
       webhooks:
         - name: shop

@@ -69,6 +69,7 @@ fn tokens(data: &EventData) -> String {
             let class = it.asset.as_ref().and_then(|it| it.class.as_ref());
             format!("{status}.{operation}.{}", class.map_or("NONE", |it| &it.name))
         }
+        EventData::Erasure(_) => "erased".to_owned(),
         EventData::Block(_) => "block".to_owned(),
         EventData::Restored { .. } => "restored".to_owned(),
         EventData::Ping {} => "ping".to_owned(),

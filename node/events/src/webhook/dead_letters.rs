@@ -1,15 +1,22 @@
 //! Events that the receiver has rejected, one file each. A command can remove them while the sink adds others.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, File},
     path::{Path, PathBuf},
 };
 
 use cairn_base::{clock, files::sync_directory};
 use cairn_feed::SinkError;
-use cairn_ledger::ids::Height;
+use cairn_ledger::{
+    erasure::{CommittedErasure, Erasable},
+    ids::{Height, TransactionId},
+};
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
+use serde_json::{
+    Value,
+    value::{RawValue, to_raw_value},
+};
 
 use super::{
     endpoint::WebhookTarget,
@@ -30,6 +37,9 @@ pub(super) struct DeadLetter {
     pub(super) rejected_at: String,
     pub(super) reason: String,
     position: Cursor,
+    /// For a refused transaction, the targets of an erasure that cover it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    erasable_as: Vec<TransactionId>,
     pub(super) event: Box<RawValue>,
 }
 
@@ -40,8 +50,40 @@ impl DeadLetter {
             rejected_at: rfc3339(clock::unix_ms()).unwrap_or_default(),
             reason: reason.to_owned(),
             position: event.cursor,
+            erasable_as: match &event.erasable {
+                Some(Erasable::Refused(names)) => names.clone(),
+                _ => Vec::new(),
+            },
             event: RawValue::from_string(event.to_json()).expect("an event is JSON"),
         }
+    }
+
+    /// The letter without its transaction, if an erasure covers that.
+    fn erased(self, erasures: &[&CommittedErasure]) -> Option<Self> {
+        // A transaction can have numbers and depths that `Value` does not take.
+        type Members<'a> = BTreeMap<&'a str, &'a RawValue>;
+        let mut event: Members<'_> = serde_json::from_str(self.event.get()).ok()?;
+        let mut data: Members<'_> = serde_json::from_str(event.remove("data")?.get()).ok()?;
+        data.remove("transaction");
+        let (mut event, mut data) =
+            (serde_json::to_value(event).ok()?, serde_json::to_value(data).ok()?);
+        let id = |name: &str| TransactionId::deserialize(&data[name]).ok();
+        let erasable = match data["reason"].is_object() {
+            true => Erasable::Refused(self.erasable_as.iter().copied().chain(id("id")).collect()),
+            false => Erasable::Committed {
+                id: id("id")?,
+                asset: id("asset_id")?,
+                time_ms: self.position.time_ms,
+            },
+        };
+        erasures.iter().find(|it| it.erasure.covers(&erasable).is_ok())?;
+        if let Some(Value::Object(reason)) = data.get_mut("reason") {
+            reason.insert("message".to_owned(), "".into());
+            reason.remove("field");
+        }
+        (event["data"], event["truncated"]) = (data, true.into());
+        // The receiver's answer may quote the data.
+        Some(Self { reason: "erased".to_owned(), event: to_raw_value(&event).ok()?, ..self })
     }
 }
 
@@ -79,10 +121,14 @@ impl DeadLetters {
     }
 
     pub(super) fn paths(&self) -> Result<Vec<PathBuf>, SinkError> {
+        self.files("json")
+    }
+
+    fn files(&self, extension: &str) -> Result<Vec<PathBuf>, SinkError> {
         let listed =
             fs::read_dir(&self.folder).and_then(|all| all.map(|it| Ok(it?.path())).collect());
         let mut paths: Vec<PathBuf> = listed.map_err(failed(&self.folder))?;
-        paths.retain(|path| path.extension().is_some_and(|it| it == "json"));
+        paths.retain(|path| path.extension().is_some_and(|it| it == extension));
         Ok(paths)
     }
 
@@ -102,6 +148,23 @@ impl DeadLetters {
     pub(super) fn remove(&self, letter: &DeadLetter) -> Result<(), SinkError> {
         let path = self.path(letter);
         fs::remove_file(&path).and_then(|()| sync_directory(&self.folder)).map_err(failed(&path))
+    }
+
+    /// Removes the data that erasures cover, and the drafts that a crash has left.
+    pub(super) async fn erase(&self, erasures: &[&CommittedErasure]) -> Result<(), SinkError> {
+        if erasures.is_empty() {
+            return Ok(());
+        }
+        let _lock = self.lock().map_err(SinkError::retry)?;
+        for draft in self.files("new")? {
+            fs::remove_file(&draft).map_err(failed(&draft))?;
+        }
+        for letter in self.all()? {
+            if let Some(erased) = letter.erased(erasures) {
+                self.add(&erased).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Removes the events of blocks that a restore has taken back.

@@ -5,6 +5,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use cairn_api_types::feed::FeedPage;
 use cairn_ledger::{
     block::{Block, FederationLink, Header},
+    erasure::{Erasure, ErasureSet, Ground, Target},
     execution::Outcome,
     federation::FederationTip,
     genesis::Genesis,
@@ -13,7 +14,7 @@ use cairn_ledger::{
     merkle,
     refusal::RecordedRefusal,
     signature::SigningKey,
-    transaction::{Parsed, parse},
+    transaction::{Parsed, claimed_id, parse},
     upgrade::{Consent, Upgrade},
 };
 use cairn_store::testing::{Federation, create, key};
@@ -68,6 +69,18 @@ impl Chain {
             let note = chain.time_ms.to_string();
             chain.with(&[parsed(create(&key(1), &note, &[(&[key(1).public()], 1)]).bytes)])
         })
+    }
+
+    /// Erases the asset of the first block.
+    pub(super) fn with_erasure(&self) -> Self {
+        let id = claimed_id(&self.blocks[0].body[1]).unwrap();
+        let erasure = Erasure::split(Ground::Issuer, vec![Target::new(id, id)], None).remove(0);
+        let mut chain =
+            self.with(&[parsed(erasure.declaration(self.genesis.chain(), &[&key(1)]).unwrap())]);
+        let mut erasures = ErasureSet::default();
+        erasures.add(chain.blocks.iter().flat_map(Block::erasures));
+        assert!(erasures.apply(&mut chain.blocks[0]));
+        chain
     }
 
     pub(super) fn upgraded(&self) -> Self {
