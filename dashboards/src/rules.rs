@@ -4,7 +4,7 @@
 //! BlockchainCluster, the unit tests for `promtool`, and the table in docs/reference/alerts.md.
 //!
 //! This file has the model of a rule. `chain`, `order`, `validators`, `volumes`, `store`, `service`, `observers`,
-//! `sinks` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
+//! `retention`, `sinks` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
 //! `write` writes the rule files, and `promtool` the unit tests.
 
 mod chain;
@@ -13,6 +13,7 @@ mod observers;
 mod operator;
 mod order;
 mod promtool;
+mod retention;
 mod service;
 mod sinks;
 mod store;
@@ -186,6 +187,7 @@ pub fn validators() -> Vec<Group> {
         Group { recordings: validators::recordings(), ..group("validators", validators::ALERTS) },
         group("volumes", volumes::ALERTS),
         group("store", store::ALERTS),
+        group("retention", retention::ALERTS),
         Group { recordings: service::recordings(), ..group("service", service::ALERTS) },
         group("observers", observers::ALERTS),
         group("sinks", sinks::ALERTS),

@@ -133,6 +133,11 @@ fn stride(total: usize) -> usize {
 }
 
 impl Holding {
+    /// The only output of the CREATE with this index among [`creates`].
+    pub(crate) fn of_create((key, create): (usize, &Signed)) -> Self {
+        Self { asset: create.id, transaction: create.id, first: 0, key, count: 1 }
+    }
+
     /// Spends all outputs with one TRANSFER of about `bytes` bytes, each to the next key, and
     /// remembers where they are now.
     pub(crate) fn move_on(&mut self, note: &str, bytes: usize) -> Signed {
@@ -229,7 +234,7 @@ fn make_keys(count: u32) -> Vec<SigningKey> {
     (0..count as usize).map(make).collect()
 }
 
-fn signed(bytes: Vec<u8>) -> Signed {
+pub(crate) fn signed(bytes: Vec<u8>) -> Signed {
     let parsed = parse(bytes.clone().into(), Strictness::Strict);
     let id = parsed.expect("what was built by the rules parses by the rules").id();
     Signed { id, bytes }

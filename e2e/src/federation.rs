@@ -122,6 +122,11 @@ impl Federation {
             std::fs::write(&config, relay.reroute(&text, from, &self.mesh_addresses())?)?;
             configs.push(config);
         }
+        self.restart_with(configs).await
+    }
+
+    /// Starts the validators again with other configurations. It does not wait until they serve.
+    pub(crate) async fn restart_with(&mut self, configs: Vec<PathBuf>) -> anyhow::Result<()> {
         self.stop().await?;
         for config in configs {
             let child = Command::new(&self.cairn)

@@ -36,6 +36,8 @@ Examples:
   cairn-bench --cairn ./new --against ./old --rounds 5 --workload W3 --per-request 100
   cairn-bench --against ./old --against-defaults --search one --order direct
   cairn-bench --memory 5000,100000
+  cairn-bench --erase 1000000
+  cairn-bench --prune 2000000 --validators 2
   cairn-bench --signers 1 --per-request 100         one key signs everything
   cairn-bench --grow validators,payload --workload ''
   cairn-bench --links sites,rtt:30,slow,cut,dead,drop --workload W1 --per-request 100
@@ -117,6 +119,15 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
     #[arg(conflicts_with_all = ["against", "smoke", "full", "loads", "grow", "faults", "join", "peers", "links", "report"])]
     pub(crate) observers: Option<u16>,
+    /// Measures nothing but the erasure of every hundredth transaction in a ledger of so many: its time, and the
+    /// rate of writes meanwhile.
+    #[arg(long, value_name = "TRANSACTIONS")]
+    #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "prune"])]
+    pub(crate) erase: Option<usize>,
+    /// Measures nothing but the disks of a pruning and a full validator after so many transfers of 10000 assets.
+    #[arg(long, value_name = "TRANSFERS")]
+    #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report"])]
+    pub(crate) prune: Option<usize>,
     /// Number of validators.
     #[arg(long, default_value_t = 4)]
     pub(crate) validators: u16,

@@ -15,6 +15,7 @@ use clap::{CommandFactory as _, Parser as _, error::ErrorKind};
 mod check;
 mod clock;
 mod corpus;
+mod erasing;
 mod faults;
 mod federation;
 mod flags;
@@ -33,6 +34,7 @@ mod peers;
 mod plot;
 mod probe;
 mod progress;
+mod pruning;
 mod report;
 mod suite;
 mod usage;
@@ -86,6 +88,12 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
         interrupt::watch(data.clone())?;
         if let Some(count) = flags.observers {
             return observers::measure(flags, &plan, &data, count).await.map(|()| None);
+        }
+        if let Some(ledger) = flags.erase {
+            return erasing::measure(flags, &plan, &data, ledger).await.map(|()| None);
+        }
+        if let Some(transfers) = flags.prune {
+            return pruning::measure(flags, &plan, &data, transfers).await.map(|()| None);
         }
         if !flags.memory.is_empty() {
             return memory::measure(flags, plan, &data).await.map(|()| None);

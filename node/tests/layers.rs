@@ -11,16 +11,17 @@ use std::{
 /// The crates below `node/`, from the inside to the outside. A crate may depend on those of
 /// earlier lines.
 const LAYERS: &[&[&str]] = &[
-    &["simd"],
+    &["json", "simd"],
     &["base", "heap", "ledger", "metrics", "testing", "verifier"],
-    &["api-types", "consensus", "keys", "mesh", "tables", "telemetry", "tikv"],
-    &["client", "direct", "monitor", "order", "signer", "store"],
+    &["api-types", "consensus", "keys", "mesh", "seal", "tables", "telemetry", "tikv"],
+    &["client", "console", "direct", "monitor", "order", "signer", "store"],
     &["history", "mempool"],
     &["archive", "chain", "feed", "query"],
-    &["accounts", "events", "observer", "search", "sql"],
+    &["accounts", "erasure", "events", "observer", "pruning", "search", "sql"],
     &["api", "outbox"],
     &["explorer", "sink"],
     &["server"],
+    &["dev"],
     &["cli"],
     &["faults", "fuzz"],
 ];
@@ -31,8 +32,9 @@ const LINES_MAX: usize = 15_000;
 /// Crates that are deterministic, and all that they may depend on.
 #[rustfmt::skip]
 const PURE: &[(&str, &[&str])] = &[
+    ("json", &["thiserror"]),
     ("simd", &["blake3", "curve25519-dalek", "fearless_simd"]),
-    ("ledger", &["blake3", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
+    ("ledger", &["blake3", "cairn-json", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
     ("consensus", &["cairn-ledger", "malachite-core", "malachite-types", "thiserror"]),
     ("direct", &["blake3", "bytes", "cairn-consensus", "cairn-ledger", "foldhash"]),
 ];

@@ -41,6 +41,8 @@ mod damage;
 mod duplicates;
 #[path = "processes/elections.rs"]
 mod elections;
+#[path = "processes/erasure.rs"]
+mod erasure;
 #[path = "processes/everyday.rs"]
 mod everyday;
 #[path = "processes/federation.rs"]
@@ -89,6 +91,8 @@ mod partial_copies;
 mod payments;
 #[path = "processes/policies.rs"]
 mod policies;
+#[path = "processes/pruning.rs"]
+mod pruning;
 #[path = "sim/random.rs"]
 mod random;
 #[path = "processes/receipts.rs"]

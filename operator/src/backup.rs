@@ -10,6 +10,7 @@ mod plan;
 mod pod;
 mod progress;
 mod rehearsal;
+mod retention;
 mod status;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -55,6 +56,8 @@ pub enum BackupKind {
     Rehearsal,
     /// The NetworkPolicy of the pods of Jobs.
     NetworkPolicy,
+    /// The ConfigMap with the result of the last backup.
+    ConfigMap,
     /// The RoleBinding that lets the operator remove finalizers.
     RoleBinding,
 }
@@ -69,6 +72,7 @@ impl BackupKind {
             Self::Job => ("batch", "v1", "Job"),
             Self::CronJob => ("batch", "v1", "CronJob"),
             Self::Pod => ("", "v1", "Pod"),
+            Self::ConfigMap => ("", "v1", "ConfigMap"),
             Self::Rehearsal => ("cairndb.io", "v1alpha1", "LedgerRestoreRehearsal"),
             Self::NetworkPolicy => ("networking.k8s.io", "v1", "NetworkPolicy"),
             Self::RoleBinding => ("rbac.authorization.k8s.io", "v1", "RoleBinding"),
@@ -91,6 +95,8 @@ pub struct NamespaceBackups {
     pub rehearsals: Vec<LedgerRestoreRehearsal>,
     /// The NetworkPolicies of the Jobs.
     pub policies: Vec<Value>,
+    /// The ConfigMaps with results, for validators that prune.
+    pub results: Vec<Value>,
     /// The Jobs of backups and rehearsals.
     pub jobs: Vec<Value>,
     /// The CronJobs of schedules.

@@ -66,6 +66,8 @@ pub const GENESIS_KEY: &str = "genesis.json";
 pub const CONFIG_KEY: &str = "cairn.toml";
 /// Key of the desired validators in their ConfigMap.
 pub const MEMBERS_KEY: &str = "members.toml";
+/// The key of the result in [`ClusterName::backup_result`].
+pub const BACKUP_RESULT_KEY: &str = "result.json";
 /// Key of the addresses of later validators, in the same ConfigMap.
 pub const ADDRESSES_KEY: &str = "addresses.toml";
 /// Key of the admitted observers, in the same ConfigMap.
@@ -141,6 +143,12 @@ impl ClusterName {
     #[must_use]
     pub fn desired_members(&self) -> String {
         format!("{}-desired-federation-members", self.name)
+    }
+
+    /// The ConfigMap with the result of the last backup, for validators that prune. No validator has so long a name.
+    #[must_use]
+    pub fn backup_result(&self) -> String {
+        format!("{}-verified-backup-result", self.name)
     }
 
     /// The ConfigMap with what clients need to connect. No validator has so long a name.

@@ -58,6 +58,7 @@ pub(super) fn dashboard() -> Dashboard {
     .row(consensus::order().without_observers())
     .row(mempool::row().without_observers())
     .row(store::row())
+    .row(store::retention())
     .row(store::tikv())
     .row(mesh::row().without_observers())
     .row(readers::row())

@@ -3,7 +3,7 @@
 use super::{Alert, AlertTest, ExpectedAlert, Severity};
 
 /// An alert for the validator `alice`.
-const fn alice(value: &'static str) -> ExpectedAlert {
+pub(super) const fn alice(value: &'static str) -> ExpectedAlert {
     ExpectedAlert { labels: &[("cairndb_io_validator", "alice")], value }
 }
 

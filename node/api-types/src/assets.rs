@@ -81,6 +81,9 @@ pub struct Asset {
     /// The files that were attached at its creation.
     #[serde(default)]
     pub files: Vec<AttachedFile>,
+    /// The erasure that has removed its data and metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<crate::erasures::Erased>,
 }
 
 /// An asset and its current state.
@@ -132,6 +135,9 @@ pub struct LastTransaction {
     pub metadata: Raw,
     #[serde(flatten)]
     pub decided: DecisionTime,
+    /// The erasure that has removed its data and metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<crate::erasures::Erased>,
 }
 
 /// An unspent output.
@@ -184,6 +190,13 @@ pub struct Output {
     /// With `include=asset`: the class and the issuers of its asset.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub asset: Option<AssetOrigin>,
+    /// `true` if this node has pruned its transaction. `metadata` is null then, `created.time_ms` is 0, and
+    /// a nested condition has only its `uri`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pruned: bool,
+    /// The erasure that has removed its data and metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<crate::erasures::Erased>,
 }
 
 /// A transaction of an asset.
@@ -212,6 +225,9 @@ pub struct Step {
     /// The files that it attaches.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<AttachedFile>,
+    /// The erasure that has removed its data and metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<crate::erasures::Erased>,
 }
 
 /// An input.

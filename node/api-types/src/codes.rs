@@ -163,6 +163,9 @@ codes! {
         RequestTimeout = "REQUEST_TIMEOUT", 503,
             "The request took longer than `api.limits.request_timeout_s`",
             "Query the result of a write by its id; repeat a read";
+        Pruned = "PRUNED", 410,
+            "The request needs blocks that this node has pruned",
+            "Ask a node that `detail` names; `pruning` in the status names them too";
         SearchOff = "SEARCH_OFF", 501,
             "The request needs the search index, which this node does not keep",
             "Ask the node that `detail` names; `search_off` in the status names it too";
@@ -233,9 +236,15 @@ codes! {
         ClassRequired = "CLASS_REQUIRED", 400,
             "The policy of the federation allows only assets of classes",
             "Name a class";
+        ClassSalt = "CLASS_SALT", 400,
+            "The class demands salt, and a transaction with data has none",
+            "Put 32 random bytes into `metadata.$cairn.salt`";
         ClassSchema = "CLASS_SCHEMA", 400,
             "Data or metadata do not fit the schema of the class",
             "Correct the field that the message names";
+        ClassSealed = "CLASS_SEALED", 400,
+            "A field is not sealed for the readers that the class demands",
+            "Seal the field that the message names";
         ClassUnique = "CLASS_UNIQUE", 409,
             "Another asset of the class has this value in a unique field",
             "Use the asset that the message names";
@@ -278,6 +287,21 @@ codes! {
         ElectionRate = "ELECTION_RATE", 409,
             "A member has proposed too many elections since the last one concluded",
             "Let another member propose the change, or wait for the block that `detail` names";
+        ErasureGround = "ERASURE_GROUND", 400,
+            "The class of a target does not allow an erasure on this ground, or not yet",
+            "Take a ground of the class, or an election";
+        ErasureQuorum = "ERASURE_QUORUM", 409,
+            "An erasure lacks the votes of more than two thirds of the power",
+            "Let further members vote";
+        ErasureSigner = "ERASURE_SIGNER", 400,
+            "The signers of an erasure are not those that its ground needs",
+            "Sign with the keys that the message names";
+        ErasureTarget = "ERASURE_TARGET", 400,
+            "An erasure names a transaction that it cannot erase",
+            "Leave out the transaction that the message names";
+        ErasureVoter = "ERASURE_VOTER", 400,
+            "The signer of a vote for an erasure is no member, or has voted for it",
+            "Sign once, with the member key of a validator";
         EscrowExpired = "ESCROW_EXPIRED", 409,
             "The receiver spends an output in escrow after its deadline",
             "Ask the sender, who can spend it now";

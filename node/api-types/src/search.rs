@@ -19,7 +19,9 @@ impl fmt::Display for SearchOff {
         f.write_str("this node keeps no search index: ask ")?;
         match &self.url {
             Some(url) => f.write_str(url),
-            None if self.nodes.is_empty() => f.write_str("a node without `search = false`"),
+            None if self.nodes.is_empty() => {
+                f.write_str("a node without `search = false` and `retention`")
+            }
             None => f.write_str(&self.nodes.join(" or ")),
         }
     }

@@ -215,6 +215,9 @@ pub struct NodeStatus {
     /// Why replaced files, of API keys or of TLS, are not in force as they are.
     #[serde(default)]
     pub rejected_files: Vec<String>,
+    /// Its work on erasures; absent while the chain has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erasure: Option<crate::erasures::ErasureProgress>,
     /// The sinks that run in this node; absent without any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sinks: Vec<crate::SinkStatus>,
@@ -230,6 +233,9 @@ pub struct NodeStatus {
     /// How many of them were replaced.
     #[serde(default)]
     pub repaired: u64,
+    /// Present if this node prunes, or lacks blocks that the others have pruned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pruning: Option<crate::PruningStatus>,
     /// Present if this process is an observer. `validator` is its name then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observer: Option<crate::ObserverStatus>,
@@ -339,6 +345,9 @@ pub struct Status {
     /// Present if this node keeps no search index. `search_height` is 0 then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub search_off: Option<crate::SearchOff>,
+    /// Present if this node prunes, or lacks blocks that the others have pruned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pruning: Option<crate::PruningStatus>,
     /// Number of transactions that are pending here.
     pub pending: usize,
     /// Present if this process is an observer. `validator` is its name then.

@@ -32,6 +32,10 @@ pub(super) async fn blocks(State(admin): State<Arc<Admin>>, uri: Uri) -> Respons
                 [(header::CONTENT_TYPE, kind), (HEIGHT, HeaderValue::from(read.height.0))];
             (headers, read.found).into_response()
         }
+        Ok(Err(error @ cairn_query::StoreError::Pruned { .. })) => {
+            let holders = admin.status.borrow().pruning.clone().unwrap_or_default().history;
+            (StatusCode::GONE, format!("{error}; {holders}\n")).into_response()
+        }
         Ok(Err(error)) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }

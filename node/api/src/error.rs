@@ -166,6 +166,10 @@ pub enum ApiError {
     SearchEmpty,
     #[error("{0}")]
     SearchOff(SearchOff),
+    #[error("{0}; {holders}", holders = crate::pruned::holders())]
+    Pruned(String),
+    #[error("this node prunes, and keeps no index of accounts; {}", crate::pruned::holders())]
+    NoAccounts,
     #[error(
         "this path is a WebSocket: connect as in RFC 6455, version 13, with `Upgrade: websocket`"
     )]
@@ -184,6 +188,9 @@ impl From<StoreError> for ApiError {
     fn from(error: StoreError) -> Self {
         match error {
             StoreError::Full { .. } => Self::StorageFull,
+            StoreError::Pruned { to } => Self::Pruned(format!(
+                "the answer needs blocks up to {to}, which this node has pruned"
+            )),
             StoreError::Damaged { height } => Self::BlockDamaged(height),
             StoreError::Unreachable(why) => Self::StoreUnavailable(why),
             // These name files of the server.
@@ -277,6 +284,7 @@ impl ApiError {
             }
             Self::Filter { .. } => ErrorCode::FilterSyntax,
             Self::SearchOff(_) => ErrorCode::SearchOff,
+            Self::Pruned(_) | Self::NoAccounts => ErrorCode::Pruned,
             Self::Cursor => ErrorCode::CursorInvalid,
             Self::HeightNotReached { .. } => ErrorCode::HeightNotReached,
             Self::IndexBehind { .. } => ErrorCode::IndexBehind,
@@ -417,7 +425,7 @@ impl ApiError {
         // Behind a load balancer, only a new connection leads to another validator.
         if matches!(self, Self::StorageFull | Self::NotAValidator | Self::Undecided { .. })
             || matches!(self, Self::ObserverBehind(_) | Self::ObserverReadsOnly(_))
-            || matches!(self, Self::SearchOff(_))
+            || matches!(self, Self::SearchOff(_) | Self::Pruned(_) | Self::NoAccounts)
         {
             headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }

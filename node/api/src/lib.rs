@@ -59,6 +59,7 @@ mod event_source;
 mod files;
 pub mod pages;
 mod path;
+mod pruned;
 pub mod reads;
 mod recovery;
 pub mod server;
@@ -209,6 +210,7 @@ pub struct Api {
     awaited: v1::Awaited,
     certify_limit: v2::certify::CertifyLimit,
     certifier: OnceLock<Arc<dyn certified::Certify>>,
+    erasing: OnceLock<v2::erasures::Erasing>,
 }
 
 /// The state as routes receive it.
@@ -227,6 +229,11 @@ impl<S: Send + Sync> FromRequestParts<S> for PathSegment {
 }
 
 impl Api {
+    /// The streams of events.
+    pub fn streams(&self) -> Arc<Streams> {
+        Arc::clone(&self.streams)
+    }
+
     /// Creates the API. Must be called within a tokio runtime.
     pub fn open(parts: ApiParts) -> Arc<Self> {
         let ApiParts {
@@ -269,6 +276,7 @@ impl Api {
             awaited: v1::Awaited::default(),
             certify_limit: v2::certify::CertifyLimit::default(),
             certifier: OnceLock::new(),
+            erasing: OnceLock::new(),
         })
     }
 
@@ -308,17 +316,14 @@ impl Api {
         height: Height,
         read: impl FnOnce(&AccountsAt) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, ApiError> {
+        self.require_history()?;
         let accounts = self.accounts.at(height, self.settings.height_timeout).await;
         let accounts = accounts.map_err(|why| match why {
             NotIndexed::Behind(stands) => ApiError::IndexBehind { wanted: height, stands },
+            NotIndexed::Pruned => ApiError::NoAccounts,
             NotIndexed::Blocked(why) => ApiError::StoreUnavailable(why),
         })?;
         Ok(self.read(move |_| Ok(At { height, found: read(&accounts)? })).await?.found)
-    }
-
-    /// Fails if this node keeps no search index.
-    fn require_search(&self) -> Result<(), ApiError> {
-        self.search.off().map_or(Ok(()), |off| Err(ApiError::SearchOff(off.clone())))
     }
 
     /// Runs a read of the store on a thread that may block.
@@ -408,8 +413,8 @@ async fn observe(State(api): ApiState, request: Request, next: Next) -> Response
     let is_event_source = event_source::is_one(&request);
     let dialect = Dialect::of(&api, request.uri().path());
     let page = matches!(dialect, Dialect::Page).then(|| request.uri().clone());
-    let mut response =
-        within(request_log.current(), answer(&api, &mut request_log, request, next)).await;
+    let answered = within(request_log.current(), answer(&api, &mut request_log, request, next));
+    let mut response = pruned::ANSWERING.scope(Arc::clone(&api), answered).await;
     if is_event_source {
         response = event_source::keep(response).await;
     }

@@ -25,11 +25,13 @@ pub(super) mod blocks;
 pub(crate) mod certify;
 mod classes;
 mod cursor;
+pub(crate) mod erasures;
 mod federation;
 mod feed;
 mod filters;
 mod idempotency;
 pub(super) mod lists;
+mod lookups;
 pub(crate) mod openapi;
 mod page;
 pub(super) mod parameters;
@@ -38,6 +40,7 @@ mod receipts;
 mod related;
 pub(super) mod select;
 mod slices;
+mod state_outputs;
 mod stream;
 pub(super) mod transactions;
 
@@ -62,6 +65,7 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/statements", get(select::statements)),
         ("/api/v2/classes", get(classes::list)),
         ("/api/v2/classes/{name}", get(classes::one)),
+        ("/api/v2/lookups", post(lookups::many)),
         ("/api/v2/unique-values", get(classes::unique_value).post(classes::unique_values)),
         ("/api/v2/policy", get(policy::in_force)),
         ("/api/v2/policy/votes", get(policy::votes)),
@@ -71,6 +75,9 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/accounts/{key}/balances", get(accounts::balances)),
         ("/api/v2/accounts/{key}/statement", get(accounts::statement)),
         ("/api/v2/accounts/{key}/escrows", get(accounts::escrows)),
+        ("/api/v2/erasures", get(erasures::list)),
+        ("/api/v2/erasures/{id}", get(erasures::one)),
+        ("/api/v2/erasure-plans", post(erasures::plan)),
         ("/api/v2/blocks", get(blocks::list)),
         ("/api/v2/blocks/{height}", get(blocks::one)),
         ("/api/v2/blocks/{height}/receipts/{index}", get(receipts::at_place)),

@@ -65,6 +65,7 @@ mod peer_reports;
 mod peers;
 mod process_host;
 mod proposed;
+mod purge;
 mod quorum_height;
 mod reader;
 mod relayed_votes;
@@ -78,6 +79,7 @@ pub use direct::DirectEvent;
 pub use host::{Clock, Host};
 pub use peer_reports::PeerReports;
 pub use peers::ProposedBodies;
+pub use purge::PurgeRequest;
 pub use quorum_height::{QuorumHeightReader, highest_of_a_quorum};
 
 use self::{
@@ -93,7 +95,7 @@ pub use self::{
     certified::CertifiedHeader,
     peers::{Request, ask_blocks, ask_consent, decode_blocks},
     process_host::guests,
-    snapshots::{Offer, SnapshotRequest},
+    snapshots::{Offer, SnapshotRequest, StoredRange, answer as answer_snapshot},
 };
 
 /// How long the log may take to provide the body of a proposal before it is requested from a peer.
@@ -140,6 +142,8 @@ pub enum Event {
     DuplicateGone,
     /// A recovery concerns the votes of this validator.
     Abstention(AbstentionRequest),
+    /// Transactions were erased.
+    Purge(PurgeRequest),
     /// Stop.
     Stop,
 }
@@ -187,6 +191,8 @@ pub struct Parts {
     pub credential: SharedCredential,
     /// The store of decided blocks.
     pub store: Arc<dyn Store>,
+    /// Stores the blocks that peers send for a repair.
+    pub store_repaired: StoreRepaired,
     /// The ordered log.
     pub order: Arc<dyn Order>,
     /// The connections to the other validators.
@@ -202,6 +208,10 @@ pub struct Parts {
     /// No block is requested from a peer until this is true, or closed: a snapshot may come instead.
     pub may_fetch: watch::Receiver<bool>,
 }
+
+/// Stores a peer's copy of a damaged or absent block, whose certificate is verified.
+pub type StoreRepaired =
+    Arc<dyn Fn(&cairn_ledger::block::Block) -> Result<(), StoreError> + Send + Sync>;
 
 /// Signs the consent to a protocol, or says why not. It may wait for the store.
 pub type SignConsent = Arc<dyn Fn(u16) -> Result<Consent, String> + Send + Sync>;
@@ -356,6 +366,7 @@ impl From<StoreError> for Fatal {
             StoreError::Io { .. }
             | StoreError::InUse { .. }
             | StoreError::FormatTooNew { .. }
+            | StoreError::Pruned { .. }
             | StoreError::Foreign(_) => Self::Storage(error.to_string()),
             StoreError::Corrupt { .. } | StoreError::Damaged { .. } => {
                 Self::Corrupt(error.to_string())
@@ -384,9 +395,9 @@ impl From<CommitError> for Fatal {
     fn from(error: CommitError) -> Self {
         match error {
             CommitError::Store(error) => error.into(),
-            CommitError::BodyMissing(_) | CommitError::Diverged { .. } => {
-                Self::Safety(error.to_string())
-            }
+            CommitError::BodyMissing(_)
+            | CommitError::Diverged { .. }
+            | CommitError::FalseErasure { .. } => Self::Safety(error.to_string()),
         }
     }
 }
@@ -434,6 +445,7 @@ impl Shell {
             runtime.spawn(block_repair::run(
                 parts.mesh.clone(),
                 parts.store.clone(),
+                parts.store_repaired.clone(),
                 parts.history.clone(),
             )),
         ];

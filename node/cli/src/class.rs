@@ -1,5 +1,7 @@
 //! `cairn class`: declares, changes and shows classes.
 
+mod privacy;
+
 use cairn_base::exit::Failure;
 use cairn_client::{ClassDefinition, Error, PaymentError, PublicKey, Query, SigningKey};
 use clap::{Args, Subcommand};
@@ -21,6 +23,7 @@ pub(super) enum Command {
     /// Declare a class; repeating the command adds nothing
     #[command(after_help = "Examples:\n  \
         cairn class create diamond --issuer mine-a --issuer mine-b --schema stone.json --unique serial --key registry.key\n  \
+        cairn class create sale --seal price --for regulator --erasable-by issuer --key registry.key\n  \
         cairn class create kwh --reissuable --key agency.key")]
     Create(Create),
     /// Declare the next version of a class; its assets keep the schemas of their version
@@ -88,6 +91,8 @@ struct Version {
     /// Let the issuers issue more of an asset
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     reissuable: Option<bool>,
+    #[command(flatten)]
+    privacy: privacy::PrivacyFlags,
     /// What the class is for
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
@@ -135,6 +140,7 @@ pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> 
     };
     fields.extend([("changes", changes), ("reissuable", cell(&Json::Bool(class.reissuable)))]);
     fields.extend(class.unique.iter().map(|field| ("unique", field.clone())));
+    fields.extend(privacy::described(class));
     let schemas =
         [("data schema", &class.data_schema), ("metadata schema", &class.metadata_schema)];
     fields.extend(
@@ -204,7 +210,7 @@ impl Version {
 
     fn applied_to(&self, class: ClassDefinition) -> Result<ClassDefinition, Failure> {
         let keeps_administrators = self.administrator.is_empty() && !self.immutable;
-        Ok(ClassDefinition {
+        self.privacy.applied_to(ClassDefinition {
             description: self.description.clone().or(class.description),
             administrators: if keeps_administrators {
                 class.administrators
@@ -281,20 +287,27 @@ fn check_unique(class: &ClassDefinition) -> Result<(), Failure> {
 }
 
 fn show(client: &Client, name: &str, version: Option<u32>) -> Result<Printed, Failure> {
-    let read = |version| client.library().class_definition(name, version).map_err(failure);
+    let read = |version| match client.library().class_definition(name, version) {
+        Ok((class, it)) => Ok((class, it.id(), Some(Vec::from_iter(it.signers(0).copied())))),
+        Err(error) if error.is_pruned() => client
+            .library()
+            .registered_class(name, version)
+            .map(|(class, id)| (class, id, None))
+            .map_err(failure),
+        Err(error) => Err(failure(error)),
+    };
     let current = read(None)?;
     let last = current.0.version;
-    let (class, declaration) = match version {
+    let (class, id, signers) = match version {
         None => current,
         Some(version) if version <= last => read(Some(version))?,
         Some(_) => return Err(Failure::general(format!("the last version of `{name}` is {last}"))),
     };
-    let signers: Vec<_> = declaration.signers(0).collect();
     let mut fields = described(&class);
-    fields.extend(signers.iter().map(|key| ("declared by", names::shown(key))));
-    fields.push(("transaction", declaration.id().to_string()));
+    fields.extend(signers.iter().flatten().map(|key| ("declared by", names::shown(key))));
+    fields.push(("transaction", id.to_string()));
     let mut json = Json::from(json!({
-        "name": name, "version": class.version, "current_version": last, "id": declaration.id(),
+        "name": name, "version": class.version, "current_version": last, "id": id,
         "declared_by": signers,
     }));
     json.set("definition", Json::parse(class.to_json().as_bytes()).map_err(Failure::general)?);

@@ -2,7 +2,7 @@
 
 use cairn_base::{clock, exit::Failure, text::bare};
 use cairn_client::{
-    ErrorCode, Escrowed, PublicKey, Query, SigningKey, TermsError, TransactionId, Transfer,
+    ErrorCode, EscrowEnd, Escrowed, PublicKey, Query, TermsError, TransactionId, Transfer,
     api::accounts::OpenEscrow,
 };
 use clap::{Args, Subcommand};
@@ -22,6 +22,7 @@ use super::{
     names::{self, AssetName},
     print::{Printed, Row, Rows},
     profile::{Connection, Signer},
+    seals::SealFlags,
 };
 
 #[derive(Debug, Subcommand)]
@@ -73,6 +74,8 @@ pub(super) struct Take {
     #[arg(long, value_name = "JSON", default_value = "null")]
     metadata: String,
     #[command(flatten)]
+    sealed: SealFlags,
+    #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
     sending: Sending,
@@ -97,8 +100,8 @@ pub(super) struct List {
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Create(arguments) => create(arguments, context),
-        Command::Claim(arguments) => take(arguments, Escrowed::claim, context),
-        Command::Refund(arguments) => take(arguments, Escrowed::refund, context),
+        Command::Claim(arguments) => take(arguments, Escrowed::claim_draft, context),
+        Command::Refund(arguments) => take(arguments, Escrowed::refund_draft, context),
         Command::List(arguments) => list(arguments, context),
     }
 }
@@ -130,12 +133,12 @@ fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
 
 fn take(
     arguments: &Take,
-    sign: fn(&Escrowed, &str, &SigningKey) -> cairn_client::Result<Vec<u8>>,
+    draft: fn(&Escrowed, &str) -> EscrowEnd,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let Take { escrow: (id, index), metadata, signer, sending, connection } = arguments;
+    let Take { escrow: (id, index), metadata, sealed, signer, sending, connection } = arguments;
     let (client, key) = (Client::new(connection, context)?, only_signer(signer, context)?);
-    let mut found = client.library().escrowed_by(id).map_err(failure)?;
+    let mut found = client.library().escrowed_for(id, &key.public()).map_err(failure)?;
     found.retain(|escrow| index.is_none_or(|index| index == escrow.output.index));
     let [escrow] = &found[..] else {
         let has = if found.is_empty() { "no such output" } else { "several outputs" };
@@ -143,7 +146,9 @@ fn take(
             "transaction {id} has {has} in escrow: cairn escrow list shows each as TX:INDEX"
         )));
     };
-    let transfer = sign(escrow, &json_text("--metadata", metadata)?, &key).map_err(failure)?;
+    let end = draft(escrow, &json_text("--metadata", metadata)?);
+    let transfer =
+        client.library().sign_escrow_end(&end, &sealed.seals()?, &key).map_err(failure)?.bytes;
     let (until, asset) = (utc(escrow.until), escrow.asset);
     send_advising(&client, &transfer, sending, |code| match code {
         ErrorCode::EscrowLocked => Some(format!("a refund is possible from {until} on")),

@@ -132,6 +132,9 @@ fn cells(status: &Json) -> Vec<String> {
     for field in ["no_election_because", "observers_problem"] {
         cells.extend(status[field].as_str().map(|why| format!("(a change waits: {why})")));
     }
+    let pruning =
+        serde_json::from_str::<cairn_api_types::PruningStatus>(&status["pruning"].to_string());
+    cells.extend(pruning.map(|it| format!("({it})")));
     let sinks = serde_json::from_str::<Vec<SinkStatus>>(&status["sinks"].to_string());
     cells.extend(sinks.iter().flatten().map(|sink| format!("({sink})")));
     cells

@@ -1,23 +1,28 @@
 //! Makes and revokes statements about assets and keys.
 
 use cairn_ledger::terms::Subject;
+use cairn_seal::Publication;
 
 use crate::{
-    Client, Create, OutputReference, PaymentError, Result, Sent, SigningKey, TermsError,
-    TransactionId, Transfer,
+    Client, Create, OutputReference, PaymentError, Result, SealingError, Sent, SigningKey,
+    TermsError, TransactionId, Transfer,
 };
 
 impl Client {
     /// States the data of `content` about a subject. The statement's id is [`Sent::id`]. While an equal
-    /// statement of this key stands, the call returns that one.
+    /// statement of this key stands or is erased, the call returns that one.
     pub fn attest(&self, about: Subject, content: &Create, issuer: &SigningKey) -> Result<Sent> {
-        if let Subject::Asset(asset) = about {
-            self.origin(&asset)?;
+        if let Subject::Asset(asset) = about
+            && let Err(error) = self.origin(&asset)
+            && !error.is_pruned()
+        {
+            return Err(error);
         }
         let mut statement = content.clone().about(about).deterministic();
         loop {
             let sent = self.create(&statement, issuer)?;
-            if !(sent.resubmitted && sent.is_committed && self.is_revoked(&sent.id)?) {
+            let is_revoked = sent.resubmitted && sent.is_committed && self.is_revoked(&sent.id)?;
+            if !is_revoked || self.transaction(&sent.id)?.mark().is_some() {
                 return Ok(sent);
             }
             statement = statement.idempotency_key(format!("the statement after {}", sent.id));
@@ -29,6 +34,9 @@ impl Client {
         let made = self.current_transaction(statement)?;
         if made.terms().is_none_or(|it| it.about.is_none()) {
             return Err(TermsError::NoStatement(*statement).into());
+        }
+        if made.idempotency_key().is_some_and(Publication::uses) {
+            return Err(SealingError::Irrevocable.into());
         }
         if !made.signers(0).all(|signer| keys.iter().any(|key| key.public() == *signer)) {
             return Err(TermsError::OtherIssuers(made.signers(0).copied().collect()).into());

@@ -3,6 +3,7 @@
 use cairn_api_types::ClassVersion;
 use cairn_ledger::{
     class::Class,
+    erasure::Ground,
     json::Value,
     terms::{Declares, Terms},
     transaction::{Declaration, build},
@@ -13,7 +14,7 @@ use serde_json::value::RawValue;
 use crate::{
     Client, Condition, Error, Fault, Parsed, PaymentError, Prepared, PublicKey, Result, Sent,
     Share, SigningKey, TermsError, TransactionId, Wait,
-    http::Request,
+    http::Response,
     terms::{data_of, text_of, value_of},
 };
 
@@ -46,6 +47,37 @@ pub struct ClassDefinition {
     pub unique: Vec<String>,
     /// Whether more of an asset can be issued.
     pub reissuable: bool,
+    /// Whether each transaction with data needs salt.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub salted: bool,
+    /// The fields that must be sealed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sealed: Vec<SealedDefinition>,
+    /// Who may erase data without an election.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erasure: Option<ErasureDefinition>,
+}
+
+/// A field that a class wants sealed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct SealedDefinition {
+    /// Its path, such as `data.price`.
+    pub field: String,
+    /// The signing keys that must be among its readers.
+    #[serde(default)]
+    pub readers: Vec<PublicKey>,
+}
+
+/// The rule of a class for erasures.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ErasureDefinition {
+    /// Any of issuer, owner and administrator.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub by: Vec<Ground>,
+    /// The age of a transaction from which anybody may erase its data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retention_seconds: Option<u64>,
 }
 
 impl ClassDefinition {
@@ -61,6 +93,12 @@ impl ClassDefinition {
         make_set(&mut sorted.administrators);
         make_set(&mut sorted.issuers);
         make_set(&mut sorted.unique);
+        sorted.sealed.iter_mut().for_each(|field| make_set(&mut field.readers));
+        make_set(&mut sorted.sealed);
+        if let Some(rule) = &mut sorted.erasure {
+            rule.by.sort_unstable_by_key(|ground| ground.name());
+            rule.by.dedup();
+        }
         serde_json::to_string(&sorted).expect("all names are texts")
     }
 }
@@ -123,7 +161,7 @@ impl Client {
         name: &str,
         version: Option<u32>,
     ) -> Result<(ClassDefinition, Parsed)> {
-        let (_, declaration) = self.declared(name, version)?;
+        let declaration = self.declared(name, version)?.1?;
         let definition = serde_json::from_str(&data_of(declaration.bytes()));
         Ok((definition.map_err(|it| Error::invalid(self.url(), Fault::Json(it)))?, declaration))
     }
@@ -135,37 +173,92 @@ impl Client {
     /// whom the next version would then keep.
     pub fn class_to_change(&self, name: &str) -> Result<(ClassDefinition, TransactionId)> {
         self.current_height()?;
-        let (class, declaration) = self.class_definition(name, None)?;
-        self.confirm_class(name, declaration.id()).map(|()| (class, declaration.id()))
+        match self.class_definition(name, None) {
+            Err(error) if error.is_pruned() => self.registered_class(name, None),
+            found => found.and_then(|(class, it)| {
+                self.confirm_class(name, it.id()).map(|()| (class, it.id()))
+            }),
+        }
+    }
+
+    /// A version of a class and the id of its declaration, from the state, which also a node that prunes has.
+    ///
+    /// # Errors
+    /// [`TermsError::Unconfirmed`] unless two of several validators have it.
+    pub fn registered_class(
+        &self,
+        name: &str,
+        version: Option<u32>,
+    ) -> Result<(ClassDefinition, TransactionId)> {
+        let found = self.listed_class(name, version)?;
+        self.confirmed_class(&found, name, version)?;
+        let definition = serde_json::from_str(found.definition.get());
+        Ok((definition.map_err(|it| Error::invalid(self.url(), Fault::Json(it)))?, found.id))
+    }
+
+    fn confirmed_class(
+        &self,
+        found: &ClassVersion,
+        name: &str,
+        version: Option<u32>,
+    ) -> Result<Class> {
+        let class = found
+            .parse()
+            .ok()
+            .filter(|it| it.name == name && version.is_none_or(|own| own == it.version));
+        let class = class.ok_or_else(|| Error::invalid(self.url(), Fault::OtherName(found.id)))?;
+        self.confirm_version(&class).map(|()| class)
     }
 
     fn confirm_class(&self, name: &str, declaration: TransactionId) -> Result<()> {
         let path = format!("/api/v2/classes/{name}?min_height={}", self.seen_height());
-        let agrees = |at: &usize| {
-            let answer = self.ask(*at, &Request { path: &path, body: None }, &mut false);
-            answer
-                .and_then(|it| it.json::<ClassVersion>().ok())
-                .is_some_and(|it| it.id == declaration)
-        };
-        let validators = self.urls().len();
-        match validators == 1 || (0..validators).filter(agrees).nth(1).is_some() {
+        self.confirm_answer(name, &path, |found| found.id == declaration)
+    }
+
+    /// One validator alone could invent a version that demands its own key as a reader.
+    pub(crate) fn confirm_version(&self, class: &Class) -> Result<()> {
+        let (Class { name, version, .. }, seen) = (class, self.seen_height());
+        let path = format!("/api/v2/classes/{name}?version={version}&min_height={seen}");
+        self.confirm_answer(name, &path, |found| found.parse().is_ok_and(|it| it == *class))
+    }
+
+    fn confirm_answer(
+        &self,
+        name: &str,
+        path: &str,
+        agrees: impl Fn(ClassVersion) -> bool,
+    ) -> Result<()> {
+        match self.is_confirmed(path, |answer: &Response| answer.json().is_ok_and(&agrees)) {
             true => Ok(()),
             false => Err(TermsError::Unconfirmed(name.to_owned()).into()),
         }
     }
 
-    pub(crate) fn declared(&self, name: &str, version: Option<u32>) -> Result<(Class, Parsed)> {
+    fn listed_class(&self, name: &str, version: Option<u32>) -> Result<ClassVersion> {
         self.chain_for_terms()?;
         let read = || version.map_or_else(|| self.class(name), |it| self.class_version(name, it));
-        let Some(id) = self.current_if_absent(read)?.map(|found| found.id) else {
-            return Err(TermsError::UnknownClass(name.to_owned()).into());
+        self.current_if_absent(read)?
+            .ok_or_else(|| TermsError::UnknownClass(name.to_owned()).into())
+    }
+
+    /// A class, and its declaration or the error that it is pruned.
+    pub(crate) fn declared(
+        &self,
+        name: &str,
+        version: Option<u32>,
+    ) -> Result<(Class, Result<Parsed>)> {
+        let found @ ClassVersion { id, .. } = self.listed_class(name, version)?;
+        let declaration = match self.transaction(&id) {
+            Err(error) if error.is_pruned() => {
+                return Ok((self.confirmed_class(&found, name, version)?, Err(error)));
+            }
+            declaration => declaration?,
         };
-        let declaration = self.transaction(&id)?;
         match declaration.declaration() {
             Some(Declaration::Class(class))
                 if class.name == name && version.is_none_or(|it| it == class.version) =>
             {
-                Ok((Class::clone(class), declaration))
+                Ok((Class::clone(class), Ok(declaration)))
             }
             _ => Err(Error::invalid(self.url(), Fault::OtherName(id))),
         }

@@ -84,7 +84,8 @@ impl Client {
                 }
             };
             *is_lost |= answer.hides_outcome();
-            let is_unserved_read = request.body.is_none() && answer.is_unavailable();
+            let is_unserved_read = request.body.is_none()
+                && (answer.is_unavailable() || answer.status == crate::pruned::GONE);
             if let Some(error) = is_unserved_read.then(|| answer.error_answer())
                 && error.code == Some(ErrorCode::IndexBehind)
             {

@@ -9,6 +9,8 @@ mod certified;
 mod classes;
 mod client;
 mod create;
+mod erased;
+mod erasures;
 mod error;
 mod escrow;
 mod exchange;
@@ -20,8 +22,10 @@ mod notice;
 mod observers;
 pub mod outbox;
 mod pages;
+mod pruned;
 mod reads;
 mod receipts;
+mod sealing;
 mod second_opinions;
 mod sending;
 mod stream;
@@ -38,31 +42,34 @@ pub use cairn_ledger::{
     terms::Subject,
     transaction::{Operation, Parsed, build::Share, prepared::Prepared},
 };
+pub use cairn_seal::{self as seal, ReaderKeys};
 pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError, read};
 
 pub use self::{
     batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
     builder::Builder,
     certified::CertifiedRead,
-    classes::{ClassDefinition, schema},
+    classes::{ClassDefinition, ErasureDefinition, SealedDefinition, schema},
     client::Client,
     create::Create,
+    erasures::planned_erasures,
     error::{
         AuthoritiesFault, ConnectionError, Difference, Error, ErrorAnswer, Fault, InvalidAnswer,
-        NotFound, PaymentError, Result, SettingsError, TermsError, Transient,
+        NotFound, PaymentError, Result, SealingError, SettingsError, TermsError, Transient,
     },
-    escrow::Escrowed,
+    escrow::{EscrowEnd, Escrowed},
     exchange::{Group, GroupState, Party, Review, Split, Swap},
     groups::signed_unit,
     names::{AssetName, InvalidAssetName, Origin},
     notice::Notice,
     pages::{Pages, Query},
     receipts::Receipt,
+    sealing::{Protection, PublishedKey, Repeatable, Seals},
     sending::{Sent, Signed, Wait},
     stream::{RawEvent, Stream, Subscription},
     terms::{attachment, terms_in},
     transfer::Transfer,
-    unspent::{Unspent, condition_of},
+    unspent::{Unspent, condition_of, output_condition},
 };
 
 /// Private keys, and the key files of the `cairn` command.

@@ -6,13 +6,13 @@ use cairn_base::text::bare;
 use cairn_ledger::{
     class::{Class, is_name, unique_form},
     json::Value,
+    registry::unique_key,
     terms::{ClassReference, Terms},
 };
 
 use crate::{
-    Client, Error, Fault, NotFound, PublicKey, Query, Result, TermsError, TransactionId,
-    classes::make_set,
-    terms::{data_of, value_of},
+    Client, Error, Fault, NotFound, Parsed, PublicKey, Query, Result, TermsError, TransactionId,
+    classes::make_set, terms::data_of,
 };
 
 /// So many hexadecimal digits are an id with a mistake, and no name of a class.
@@ -36,7 +36,8 @@ pub enum AssetName {
 )]
 pub struct InvalidAssetName;
 
-/// What the CREATE of an asset says. Its id is the hash of these, so no validator can falsify them.
+/// What the CREATE of an asset says. Its id is the hash of these, so no validator can falsify them
+/// until its data is erased.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Origin {
@@ -50,6 +51,8 @@ pub struct Origin {
     pub data: String,
     /// The number of shares, without further issues.
     pub amount: u128,
+    /// The erasure that has made its data null. Without [`Client::can_confirm`], all fields are then one validator's word.
+    pub erasure: Option<TransactionId>,
 }
 
 impl FromStr for AssetName {
@@ -114,6 +117,10 @@ impl Client {
     /// # Errors
     /// [`Error::NotFound`] or [`TermsError::NoShares`] if the id is not that of an asset.
     pub fn origin(&self, id: &TransactionId) -> Result<Origin> {
+        Ok(self.origin_and_creation(id)?.0)
+    }
+
+    fn origin_and_creation(&self, id: &TransactionId) -> Result<(Origin, Parsed)> {
         let creation = self.current_transaction(id).map_err(|error| match error {
             Error::NotFound(_) => self.missing_asset(id),
             error => error,
@@ -124,13 +131,15 @@ impl Client {
         if !creation.terms().is_none_or(Terms::has_shares) {
             return Err(TermsError::NoShares(*id).into());
         }
-        Ok(Origin {
+        let origin = Origin {
             id: *id,
             class: creation.terms().and_then(|terms| terms.class.clone()),
             issuers: creation.signers(0).copied().collect(),
             data: data_of(creation.bytes()),
+            erasure: creation.mark().map(|mark| mark.erasure),
             amount: creation.outputs().iter().map(|output| u128::from(output.amount)).sum(),
-        })
+        };
+        Ok((origin, creation))
     }
 
     fn first_two(&self, class: &Class) -> Result<Vec<TransactionId>> {
@@ -160,11 +169,20 @@ impl Client {
         class: &Class,
         unique: Option<(&str, &str)>,
     ) -> Result<TransactionId> {
-        let origin = self.origin(&id)?;
-        let data = value_of("data", &origin.data)?;
-        let has_value = unique.is_none_or(|(field, value)| {
-            data.get(field).and_then(unique_form) == unique_form(&Value::String(value.into()))
-        });
+        let is_confirmed = |unique| self.confirms_unique(&class.name, unique, id);
+        let (origin, creation) = match self.origin_and_creation(&id) {
+            Err(error) if error.is_pruned() && unique.is_some_and(is_confirmed) => return Ok(id),
+            found => found?,
+        };
+        let has_value = match unique {
+            None => true,
+            // The hash of the value outlasts an erasure.
+            Some((field, value)) => {
+                let form = unique_form(&Value::String(value.into())).unwrap_or_default();
+                let key = unique_key(&class.name, field, &form);
+                creation.entries().iter().any(|(own, _)| *own == key)
+            }
+        };
         match has_value && origin.class.is_some_and(|it| it.name == class.name) {
             true => Ok(id),
             false => Err(Error::invalid(self.url(), Fault::OtherName(id))),

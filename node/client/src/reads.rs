@@ -40,7 +40,8 @@ impl Client {
         self.read_json(&format!("/api/v2/transactions/{id}"))
     }
 
-    /// A committed transaction, whose bytes are checked against the id.
+    /// A committed transaction, whose bytes are checked against the id. If its data was erased, it has a
+    /// [`Parsed::mark`], and two of several validators must show the same.
     ///
     /// # Errors
     /// [`NotFound::Transaction`] if it is not committed.
@@ -50,7 +51,7 @@ impl Client {
         let answer = self.request(self.current(), &Request { path: &path, body: None })?;
         if answer.status != 404 {
             let answer = answer.success()?;
-            return with_id(id, &answer.body, &answer);
+            return with_id(self, id, &answer.body, &answer);
         }
         if (self.seen_height() > Height(0) || self.is_certified())
             && let Some(answer) =
@@ -58,7 +59,7 @@ impl Client {
             && let Report { status: TransactionStatus::Committed, transaction: Some(text), .. } =
                 answer.json()?
         {
-            return with_id(id, text.get().as_bytes(), &answer);
+            return with_id(self, id, text.get().as_bytes(), &answer);
         }
         Err(NotFound::Transaction(*id).into())
     }
@@ -74,7 +75,10 @@ impl Client {
     /// Checks that there is an asset with this id, and does not read its holders.
     pub fn check_asset(&self, id: &TransactionId) -> Result<()> {
         let path = format!("/api/v2/assets/{id}/history");
-        let found = self.read(&path, Query::new().page_size(1), Height(0))?;
+        let found = match self.read(&path, Query::new().page_size(1), Height(0)) {
+            Err(error) if error.is_pruned() => return Ok(()),
+            found => found?,
+        };
         if found.status == 404 { Err(self.missing_asset(id)) } else { Ok(()) }
     }
 
@@ -173,8 +177,11 @@ impl Client {
     }
 }
 
-fn with_id(id: &TransactionId, bytes: &[u8], answer: &Response) -> Result<Parsed> {
-    let found = match transaction::parse(Arc::from(bytes), Strictness::Lenient) {
+fn with_id(client: &Client, id: &TransactionId, bytes: &[u8], answer: &Response) -> Result<Parsed> {
+    let found = match transaction::parse_stored(Arc::from(bytes)) {
+        Ok(erased) if erased.id() == *id && erased.mark().is_some() => {
+            return client.confirm_erased(erased);
+        }
         Ok(parsed) if parsed.id() == *id => return Ok(parsed),
         Ok(other) => other.id().to_string(),
         Err(refusal) => refusal.to_string(),

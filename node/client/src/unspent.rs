@@ -71,8 +71,8 @@ impl Client {
                 let output = unspent(&listed).ok_or_else(invalid)?;
                 // A payment compares its outputs with their transactions before it signs.
                 let terms = listed.metadata.and_then(|it| terms_in(it.get())).unwrap_or_default();
-                let is_in_escrow =
-                    terms.escrow.iter().any(|it| it.output == output.spend.output.index);
+                let is_in_escrow = listed.escrow.is_some()
+                    || terms.escrow.iter().any(|it| it.output == output.spend.output.index);
                 outputs.extend(terms.has_shares().then_some(Listed { output, is_in_escrow }));
             }
             Ok(outputs)
@@ -83,6 +83,15 @@ impl Client {
 /// Reads the `details` of an output's `condition` from their JSON text.
 pub fn condition_of(details: &str) -> Option<Condition> {
     condition(&serde_json::from_str(details).ok()?)
+}
+
+/// The condition of a listed output. A nested one whose shape is pruned counts as one that all owners must sign.
+pub fn output_condition(listed: &Output) -> Option<Condition> {
+    let fields: Value = serde_json::from_str(listed.condition.get()).ok()?;
+    condition(&fields["details"]).or_else(|| {
+        let owners: Vec<_> = listed.public_keys.iter().filter_map(|key| key.parse().ok()).collect();
+        (listed.pruned && !owners.is_empty()).then(|| Condition::all_of(&owners))
+    })
 }
 
 /// Whether signatures by these keys fulfil a condition.
@@ -102,9 +111,9 @@ pub(crate) fn sum(outputs: &[Unspent]) -> u64 {
 }
 
 fn unspent(listed: &Output) -> Option<Unspent> {
-    let owners = listed.public_keys.iter().map(|key| key.parse().ok()).collect::<Option<_>>()?;
-    let fields: Value = serde_json::from_str(listed.condition.get()).ok()?;
-    let condition = condition(&fields["details"])?;
+    let owners: Vec<_> =
+        listed.public_keys.iter().map(|key| key.parse().ok()).collect::<Option<_>>()?;
+    let condition = output_condition(listed)?;
     Some(Unspent {
         asset: listed.asset_id,
         amount: listed.amount.parse().ok()?,

@@ -41,6 +41,11 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// Whether its events need the transactions that created their assets, which may be of any age.
+    pub fn needs_origins(&self) -> bool {
+        self.filter().is_ok_and(|it| it.needed_details().asset)
+    }
+
     pub(crate) fn filter(&self) -> Result<Filter, SinkError> {
         let words = |name, values, known: [&'static str; 2]| {
             let find = |text: &str| known.into_iter().find(|it| it.eq_ignore_ascii_case(text));

@@ -10,7 +10,7 @@ use std::{
 };
 
 use cairn_ledger::{block::Block, encoding::Reader, ids::Height};
-use cairn_store::replace;
+use cairn_store::{StoreError, replace};
 use sha2::{Digest, Sha256};
 
 use super::steps::{Checkpoint, Step};
@@ -65,16 +65,27 @@ impl Copies {
         self.write(&checkpoint_name(checkpoint.height), &bytes)
     }
 
+    /// Replaces a copy that exists.
+    pub(crate) fn replace_block(&self, block: &Block) -> Result<(), StoreError> {
+        let path = self.directory.join(block.header.height.to_string());
+        replace(&path, |file| file.write_all(&block.encode(self.founders)))
+    }
+
     /// Ignores errors: a leftover file only wastes space.
     pub(crate) fn remove(&self, step: &Step) {
         names_of(step).for_each(|name| drop(fs::remove_file(self.directory.join(name))));
     }
 
-    /// Removes all copies and checkpoints but those of these steps, and the checkpoint at `changed`.
-    pub(crate) fn retain(&self, steps: &[Step], changed: Height) {
+    /// Removes all copies and checkpoints but those of these steps, and the checkpoint at `changed`. With
+    /// `all_blocks`, every copy of a block up to `changed` stays.
+    pub(crate) fn retain(&self, steps: &[Step], changed: Height, all_blocks: bool) {
         let wanted = steps.iter().flat_map(names_of).chain([checkpoint_name(changed)]);
-        let wanted: BTreeSet<_> = wanted.collect();
-        let is_ours = |name: &String| name.trim_end_matches(CHECKPOINT).parse::<u64>().is_ok();
+        let blocks = self.heights().into_iter().filter(|it| all_blocks && *it <= changed);
+        let wanted: BTreeSet<_> = wanted.chain(blocks.map(|it| it.to_string())).collect();
+        // A crash can leave a part of a block in `HEIGHT.new`.
+        let is_ours = |name: &String| {
+            name.trim_end_matches(CHECKPOINT).trim_end_matches(".new").parse::<u64>().is_ok()
+        };
         for name in self.names().filter(|name| is_ours(name) && !wanted.contains(name)) {
             let _ = fs::remove_file(self.directory.join(name));
         }

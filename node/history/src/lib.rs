@@ -2,6 +2,8 @@
 //! them.
 
 mod copies;
+mod pruning;
+mod purge;
 mod receipts;
 mod steps;
 mod trust;
@@ -14,11 +16,10 @@ use cairn_ledger::{
     federation::{Election, FederationTip},
     genesis::Genesis,
     ids::{Height, Position},
-    json::Strictness,
     protocol::Protocol,
     receipt::SetChange,
     recovery::is_recovery,
-    transaction::{Parsed, parse_all},
+    transaction::{Parsed, parse_all_stored},
     trust::Trust,
     validator_set::ValidatorSet,
     vote::CertificateError,
@@ -61,6 +62,8 @@ pub struct History {
     changes: Vec<SetChange>,
     /// The trust file of this validator, if it has one.
     trust: Option<Arc<Trust>>,
+    /// Whether the node prunes. It then keeps a copy of every change, and not only of the steps.
+    prunes: bool,
 }
 
 /// A part of the way from the genesis to the last block.
@@ -85,6 +88,7 @@ impl History {
             recoveries: Vec::new(),
             changes: Vec::new(),
             trust: None,
+            prunes: false,
         }
     }
 
@@ -189,8 +193,7 @@ impl History {
         let body = block.body.iter().zip(&block.outcomes);
         let committed = body.filter(|(_, outcome)| **outcome == Outcome::Committed);
         let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();
-        let parsed: Vec<Parsed> =
-            parse_all(&committed, Strictness::Strict).into_iter().flatten().collect();
+        let parsed: Vec<Parsed> = parse_all_stored(&committed).into_iter().flatten().collect();
         let tip = self.tip.get_mut().follow(&block.header, &parsed);
         let why = "its transactions lead to another federation";
         let tip = tip.ok_or_else(|| corrupt(height, why))?;
@@ -253,7 +256,7 @@ impl History {
         let steps = RwLock::new(self.steps.read().clone());
         let (copies, recoveries) = (self.copies.clone(), self.recoveries.clone());
         let (changes, trust) = (self.changes.clone(), self.trust.clone());
-        Self { epochs, tip, steps, copies, recoveries, changes, trust }
+        Self { epochs, tip, steps, copies, recoveries, changes, trust, prunes: self.prunes }
     }
 
     /// Keeps a copy of the stored block that led from the tip to the federation `after`.
@@ -268,7 +271,7 @@ impl History {
         let before = self.steps.read().all().last().and_then(|step| step.before.clone());
         let is_kept =
             before.is_none_or(|it| copies.write_checkpoint(&it)) && copies.write_block(block);
-        replaced.iter().filter(|_| is_kept).for_each(|step| copies.remove(step));
+        replaced.iter().filter(|_| is_kept && !self.prunes).for_each(|step| copies.remove(step));
         is_kept
     }
 
@@ -294,7 +297,7 @@ impl History {
             }
         }
         if is_complete {
-            copies.retain(steps.all(), self.tip().changed());
+            copies.retain(steps.all(), self.tip().changed(), self.prunes);
         }
     }
 
@@ -311,6 +314,13 @@ impl History {
                 let why =
                     format!("{COPIES}/{height} is lost, and the validator joined from a snapshot");
                 corrupt(height, &format!("{why}: remove snapshot/, so that it joins again"))
+            }
+            StoreError::Pruned { .. } => {
+                let why = format!("{COPIES}/{height} is lost, and the block is pruned");
+                corrupt(
+                    height,
+                    &format!("{why}: copy that file from another node, or restore a backup"),
+                )
             }
             other => other,
         })

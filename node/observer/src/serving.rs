@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_base::clock::Stopwatch;
-use cairn_chain::shell::{CertifiedHeader, ChainStatus};
+use cairn_chain::shell::{CertifiedHeader, ChainStatus, answer_snapshot};
 use cairn_ledger::{
     block::Body,
     encoding,
@@ -154,6 +154,18 @@ impl ObserverPort {
                 from.send(bytes.len()).await;
                 Ok(bytes)
             }
+            Request::Snapshot(request) => {
+                let place = from.answers().acquire_owned().await.expect("it is never closed");
+                let read = move || {
+                    let answer =
+                        answer_snapshot(&*self.ledger.store, &self.ledger.query.history(), request);
+                    self.admission(&key).ok_or("the observer is revoked")?;
+                    answer.map_err(|error| error.to_string())
+                };
+                let bytes = from.work(read).await?;
+                from.send(bytes.len()).await;
+                Ok(Bytes::from_owner(UnsentAnswer { bytes, _place: place }))
+            }
             Request::Addresses => Ok(self.addresses.clone()),
             Request::Forward(body) if self.takes_writes(&key) => {
                 from.work(move || self.submit(&body)).await.map(|()| Bytes::new())
@@ -196,6 +208,9 @@ impl ObserverPort {
         // In this order, so that no block after a revocation is sent.
         let last = query.height();
         self.admission(key).ok_or("the observer is revoked")?;
+        if first <= store.pruned_to() {
+            return Err(format!("it has pruned block {first}"));
+        }
         let (mut writer, watch) = (encoding::Writer::default(), Stopwatch::start());
         for height in (first.0..=last.0).take(most.into()).map(Height) {
             // The observer checks the block.
@@ -211,7 +226,7 @@ impl ObserverPort {
 
     fn header(&self, at_most: Height) -> Result<Bytes, String> {
         let height = at_most.min(self.ledger.query.height());
-        let block = self.ledger.store.block_to_index(height).ok().flatten();
+        let block = self.ledger.query.block_to_copy(height).ok();
         Ok(CertifiedHeader::of(&*block.ok_or_else(|| unreadable(height))?).encode().into())
     }
 

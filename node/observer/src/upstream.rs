@@ -183,11 +183,38 @@ impl Upstream {
         request: Bytes,
         within: Duration,
     ) -> Result<Bytes, AskError> {
+        self.ask_validator(peer, &Request::SignRead(request), within).await
+    }
+
+    /// The validators of the next block to which it has a connection.
+    pub fn reachable(&self) -> Vec<Peer> {
+        let history = self.ledger.query.history();
+        let all = (0..).zip(history.epoch().set.validators());
+        all.filter_map(|(peer, it)| self.address_of(it.member_key).map(|_| peer)).collect()
+    }
+
+    /// Continues after the last block of a snapshot.
+    pub fn skip_to_tip(&self) {
+        let (tip, history) = (self.ledger.query.tip(), self.ledger.query.history());
+        let mut sources = self.sources.lock();
+        let all = std::mem::take(&mut sources.all);
+        *sources = Sources::new((tip.height, tip.block), Arc::clone(&history.epoch().set));
+        sources.all = all;
+        self.ahead.notify_one();
+    }
+
+    /// Asks a validator of the next block.
+    pub async fn ask_validator(
+        &self,
+        peer: Peer,
+        request: &Request,
+        within: Duration,
+    ) -> Result<Bytes, AskError> {
         let history = self.ledger.query.history();
         let validator = history.epoch().set.validators().get(usize::from(peer));
         let address = validator.and_then(|it| self.address_of(it.member_key));
         let address = address.ok_or(AskError::Disconnected(peer))?;
-        let answer = self.ask(&address, &Request::SignRead(request), within).await;
+        let answer = self.ask(&address, request, within).await;
         answer.ok_or(AskError::Silent(peer))?.map_err(|reason| AskError::Declined { peer, reason })
     }
 

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use cairn_chain::shell::SnapshotRequest;
 use cairn_ledger::{
     block::Body,
     encoding::{DecodeError, Reader, Writer},
@@ -32,6 +33,8 @@ pub enum Request {
     CertifiedHeader(Height),
     /// The configured addresses of the other validators, as a JSON object by name.
     Addresses,
+    /// A part of a snapshot, or the range of stored blocks.
+    Snapshot(SnapshotRequest),
     /// Transactions for the mempool. The answer is empty.
     Forward(Body),
     /// A request for the signature of a certified read.
@@ -47,6 +50,7 @@ impl Request {
             Self::Blocks { from, most } => writer.u8(1).u64(from.0).u16(*most),
             Self::CertifiedHeader(height) => writer.u8(2).u64(height.0),
             Self::Addresses => writer.u8(3),
+            Self::Snapshot(request) => request.write(writer.u8(7)),
             Self::Forward(body) => body.iter().fold(writer.u8(4), |writer, it| writer.bytes(it)),
             Self::SignRead(request) => writer.u8(5).raw(request),
         };
@@ -69,6 +73,7 @@ impl Request {
                 Self::Forward(body)
             }
             5 => Self::SignRead(Bytes::copy_from_slice(reader.rest())),
+            7 => Self::Snapshot(SnapshotRequest::read(&mut reader)?),
             _ => return Err(reader.malformed()),
         };
         reader.finish()?;

@@ -12,19 +12,13 @@ use super::{Query, StoreError, missing_at};
 impl Query {
     /// A stored block for a reader that verifies it. It displaces no block in the cache.
     pub fn block_to_copy(&self, height: Height) -> Result<Arc<Block>, StoreError> {
-        self.store.block_to_index(height)?.ok_or_else(|| missing_at(Place { height, index: 0 }))
+        self.history()
+            .or_copy(height, self.store.block_to_index(height))?
+            .ok_or_else(|| missing_at(Place { height, index: 0 }))
     }
 
     /// The heights from `from` to `to` at which a block changed the federation, in ascending order.
     pub fn federation_changes(&self, from: Height, to: Height) -> Result<Vec<Height>, StoreError> {
-        let (mut changes, mut height) = (Vec::new(), to);
-        while height >= from.max(Height(1)) {
-            let header = self.store.header(height)?;
-            let header = header.ok_or_else(|| missing_at(Place { height, index: 0 }))?;
-            changes.extend(header.changes_federation().then_some(height));
-            height = header.federation.map_or(Height(0), |link| link.changed);
-        }
-        changes.reverse();
-        Ok(changes)
+        self.history().changed_heights(&*self.store, from, to)
     }
 }

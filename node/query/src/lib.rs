@@ -3,7 +3,11 @@
 //! Answers are returned as [`At`]. All calls may read from disk: call them where blocking is
 //! allowed. [`mod@as_of`] has the reads at a height that the caller chooses.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, atomic::Ordering::SeqCst},
+    time::Duration,
+};
 
 use cairn_ledger::{
     block::{Block, Place, Tip},
@@ -20,8 +24,10 @@ use tokio::sync::watch;
 
 pub mod as_of;
 mod checks;
+mod erased;
 mod feed;
 pub mod origin;
+pub mod pruned;
 mod receipts;
 mod registry;
 pub mod streams;
@@ -79,6 +85,7 @@ pub struct Query {
     /// Who votes, as of the last change of the validators.
     history: RwLock<Arc<History>>,
     recent: Mutex<VecDeque<Arc<Block>>>,
+    erased: erased::ErasedReads,
     list_max: usize,
 }
 
@@ -92,7 +99,14 @@ impl Query {
     /// Creates a reader of `store`, which holds the chain of `genesis`.
     pub fn new(store: Arc<dyn StoreReader>, genesis: Arc<Genesis>) -> Self {
         let history = RwLock::new(Arc::new(History::founded(&genesis)));
-        Self { store, genesis, history, recent: Mutex::default(), list_max: LIST_MAX }
+        Self {
+            store,
+            genesis,
+            history,
+            recent: Mutex::default(),
+            erased: erased::ErasedReads::default(),
+            list_max: LIST_MAX,
+        }
     }
 
     /// Replaces [`LIST_MAX`], so that a test reaches it with few rows.
@@ -186,7 +200,9 @@ impl Query {
     /// A committed transaction, byte for byte as its client sent it.
     pub fn transaction(&self, id: &TransactionId) -> Result<At<Option<Arc<[u8]>>>, StoreError> {
         self.at(|| match self.store.locate(id)? {
-            Some(Located::Committed(place)) => self.body_of(place).map(Some),
+            Some(Located::Committed(place)) => {
+                self.body_of(place).or_else(|error| self.open_election(id, place, error)).map(Some)
+            }
             Some(Located::Refused(_)) | None => Ok(None),
         })
     }
@@ -360,13 +376,13 @@ impl Query {
         unreachable!("the last look returns")
     }
 
-    /// The transaction at a place that an index returned, byte for byte as its client sent it.
+    /// The transaction at a place that an index returned: as its client sent it, or in its erased form.
     ///
     /// # Errors
     /// When the store cannot be read, or has no transaction at that place: the index is damaged
     /// then.
     pub fn body_of(&self, place: Place) -> Result<Arc<[u8]>, StoreError> {
-        self.store.transaction(place)?.ok_or_else(|| missing_at(place))
+        self.visible(place)
     }
 
     /// Height, id and time of the last stored block.
@@ -381,12 +397,14 @@ impl Query {
 
     fn read_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         let kept = self.recent.lock().iter().find(|b| b.header.height == height).cloned();
-        if kept.is_some() {
+        if kept.is_some() && height > self.pruned_to() {
             return Ok(kept);
         }
-        let read = self.store.block(height)?;
-        if let Some(block) = &read {
-            let mut recent = self.recent.lock();
+        let generation = self.erased.generation.load(SeqCst);
+        let (read, mut recent) = (self.store.block(height)?, self.recent.lock());
+        if let Some(block) =
+            read.as_ref().filter(|_| self.erased.generation.load(SeqCst) == generation)
+        {
             recent.truncate(BLOCKS_KEPT - 1);
             recent.push_front(Arc::clone(block));
         }

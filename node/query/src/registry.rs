@@ -3,7 +3,7 @@
 use cairn_api_types::{ClassVersion, PolicyInForce, PolicyVoter, PolicyVotes};
 use cairn_ledger::{
     class::unique_form,
-    ids::{Height, OutputReference, TransactionId},
+    ids::{Height, OutputReference, PublicKey, TransactionId},
     json::Value,
     policy::Policy,
     quorum::least_quorum,
@@ -90,16 +90,7 @@ impl Query {
     /// The votes for a policy of those who were members after `as_of`.
     pub fn policy_votes(&self, policy: &Policy, as_of: Height) -> Result<PolicyVotes, StoreError> {
         let (text, members) = (policy.to_json(), self.validators_at(as_of.next()));
-        let keys = members.validators().iter().map(|it| vote_key(&text, &it.member_key));
-        let votes = members.validators().iter().zip(self.spenders(keys.collect(), as_of)?);
-        let voters: Vec<_> = votes
-            .map(|(it, vote)| PolicyVoter {
-                name: it.name.clone(),
-                member_key: it.member_key,
-                power: it.power,
-                vote,
-            })
-            .collect();
+        let voters = self.voters(|member| vote_key(&text, member), as_of)?;
         Ok(PolicyVotes {
             policy: policy.clone().into(),
             power: voters.iter().filter(|it| it.vote.is_some()).map(|it| it.power).sum(),
@@ -110,7 +101,25 @@ impl Query {
         })
     }
 
-    fn in_registry<T>(
+    /// The members after `as_of`, with the votes under their keys in the registry.
+    pub fn voters(
+        &self,
+        key: impl Fn(&PublicKey) -> OutputReference,
+        as_of: Height,
+    ) -> Result<Vec<PolicyVoter>, StoreError> {
+        let members = self.validators_at(as_of.next());
+        let keys = members.validators().iter().map(|it| key(&it.member_key));
+        let votes = members.validators().iter().zip(self.spenders(keys.collect(), as_of)?);
+        let voters = votes.map(|(it, vote)| PolicyVoter {
+            name: it.name.clone(),
+            member_key: it.member_key,
+            power: it.power,
+            vote,
+        });
+        Ok(voters.collect())
+    }
+
+    pub(crate) fn in_registry<T>(
         &self,
         read: impl FnOnce(&mut Registry<'_>, &View) -> T,
     ) -> Result<T, StoreError> {

@@ -156,6 +156,22 @@ impl Streams {
         &self.limits
     }
 
+    /// Drops the cached events, which may have transactions that were erased since.
+    pub fn clear_cache(&self) {
+        self.recent.lock().clear();
+    }
+
+    /// Fails if a stream would need pruned blocks: those from `next` on, or those that created its assets.
+    pub fn check_kept(
+        &self,
+        next: Option<StreamPosition>,
+        filter: &Filter,
+    ) -> Result<(), StoreError> {
+        let to = self.query.pruned_to();
+        let needs_old = filter.needed_details().asset || next.is_some_and(|it| it.height <= to);
+        if needs_old && to > Height(0) { Err(StoreError::Pruned { to }) } else { Ok(()) }
+    }
+
     /// Opens a stream that begins at `next`, or after the last stored block. Returns `None` when
     /// there are too many streams.
     pub fn follow(

@@ -140,6 +140,8 @@ pub struct Config {
     pub streams: usize,
     /// The time in which everything that this validator keeps is read once, to find damage.
     pub scrub_every: Duration,
+    /// Set if this node drops old blocks.
+    pub retention: Option<cairn_pruning::Retention>,
     /// Set if this node keeps no search index.
     pub search_off: Option<cairn_api_types::SearchOff>,
     /// Whether the index of accounts follows the chain also while nothing reads it.
@@ -262,6 +264,7 @@ struct ConfigFile {
     scrub: WrittenScrub,
     #[serde(default)]
     accounts: WrittenAccounts,
+    retention: Option<cairn_pruning::RetentionSection>,
     search: Option<bool>,
     search_on: Option<Vec<String>>,
     search_url: Option<String>,
@@ -365,8 +368,10 @@ impl Config {
     }
 
     pub(crate) fn parse(text: &str, base: &Path, overrides: &Overrides) -> Result<Self, String> {
-        let written: ConfigFile = parse_toml(text)?;
-        let search_off = search::off(&written, overrides)?;
+        let mut written: ConfigFile = parse_toml(text)?;
+        let retention =
+            written.retention.take().map(|it| checked_retention(it, base)).transpose()?;
+        let search_off = search::off(&written, overrides, retention.as_ref())?;
         let ConfigFile { name, data, genesis, member_key, listen, api, .. } = written;
         let ConfigFile { peers, federation, order, store, tikv, mempool, .. } = written;
         let ConfigFile { streams, scrub, accounts, join, traces, log, .. } = written;
@@ -412,6 +417,7 @@ impl Config {
             mempool: mempool.checked()?,
             streams: streams.checked()?,
             scrub_every: scrub.checked()?,
+            retention,
             search_off,
             accounts_always_current: accounts.always_current,
             snapshot_min_outputs: join.min_outputs(),
@@ -515,6 +521,17 @@ fn listens(
     address.replace("localhost:", "127.0.0.1:").parse().map_err(|_| {
         format!("{field}{origin}: {text:?} must be an IP address and a port, such as \"127.0.0.1:{port}\"")
     })
+}
+
+fn checked_retention(
+    written: cairn_pruning::RetentionSection,
+    base: &Path,
+) -> Result<cairn_pruning::Retention, String> {
+    let mut retention = written.checked(base)?;
+    if let Some(url) = &mut retention.history_url {
+        *url = search::checked_url("retention.history_url", url.trim())?;
+    }
+    Ok(retention)
 }
 
 /// The filter as written, after a check.
@@ -790,6 +807,10 @@ mod tests {
             ("[traces.headers]\n'a b' = 'c'",        "traces.headers",      "no name of a header"),
             ("[streams]\nmost = 0",                  "streams.most",        "no stream"),
             ("[scrub]\nevery_s = 0",                 "scrub.every_s",       "without a pause"),
+            ("retention = '30d'",                    "retention.age",       "no table"),
+            ("retention.age = '30'",                 "retention.age",       "no unit"),
+            ("retention.backup = 'b'",               "age, size",           "no limit"),
+            ("retention.age = '1d'\nsearch = true",  "search index",        "it needs all blocks"),
             ("name = 'again'",                       "line 5",              "a key twice"),
         ];
         for (line, named, why) in table {

@@ -9,7 +9,7 @@
 //! are opened, the chain starts, and then the background tasks of the status, [`join`] and [`duties`].
 
 mod duties;
-mod join;
+pub(crate) mod join;
 mod log;
 mod mesh;
 mod quorum_height;
@@ -22,7 +22,7 @@ use cairn_api::NodeStatus;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::{
     role::{Role, Signer},
-    shell::{End, Fatal, Parts, QuorumHeightReader, Shell},
+    shell::{BlockInbox, End, Fatal, Parts, QuorumHeightReader, Shell, StoreRepaired},
 };
 use cairn_history::History;
 use cairn_ledger::{
@@ -53,7 +53,7 @@ use self::{
     signing::{Signing, open_signing},
 };
 pub(crate) use self::{
-    log::{LogEnd, check_order, raft_of},
+    log::{LogEnd, check_order, raft_of, remove_logs_before},
     mesh::Peers,
 };
 use crate::{
@@ -81,6 +81,10 @@ pub(crate) struct Node {
     pub(crate) mempool: Arc<Mempool>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) certifier: Arc<Certifier>,
+    pub(crate) pruner: cairn_pruning::Pruner,
+    /// The chain of the current epoch. An observer has none.
+    pub(crate) chain_inbox: parking_lot::Mutex<Option<BlockInbox>>,
+    pub(crate) eraser: Arc<cairn_erasure::Eraser>,
 }
 
 impl Node {
@@ -91,6 +95,12 @@ impl Node {
             mempool: Arc::clone(&self.mempool),
             metrics: Arc::clone(&self.metrics),
         }
+    }
+
+    /// Repairs pass the eraser, so that a peer brings no erased data back.
+    pub(crate) fn store_repaired(&self) -> StoreRepaired {
+        let eraser = Arc::clone(&self.eraser);
+        Arc::new(move |block| eraser.repair(block))
     }
 
     fn consent_signer(&self) -> ConsentSigner {
@@ -213,6 +223,11 @@ impl EpochOpener {
         let mut tasks = vec![self.status.start_reporter(node, &epoch, &shell)];
         let wants_snapshot = Arc::default();
         tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
+        let (links, wanted) =
+            (join::Links::Mesh(Arc::clone(&epoch.mesh)), Arc::clone(&wants_snapshot));
+        let pruning =
+            crate::pruning::run(Arc::clone(&self.node), links, self.status.sender(), wanted);
+        tasks.push(tokio::spawn(pruning).abort_handle());
         let duties = Duties { node, status: &self.status, epoch: &epoch, shell: &shell };
         tasks.extend(duties.start(&self.recovery, &self.fork));
         let (OpenedEpoch { mesh, order, .. }, fork) = (epoch, Arc::clone(&self.fork));
@@ -231,6 +246,7 @@ impl EpochOpener {
         }
         let (node, consents) = (&self.node, self.node.consent_signer());
         let parts = Parts {
+            store_repaired: self.node.store_repaired(),
             history: Arc::clone(&epoch.history),
             me: epoch.me,
             credential: node.credential.clone(),
@@ -260,6 +276,7 @@ impl EpochOpener {
         let reader =
             QuorumHeightReader::new(Arc::clone(&mesh), Arc::clone(&set), epoch.me, shell.status());
         self.quorum_height.set(reader);
+        *self.node.chain_inbox.lock() = Some(shell.block_inbox());
         let recovery = RecoveryEpoch {
             chain: shell.block_inbox(),
             mesh,

@@ -21,7 +21,9 @@ pub fn store_failure(error: StoreError) -> Failure {
         StoreError::Io { .. } => ExitCode::StorageFailed,
         StoreError::Corrupt { .. } | StoreError::Damaged { .. } => ExitCode::Corrupt,
         StoreError::FormatTooNew { .. } => ExitCode::FormatTooNew,
-        StoreError::InUse { .. } | StoreError::Foreign(_) => ExitCode::DataDirectory,
+        StoreError::Pruned { .. } | StoreError::InUse { .. } | StoreError::Foreign(_) => {
+            ExitCode::DataDirectory
+        }
         StoreError::Unreachable(_) => ExitCode::StorageFailed,
     };
     Failure::new(code, error)

@@ -10,6 +10,8 @@
 //! | `governance` | registers a new key, votes in elections, upgrades the protocol |
 //! | `recovery` | continues a chain that cannot decide, and detects an abandoned branch |
 //! | `certified` | collects and gives the signatures of certified reads |
+//! | `erasure` | connects the eraser with the rest of the node |
+//! | `pruning` | asks the validators which blocks they keep, and drops old ones |
 //! | `status` | reports readiness, quorum, votes and free space |
 //! | `examination` | checks and repairs the files of a stopped validator |
 //! | `failures` | gives each error its exit code |
@@ -18,10 +20,13 @@ mod certified;
 pub mod config;
 mod delegate;
 mod epoch;
+mod erasure;
 mod examination;
 mod failures;
 mod governance;
 mod observer;
+mod pruning;
+mod purge;
 mod recovery;
 mod start;
 mod status;

@@ -26,7 +26,11 @@ use crate::{
     LOG_TARGET,
     certified::ValidatorLinks,
     config::{Config, ObserverConfig},
-    epoch::{Node, require_protocol},
+    epoch::{
+        Node,
+        join::{Links, SnapshotFetch},
+        require_protocol,
+    },
     failures::fatal_failure,
     governance::listed_addresses,
     recovery::{
@@ -45,6 +49,10 @@ pub(crate) struct RunningObserver {
     /// The tasks that can end the process.
     vital: JoinSet<Failure>,
     others: JoinSet<()>,
+    node: Arc<Node>,
+    status: watch::Sender<NodeStatus>,
+    /// Ends when the observer needs a snapshot.
+    pruning: JoinSet<()>,
 }
 
 impl RunningObserver {
@@ -60,24 +68,65 @@ impl RunningObserver {
         let freshness =
             Freshness { upstream: Arc::clone(&upstream), settings, status: status.subscribe() };
         let store = Arc::new(RetryingStore::new(Arc::clone(&node.store)));
-        let (mut vital, mut others) = (JoinSet::new(), JoinSet::new());
-        others.spawn(status::publish(Arc::clone(node), Arc::clone(&upstream), settings, status));
+        let (vital, pruning, mut others) = (JoinSet::new(), JoinSet::new(), JoinSet::new());
+        others.spawn(status::publish(
+            Arc::clone(node),
+            Arc::clone(&upstream),
+            settings,
+            status.clone(),
+        ));
         others.spawn(Arc::clone(&upstream).connect(address_book(&node.config)));
-        others.spawn(repair(Arc::clone(&upstream)));
+        others.spawn(repair(Arc::clone(&upstream), node.store_repaired()));
         if settings.forward_writes {
             others.spawn(forward(Arc::clone(&upstream)));
         }
-        vital.spawn(follow(Arc::clone(node), Arc::clone(&upstream), Arc::clone(&store) as _));
-        vital.spawn(check_branches(Arc::clone(node), upstream));
-        Self { freshness: Arc::new(freshness), store, vital, others }
+        let (freshness, node) = (Arc::new(freshness), Arc::clone(node));
+        let mut observer = Self { freshness, store, vital, others, node, status, pruning };
+        observer.start_following();
+        observer
+    }
+
+    fn start_following(&mut self) {
+        let (node, upstream) = (|| Arc::clone(&self.node), || Arc::clone(&self.freshness.upstream));
+        self.vital.spawn(follow(node(), upstream(), Arc::clone(&self.store) as _));
+        self.vital.spawn(check_branches(node(), upstream()));
+        self.pruning.spawn(crate::pruning::run(
+            node(),
+            Links::Upstream(upstream()),
+            self.status.clone(),
+            Arc::default(),
+        ));
+    }
+
+    /// Continues from a snapshot, because the validators have pruned the next block.
+    async fn join(&mut self) -> Result<(), Failure> {
+        self.vital.shutdown().await;
+        let (node, upstream) = (&*self.node, &self.freshness.upstream);
+        let connect = |history: &Arc<History>| {
+            node.query.set_history(Arc::clone(history));
+            Ok(Links::Upstream(Arc::clone(upstream)))
+        };
+        node.query
+            .set_history(SnapshotFetch { node, connect: &connect, report: &|_| {} }.run().await?);
+        upstream.skip_to_tip();
+        self.start_following();
+        Ok(())
     }
 
     /// Returns when the observer must not continue.
     pub(crate) async fn failed(&mut self) -> Failure {
         let bug = |error| Failure::general(format!("a task has ended, which is a bug: {error}"));
-        tokio::select! {
-            Some(ended) = self.vital.join_next() => ended.unwrap_or_else(bug),
-            Some(Err(error)) = self.others.join_next() => bug(error),
+        loop {
+            tokio::select! {
+                Some(ended) = self.vital.join_next() => return ended.unwrap_or_else(bug),
+                Some(Err(error)) = self.others.join_next() => return bug(error),
+                Some(ended) = self.pruning.join_next() => if let Err(error) = ended {
+                    return bug(error);
+                },
+            }
+            if let Err(failure) = self.join().await {
+                return failure;
+            }
         }
     }
 
@@ -85,6 +134,7 @@ impl RunningObserver {
     pub(crate) async fn stop(mut self) {
         self.store.interrupt();
         self.vital.shutdown().await;
+        self.pruning.shutdown().await;
         self.others.shutdown().await;
     }
 }

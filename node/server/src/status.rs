@@ -54,6 +54,10 @@ impl StatusPublisher {
         }
     }
 
+    pub(crate) fn sender(&self) -> watch::Sender<NodeStatus> {
+        watch::Sender::clone(&self.sender)
+    }
+
     pub(crate) fn subscribe(&self) -> watch::Receiver<NodeStatus> {
         self.sender.subscribe()
     }
@@ -93,7 +97,8 @@ impl StatusPublisher {
             undecided: None,
             recovery: Arc::clone(&self.recovery),
         };
-        self.sender.send_replace(reporter.status(&shell.status().borrow()));
+        let first = reporter.status(&shell.status().borrow());
+        self.sender.send_modify(|old| *old = NodeStatus { pruning: old.pruning.take(), ..first });
         tokio::spawn(reporter.run(shell.status(), Arc::clone(&self.sender))).abort_handle()
     }
 

@@ -38,6 +38,24 @@ pub struct SinkHost {
     pub status: watch::Sender<NodeStatus>,
 }
 
+impl SinksConfig {
+    /// The name of a sink that reads transactions of any age.
+    pub fn needing_history(&self) -> Option<&str> {
+        let needs = |sink: &Sink| match sink {
+            Sink::Webhook(settings) => settings.filter.needs_origins(),
+            Sink::Nats(settings) => settings.filter.needs_origins(),
+            Sink::Postgres(_) | Sink::Resolve(_) => false,
+        };
+        self.sinks.iter().find(|(_, sink)| needs(sink)).map(|(name, _)| name.as_str())
+    }
+
+    /// Whether this process runs any sink.
+    pub fn runs_here(&self) -> bool {
+        let replica = std::env::var("CAIRN_REPLICA").unwrap_or_default();
+        !self.sinks.is_empty() && ["", "0"].contains(&replica.trim())
+    }
+}
+
 impl SinkHost {
     /// Runs the sinks until `stop` is true or its sender is dropped. Of replicas with one configuration,
     /// only the first runs them. Must be called within the node's runtime.
@@ -49,8 +67,7 @@ impl SinkHost {
         config: &SinksConfig,
         stop: watch::Receiver<bool>,
     ) -> Result<Option<JoinHandle<()>>, Failure> {
-        let replica = std::env::var("CAIRN_REPLICA").unwrap_or_default();
-        if config.sinks.is_empty() || !["", "0"].contains(&replica.trim()) {
+        if !config.runs_here() {
             return Ok(None);
         }
         let runtime = Builder::new_current_thread().thread_name("sinks").enable_all().build();

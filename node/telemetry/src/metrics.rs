@@ -327,6 +327,26 @@ cairn_metrics::metrics! {
     /// Signatures of validators that were not for the result that was computed here.
     read_disagreements: Counter = counter("cairn_read_disagreements_total", "signatures");
 
+    // Pruning
+    /// Height up to which this node has dropped its blocks.
+    pruned_height: Gauge = gauge("cairn_pruned_height", "blocks");
+    /// Blocks that `retention` would drop, and that this node has to keep. Its status says why.
+    pruning_held_blocks: Gauge = gauge("cairn_pruning_held_blocks", "blocks");
+    /// 1 while this node lacks blocks and knows of no safe copy, or cannot fetch them, else 0.
+    history_at_risk: Gauge = gauge("cairn_history_at_risk", "boolean");
+
+    // Erasure
+    /// Committed erasures that were read since the start, earlier ones included.
+    erasures: Counter = counter("cairn_erasures_total", "erasures");
+    /// Erasures that this node cannot confirm yet.
+    erasures_pending: Gauge = gauge("cairn_erasures_pending", "erasures");
+    /// How long the oldest work on an erasure has waited.
+    erasure_pending_seconds: Gauge = gauge("cairn_erasure_pending_seconds", "seconds");
+    /// Committed and refused transactions whose data was removed from the blocks here.
+    erased_transactions: Counter = counter("cairn_erased_transactions_total", "transactions");
+    /// Blocks that came with a mark of erasure that no committed erasure covers.
+    erasure_false_marks: Counter = counter("cairn_erasure_false_marks_total", "blocks");
+
     // The process
     /// Threads that run tasks.
     tokio_workers: Gauge = gauge("cairn_tokio_workers", "threads");

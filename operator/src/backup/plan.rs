@@ -49,6 +49,7 @@ pub fn plan(state: &NamespaceBackups, is_ending: bool) -> Vec<BackupWrite> {
     let mut writes = Vec::new();
     for cluster in state.clusters.iter().filter(|it| it.metadata.deletion_timestamp.is_none()) {
         writes.extend(network::writes(state, cluster));
+        writes.extend(super::retention::write(state, cluster));
     }
     for it in state.rehearsals.iter().filter(|it| it.metadata.deletion_timestamp.is_none()) {
         writes.extend(rehearsal::writes(state, it));
@@ -92,7 +93,9 @@ pub(super) fn create_or_patch(
         None => Change::Create(wanted),
         Some(live) if applied(live) == applied(&wanted) => return None,
         Some(live) => {
-            clear_others(&mut wanted["spec"], &live["spec"]);
+            if let Some(spec) = wanted.get_mut("spec") {
+                clear_others(spec, &live["spec"]);
+            }
             Change::Patch(wanted)
         }
     };
@@ -232,7 +235,10 @@ fn delete_files(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<Backu
         _ => height(it).or(Some(u64::MAX)),
     };
     let needed = others_at(state, backup).filter(stays).filter_map(needs).max();
-    if is_scheduled || height(backup) <= needed {
+    // The files may be the last copy of pruned blocks.
+    let is_relied_on =
+        state.cluster(&backup.spec.cluster).is_some_and(|it| super::retention::was_set(state, it));
+    if is_scheduled || is_relied_on || height(backup) <= needed {
         return finalizer(backup, false);
     }
     // Of several that are deleted together, the highest one starts the Job.

@@ -156,6 +156,9 @@ pub struct LedgerBackupStatus {
     /// The last block of the backup. Hashes and certificates are checked up to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub height: Option<u64>,
+    /// The id of that block.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub block_id: Option<String>,
     /// The last block up to which every transaction was executed again: a restore is proven up to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verified_height: Option<u64>,

@@ -53,6 +53,7 @@ use super::{
 #[x_kube(validation = rules::members_are_not_validators(), validation = rules::federation_size())]
 #[x_kube(validation = rules::fenced_exist(), validation = rules::volumes_only_grow())]
 #[x_kube(validation = rules::restore_has_member_keys())]
+#[x_kube(validation = super::retention::exceptions_exist())]
 #[x_kube(validation = rules::runs_or_follows_a_chain(), validation = rules::role_stays())]
 #[x_kube(validation = rules::only_members_govern(), validation = rules::names_of_observers_are_free())]
 #[x_kube(validation = rules::observers_have_their_own_key())]
@@ -114,6 +115,12 @@ pub struct BlockchainClusterSpec {
     /// The validators' volumes.
     #[serde(default)]
     pub storage: StorageSpec,
+
+    /// Lets the validators drop old blocks that a verified LedgerBackup has, or enough validators that keep
+    /// all. They then keep no search index and no index of accounts; observers keep everything. See
+    /// docs/guides/pruning.md. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<super::BlockRetention>,
 
     /// The client API: Service, access from outside, certificate.
     #[serde(default)]

@@ -7,7 +7,9 @@ use super::{admissions, federation_members, overrides::merge, pod::mounts};
 use crate::{
     check::Checked,
     crd::{BlockchainClusterSpec, StoreKind, TikvSpec, ValidatorSpec},
-    names::{GENESIS_KEY, MEMBERS_KEY, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
+    names::{
+        BACKUP_RESULT_KEY, GENESIS_KEY, MEMBERS_KEY, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH,
+    },
     power::Power,
 };
 
@@ -56,6 +58,13 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
     // A backup has no consensus keys, so the restored validators have no quorum.
     if checked.restore.is_some() {
         config["federation"]["recover"] = "automatic".into();
+    }
+    if let Some(limits) = spec.retention_of(&validator.name) {
+        let result = format!("{}/{BACKUP_RESULT_KEY}", mounts::BACKUP_RESULT);
+        config["retention"] =
+            json!({ "age": limits.age, "size": limits.size, "backup_result": result });
+    } else if spec.retention.is_some() {
+        config["retention"] = Value::Null;
     }
     let writers = admissions::writers(checked);
     if !writers.is_empty() {

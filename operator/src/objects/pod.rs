@@ -25,6 +25,7 @@ pub(super) mod mounts {
     pub(in crate::objects) const CONFIG: &str = "/etc/cairn";
     pub(in crate::objects) const GENESIS: &str = "/etc/cairn-genesis";
     pub(in crate::objects) const MEMBERS: &str = "/etc/cairn-members";
+    pub(in crate::objects) const BACKUP_RESULT: &str = "/etc/cairn-backup-result";
     pub(in crate::objects) const MEMBER_KEY: &str = "/etc/cairn-member";
     pub(in crate::objects) const MEMBER_KEY_FILE: &str = "member.key";
     pub(in crate::objects) const API_TLS: &str = "/etc/cairn-api-tls";
@@ -275,6 +276,13 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
     if checked.members_can_change() {
         let members = json!({ "name": name.desired_members(), "optional": true });
         volumes.push(read(mounts::MEMBERS, json!({ "name": "members", "configMap": members })));
+    }
+    if checked.spec.retention_of(&validator.name).is_some() {
+        let result = json!({ "name": name.backup_result(), "optional": true });
+        volumes.push(read(
+            mounts::BACKUP_RESULT,
+            json!({ "name": "backup-result", "configMap": result }),
+        ));
     }
     if let Some(key) = &validator.member_key_secret {
         let item = Some((key.key.as_str(), mounts::MEMBER_KEY_FILE));

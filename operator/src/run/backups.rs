@@ -229,7 +229,11 @@ impl BackupController {
         let rehearsals =
             if_available(self.list(BackupKind::Rehearsal, namespace).await)?.unwrap_or_default();
         let policies = self.list(BackupKind::NetworkPolicy, namespace).await?;
-        if [&backups, &schedules, &rehearsals, &policies].iter().all(|list| list.is_empty()) {
+        let results = self.list(BackupKind::ConfigMap, namespace).await?;
+        if [&backups, &schedules, &rehearsals, &policies, &results]
+            .iter()
+            .all(|list| list.is_empty())
+        {
             return Ok(None);
         }
         let mut clusters = self.cache.clusters();
@@ -241,6 +245,7 @@ impl BackupController {
             schedules: decoded(schedules),
             rehearsals: decoded(rehearsals),
             policies,
+            results,
             cron_jobs: self.list(BackupKind::CronJob, namespace).await?,
             // Before the pods, so that the pods of a finished Job have their results.
             jobs: self.list(BackupKind::Job, namespace).await?,

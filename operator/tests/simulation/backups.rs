@@ -194,3 +194,27 @@ fn a_backup_of_blocks_that_a_restore_left_out_does_not_count() {
         assert!(shown.contains("the newest, b, FAILED"), "{shown}");
     }
 }
+
+#[test]
+fn validators_that_prune_rely_on_the_newest_backup_at_a_place_whose_files_stay() {
+    #[rustfmt::skip]
+    let table = [
+        (vec![backup("a", Some(5), 2), backup("b", Some(9), 1)],              Some(9)),
+        (vec![backup("a", Some(5), 2), backup("b", None, 1)],                 None),
+        (vec![backup("a", Some(5), 2), at("s3://c/d", backup("b", None, 1))], Some(5)),
+        (vec![deleted(backup("a", Some(5), 2))],                              Some(5)),
+    ];
+    for (backups, verified) in table {
+        let mut state = state(backups, vec![]);
+        assert!(plan(&state, false).iter().all(|it| it.kind != BackupKind::ConfigMap));
+        Arc::make_mut(&mut state.clusters[0]).spec.retention =
+            serde_json::from_value(json!({ "age": "1d" })).unwrap();
+        let writes = plan(&state, false);
+        assert!(writes.iter().all(|it| it.kind != BackupKind::Job), "no Job deletes files");
+        let write = writes.iter().find(|it| it.kind == BackupKind::ConfigMap).unwrap();
+        let Change::Create(map) = &write.change else { panic!("{write:?}") };
+        let result: Value =
+            serde_json::from_str(map["data"]["result.json"].as_str().unwrap()).unwrap();
+        assert_eq!(result["verified"].as_u64(), verified);
+    }
+}

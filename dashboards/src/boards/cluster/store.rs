@@ -16,7 +16,7 @@ pub(super) fn row() -> Row {
                 .query(VALIDATOR, quantile_by("0.99", "cairndb_io_validator", "cairn_fsync_seconds")),
             Panel::lines("fsyncs", Unit::PerSecond, "Number of fsyncs per second, by file. Volumes of cloud providers are billed and limited by it: compare it with the limit of the volume.")
                 .query("{{class}}", rate_by("class", "cairn_fsync_seconds_count")),
-            Panel::lines("Data size", Unit::Bytes, "Size of the data directory of each validator. It only grows; its growth shows when the volume must be enlarged.")
+            Panel::lines("Data size", Unit::Bytes, "Size of the data directory of each validator. Its growth shows when the volume must be enlarged.")
                 .query(VALIDATOR, by_validator("cairn_data_bytes")),
             Panel::lines("Disk usage", Unit::Ratio, "Used share of the file system of the data directory. A validator whose disk is full exits with code 14 and keeps its data: enlarge the volume at 80 %.")
                 .max(1.0)
@@ -32,6 +32,28 @@ pub(super) fn row() -> Row {
             Panel::lines("Repaired", Unit::Count, "Damaged blocks that a validator replaced by those of a peer, damaged files that it made again, and how often it fetched its copy of the ordered log again. Any value above 0: its disk loses or damages data, or older data was restored.")
                 .query("{{cairndb_io_validator}}: records", "sum by (cairndb_io_validator) (increase(cairn_store_repaired_total{@}[$__rate_interval]))")
                 .query("{{cairndb_io_validator}}: log", "sum by (cairndb_io_validator) (increase(cairn_log_recoveries_total{@}[$__rate_interval]))"),
+        ],
+    )
+}
+
+pub(super) fn retention() -> Row {
+    Row::collapsed(
+        "Pruning and erasure",
+        vec![
+            Panel::lines("Blocks kept", Unit::Exact, "Blocks that each validator has not pruned. With retention and a steady load the number levels off. If it keeps growing, check *Blocks held back*.")
+                .query(VALIDATOR, "max by (cairndb_io_validator) (cairn_height{@} - cairn_pruned_height{@})"),
+            Panel::lines("Blocks held back", Unit::Exact, "Blocks that retention would drop and a validator has to keep. The number falls with each verified backup. If it does not, its status has the reason.")
+                .query(VALIDATOR, by_validator("cairn_pruning_held_blocks")),
+            Panel::states("Pruned history", &[(0, "safe", "green"), (1, "at risk", "red")], "Whether a verified backup or enough validators have the blocks that a validator lacks. While they are at risk, delete no volume and no backup.")
+                .query(VALIDATOR, by_validator("cairn_history_at_risk")),
+            Panel::lines("Erasures", Unit::PerSecond, "Erasures that were read, and transactions whose data was removed. A false mark is a block from a peer that was erased without authority: check the log.")
+                .query("{{cairndb_io_validator}}: erasures", rate_by_validator("cairn_erasures_total"))
+                .query("{{cairndb_io_validator}}: transactions", rate_by_validator("cairn_erased_transactions_total"))
+                .query("{{cairndb_io_validator}}: false marks", rate_by_validator("cairn_erasure_false_marks_total")),
+            Panel::lines("Pending erasures", Unit::Exact, "Erasures that a validator cannot confirm yet, because its files may still have the data. The number returns to 0 within about a minute.")
+                .query(VALIDATOR, by_validator("cairn_erasures_pending")),
+            Panel::lines("Oldest pending erasure", Unit::Seconds, "How long the oldest work on an erasure has waited. If it only grows, the status of the validator has the reason, such as a full disk.")
+                .query(VALIDATOR, by_validator("cairn_erasure_pending_seconds")),
         ],
     )
 }

@@ -13,6 +13,7 @@ use cairn_api_types::{
 };
 use cairn_ledger::{
     block::{Block, Header},
+    erasure::{mark_of, refused_id},
     execution::Outcome,
     genesis::Genesis,
     ids::Height,
@@ -99,7 +100,9 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         }
     }
     let left = (last + 1).saturating_sub(first);
-    let rows = left.min(limit);
+    // A page ends before the pruned blocks, and its cursor leads to the error.
+    let kept = last.saturating_sub(api.query.pruned_to().0).max(1);
+    let rows = left.min(limit).min(kept);
     let heights =
         (0..rows).map(move |row| Height(if ascending { first + row } else { last - row }));
     let next_cursor = (left > rows).then(|| {
@@ -115,7 +118,12 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     Ok(at(as_of, json_text(StatusCode::OK, answer.await?.found)))
 }
 
-fn decided_transaction(index: u32, bytes: &[u8], outcome: &Outcome) -> DecidedTransaction {
+fn decided_transaction(
+    query: &Query,
+    index: u32,
+    bytes: &[u8],
+    outcome: &Outcome,
+) -> DecidedTransaction {
     // A refused transaction may be JSON that is nested more deeply than clients can parse.
     let is_json = match outcome {
         Outcome::Committed => true,
@@ -127,8 +135,9 @@ fn decided_transaction(index: u32, bytes: &[u8], outcome: &Outcome) -> DecidedTr
         Outcome::Refused(why) => (TransactionStatus::Refused, Some(Reason::of(why))),
     };
     let bytes_shown = text.is_none().then(|| hex::encode(bytes));
-    let id = claimed_id(bytes);
-    DecidedTransaction { index, id, status, reason, transaction: text, bytes: bytes_shown }
+    let id = claimed_id(bytes).or_else(|| refused_id(bytes, outcome));
+    let erased = mark_of(bytes, outcome).map(|mark| query.explain(mark));
+    DecidedTransaction { index, id, status, reason, transaction: text, bytes: bytes_shown, erased }
 }
 
 /// A block
@@ -151,8 +160,8 @@ pub(super) async fn one(
     respond(
         block(&api, &height, &uri, |block, query| {
             let pairs = (0..).zip(block.body.iter().zip(&block.outcomes));
-            let decided =
-                pairs.map(|(index, (bytes, outcome))| decided_transaction(index, bytes, outcome));
+            let decided = pairs
+                .map(|(index, (bytes, outcome))| decided_transaction(query, index, bytes, outcome));
             let header = header_fields(&block.header, query);
             json(&WholeBlock { header, transactions: decided.collect() })
         })

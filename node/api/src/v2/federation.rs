@@ -18,7 +18,7 @@ use cairn_ledger::{ids::Height, quorum::least_quorum};
 use super::{
     super::{Api, ApiState, NodeStatus, at, error::ApiError},
     openapi::CommonFailures,
-    parameters::{QueryParameters, stored},
+    parameters::QueryParameters,
     respond,
 };
 
@@ -42,10 +42,10 @@ async fn who_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let height = match parameters.height("height")? {
         Some(height) => {
             // The validators of a block are known once the previous block is stored.
-            stored(api, Height(height.0.saturating_sub(1))).await?;
+            crate::reads::assets::as_of(api, Some(Height(height.0.saturating_sub(1)))).await?;
             height
         }
-        None => api.query.height().next(),
+        None => api.latest().next(),
     };
     followed(api).await?;
     let validators = api.query.validators_at(height);
@@ -53,12 +53,12 @@ async fn who_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let fields = validators.validators().iter().map(ValidatorFields::of);
     let quorum = least_quorum(total_power);
     let tip = api.query.history().tip();
-    let is_next = parameters.text("height").is_none();
+    let is_next = parameters.text("height").is_none() && crate::certified::pinned().is_none();
     let elected = tip.record().members().filter(|it| is_next && !it.address.is_empty());
     let addresses = elected.map(|it| (it.validator.name, it.address)).collect();
     let answer =
         Validators { height, total_power, quorum, validators: fields.collect(), addresses };
-    Ok(at(api.query.height(), Json(answer)))
+    Ok(at(api.latest(), Json(answer)))
 }
 
 /// Elections
@@ -203,6 +203,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         search_off: api.search.off().cloned(),
         pending: api.mempool.waiting(),
         observer: current.observer,
+        pruning: current.pruning,
         versions: Versions {
             cairn: version,
             api: vec!["1".to_owned(), "2".to_owned()],

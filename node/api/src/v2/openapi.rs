@@ -16,7 +16,7 @@ use utoipa::{IntoResponses, OpenApi};
 
 use super::{
     super::{ApiState, PathSegment, error::ApiError},
-    accounts, assets, batch, blocks, classes, federation, idempotency,
+    accounts, assets, batch, blocks, classes, erasures, federation, idempotency,
     parameters::QueryParameters,
     policy, receipts, related, select, stream, transactions,
 };
@@ -35,6 +35,9 @@ pub(super) enum CommonFailures {
     /// the valid values.
     #[response(status = 400, content_type = "application/problem+json")]
     Wrong(Problem),
+    /// The answer needs blocks that this node has pruned. The detail names who has them.
+    #[response(status = 410, content_type = "application/problem+json")]
+    Pruned(Problem),
     /// The rate limit is exceeded. Retry after the time in `Retry-After`.
     #[response(status = 429, content_type = "application/problem+json")]
     TooMany(Problem),
@@ -73,6 +76,7 @@ const SEARCHES: [&str; 8] = [
         (name = "classes", description = "Classes of assets, and the policy on who may create"),
         (name = "outputs", description = "Outputs and their owners"),
         (name = "accounts", description = "Balances, account statements, holders and supply"),
+        (name = "erasures", description = "The removal of data, and its confirmation by the validators"),
         (name = "blocks", description = "Blocks, headers and certificates"),
         (name = "federation", description = "Validators, and the status of this one"),
         (name = "receipts", description = "Proofs that transactions were decided"),
@@ -98,6 +102,7 @@ const SEARCHES: [&str; 8] = [
         classes::one,
         classes::unique_value,
         classes::unique_values,
+        super::lookups::many,
         policy::in_force,
         policy::votes,
         policy::proposals,
@@ -106,6 +111,9 @@ const SEARCHES: [&str; 8] = [
         accounts::balances,
         accounts::statement,
         accounts::escrows,
+        erasures::list,
+        erasures::one,
+        erasures::plan,
         blocks::list,
         blocks::one,
         blocks::header,

@@ -123,7 +123,13 @@ pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
         List::new(Selection::all(Rows::Outputs, Height(0)), &[BY_OUTPUT, BY_CONTENT, BY_KIND]);
     let answer = async {
         let details: [(_, Show<Output>); 1] = [("asset", output_with_asset)];
-        let show = list.parameters(&uri, PAGING)?.word("include", &details)?;
+        let parameters = list.parameters(&uri, PAGING)?;
+        let show = parameters.word("include", &details)?;
+        if show.is_none()
+            && let Some(page) = super::state_outputs::page(&api, &parameters).await?
+        {
+            return Ok(page);
+        }
         list.page(&api, &uri, show.unwrap_or(output_at)).await
     };
     respond(answer.await)
@@ -157,7 +163,7 @@ fn output_with_asset(query: &Query, row: &Row, as_of: Height) -> Shown<Output> {
     Ok((output, size))
 }
 
-fn output_at(query: &Query, row: &Row, _: Height) -> Shown<Output> {
+pub(super) fn output_at(query: &Query, row: &Row, _: Height) -> Shown<Output> {
     let (stored, bytes) = StoredTransaction::at(query, row.place, row.body.as_ref())?;
     let created = decision_time(query, row.place)?;
     let output_index = row.output.unwrap_or_default();
@@ -178,6 +184,8 @@ fn output_at(query: &Query, row: &Row, _: Height) -> Shown<Output> {
         retired: output.retired,
         escrow: output.escrow,
         asset: None,
+        pruned: false,
+        erased: stored.erased,
     };
     let texts =
         shown.metadata.as_ref().map_or(0, |it| it.get().len()) + shown.condition.get().len();

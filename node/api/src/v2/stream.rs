@@ -134,6 +134,7 @@ async fn follow(
     if let Some(last) = headers.get("last-event-id") {
         next = Some(behind("Last-Event-ID", last.to_str().ok())?);
     }
+    api.streams.check_kept(next, &filter)?;
     let full = || ApiError::TooManyStreams(api.streams.limits().streams);
     let wants_upgrade = headers
         .get(header::UPGRADE)

@@ -8,10 +8,12 @@ use axum::{
     http::{StatusCode, Uri},
     response::{IntoResponse, Response},
 };
-use cairn_api_types::{Report, TransactionStatus, schema};
+use cairn_api_types::{Report, TransactionStatus, erasures::Erased, schema};
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
+    erasure::mark_of,
+    execution::Outcome,
     ids::{Height, TransactionId},
 };
 use serde_json::value::RawValue;
@@ -58,24 +60,40 @@ pub(super) async fn report_of(api: &Arc<Api>, id: TransactionId) -> Result<Respo
     let (pending, answer) = status_of(api, id).await?;
     let as_of = answer.height;
     let report = match answer.found {
+        Some(Decision::Committed(Place { height, .. })) if height <= api.query.pruned_to() => {
+            return Err(ApiError::Pruned(format!(
+                "transaction {id} is committed in block {height}, which this node has pruned"
+            )));
+        }
         Some(Decision::Committed(place)) => {
             let mut report = Report::committed(id, place, as_of);
-            report.transaction = Some(transaction(api, place).await?);
+            let (text, erased) = transaction(api, place).await?;
+            (report.transaction, report.erased) = (Some(text), erased);
             report
         }
         // It was refused once, and has been submitted again.
         _ if pending => Report::new(Some(id), TransactionStatus::Pending, as_of),
-        Some(Decision::Refused(place, why)) => Report::refused(id, place, &why, as_of),
+        Some(Decision::Refused(place, why)) => {
+            let report = Report::refused(id, place, &why, as_of);
+            let erased = api.read(move |query| {
+                let mark = mark_of(&query.body_of(place)?, &Outcome::Refused(why));
+                Ok(At { height: as_of, found: mark.map(|it| query.explain(it)) })
+            });
+            Report { erased: erased.await?.found, ..report }
+        }
         None => return Err(ApiError::NotFound),
     };
     Ok(at(report.as_of, Json(report)))
 }
 
-async fn transaction(api: &Arc<Api>, place: Place) -> Result<Box<RawValue>, ApiError> {
+async fn transaction(
+    api: &Arc<Api>,
+    place: Place,
+) -> Result<(Box<RawValue>, Option<Erased>), ApiError> {
     let read = api.read(move |query| {
         let bytes = query.body_of(place)?;
         let text = serde_json::from_slice(&bytes).map_err(|error| unreadable(place, error))?;
-        Ok(At { height: place.height, found: text })
+        Ok(At { height: place.height, found: (text, query.erased(&bytes)?) })
     });
     Ok(read.await?.found)
 }

@@ -66,6 +66,7 @@ pub(super) fn answer(
     if at_most.min(last) == Height(0) {
         return Ok(Bytes::new());
     }
-    let block = store.block(at_most.min(last)).map_err(|error| error.to_string())?;
+    let height = at_most.min(last);
+    let block = history.or_copy(height, store.block(height)).map_err(|error| error.to_string())?;
     Ok(block.map(|block| CertifiedHeader::of(&block).encode().into()).unwrap_or_default())
 }

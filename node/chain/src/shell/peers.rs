@@ -16,7 +16,7 @@
 //! | `OwnSignature` | it withholds what it has seen: an answer is a signature of the validator that asks |
 //! | `Consent` | it delays an upgrade, which needs every validator |
 //! | `CertifiedHeader` | it hides a fork that it knows of. Only a certificate of keys that count today stops a validator |
-//! | `Snapshot` | it delays a join: changes have certificates, and more than a third of the power confirms each chunk |
+//! | `Snapshot` | it delays a join: changes have certificates, and more than a third of the power confirms each chunk. Pruning counts its stored blocks only with those of more than a third |
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -417,6 +417,7 @@ mod tests {
             Request::Consent(2),
             Request::CertifiedHeader(Height(7)),
             Request::Snapshot(SnapshotRequest::Offer),
+            Request::Snapshot(SnapshotRequest::Stored(Height(7))),
             Request::Snapshot(SnapshotRequest::ChangeAfter(Height(7))),
             Request::Snapshot(SnapshotRequest::StepAfter(Height(7))),
             Request::Snapshot(SnapshotRequest::Chunk(Height(7), IdRange::of_shard(9))),

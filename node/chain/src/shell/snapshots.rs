@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
-    ids::Height,
+    ids::{BlockId, Height},
 };
 use cairn_store::{Store, StoreError, embedded::IdRange};
 use sha2::{Digest, Sha256};
@@ -30,12 +30,16 @@ pub enum SnapshotRequest {
     Chunk(Height, IdRange),
     /// The SHA-256 of that.
     ChunkHash(Height, IdRange),
+    /// The [`StoredRange`] of the peer, up to this height.
+    Stored(Height),
 }
 
 impl SnapshotRequest {
-    pub(super) fn write(self, writer: &mut Writer) -> &mut Writer {
+    /// Appends its bytes.
+    pub fn write(self, writer: &mut Writer) -> &mut Writer {
         match self {
             Self::Offer => writer.u8(0),
+            Self::Stored(height) => writer.u8(5).u64(height.0),
             Self::ChangeAfter(height) => writer.u8(1).u64(height.0),
             Self::StepAfter(height) => writer.u8(4).u64(height.0),
             Self::Chunk(height, range) => range.write(writer.u8(2).u64(height.0)),
@@ -43,13 +47,15 @@ impl SnapshotRequest {
         }
     }
 
-    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    /// Reads the request of a peer.
+    pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(match reader.u8()? {
             0 => Self::Offer,
             1 => Self::ChangeAfter(Height(reader.u64()?)),
             2 => Self::Chunk(Height(reader.u64()?), IdRange::read(reader)?),
             3 => Self::ChunkHash(Height(reader.u64()?), IdRange::read(reader)?),
             4 => Self::StepAfter(Height(reader.u64()?)),
+            5 => Self::Stored(Height(reader.u64()?)),
             _ => return Err(reader.malformed()),
         })
     }
@@ -81,6 +87,48 @@ impl Offer {
     }
 }
 
+/// The blocks that a peer says it has without a gap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StoredRange {
+    /// Whether it may drop some of them.
+    pub prunes: bool,
+    /// The height before the first one.
+    pub after: Height,
+    /// The height of the last one; at most `after` if there is none.
+    pub last: Height,
+    /// The id of the last one.
+    pub block: BlockId,
+}
+
+impl StoredRange {
+    fn of(store: &dyn Store, history: &History, at_most: Height) -> Result<Self, StoreError> {
+        let before = |height: Height| Height(height.0.saturating_sub(1));
+        let after = store.snapshot_height().map_or_else(|| store.pruned_to(), before);
+        let ends = store.damaged().into_iter().map(before);
+        let last = ends.fold(at_most.min(store.tip().0.height), Height::min);
+        let header = if last > after { store.header(last)? } else { None };
+        Ok(Self {
+            prunes: history.prunes(),
+            after,
+            last,
+            block: header.map(|it| it.id()).unwrap_or_default(),
+        })
+    }
+
+    fn encode(self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        writer.u8(self.prunes.into()).u64(self.after.0).u64(self.last.0).raw(&self.block.0);
+        writer.finish()
+    }
+
+    /// Reads the answer of a peer.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("range of stored blocks", bytes);
+        let (prunes, after) = (reader.u8()? != 0, Height(reader.u64()?));
+        Ok(Self { prunes, after, last: Height(reader.u64()?), block: BlockId(reader.array()?) })
+    }
+}
+
 /// Serves snapshots of a store.
 pub(super) struct SnapshotServer {
     store: Arc<dyn Store>,
@@ -96,7 +144,7 @@ impl SnapshotServer {
     pub(super) async fn answer(&self, request: SnapshotRequest) -> Result<Bytes, String> {
         // The catch-up of a peer waits for an offer, which takes no time.
         let permit = match request {
-            SnapshotRequest::Offer => None,
+            SnapshotRequest::Offer | SnapshotRequest::Stored(_) => None,
             _ => Arc::clone(&self.permits).acquire_owned().await.ok(),
         };
         let (store, history) = (Arc::clone(&self.store), Arc::clone(&self.history));
@@ -109,25 +157,38 @@ impl SnapshotServer {
     }
 }
 
-fn answer(
+/// Answers a request. It reads from the disk.
+pub fn answer(
     store: &dyn Store,
     history: &History,
     request: SnapshotRequest,
 ) -> Result<Vec<u8>, StoreError> {
-    let snapshots = store.snapshots();
-    let snapshots =
-        snapshots.ok_or_else(|| StoreError::Foreign("its store has no snapshots".to_owned()))?;
-    let chunk = |height, range| snapshots.chunk(height, range).map(Option::unwrap_or_default);
+    let snapshots = || {
+        store
+            .snapshots()
+            .ok_or_else(|| StoreError::Foreign("its store has no snapshots".to_owned()))
+    };
+    let chunk = |height, range| snapshots()?.chunk(height, range).map(Option::unwrap_or_default);
     let (changed, founders) = (history.tip().changed(), history.epoch().set.founders());
     let block = |height| -> Result<_, StoreError> {
-        Ok(store.block(height)?.map(|block| block.encode(founders)).unwrap_or_default())
+        Ok(history
+            .or_copy(height, store.block(height))?
+            .map(|block| block.encode(founders))
+            .unwrap_or_default())
     };
     match request {
         SnapshotRequest::Offer => {
-            let (height, outputs) = (store.tip().0.height, snapshots.output_count());
+            let (height, outputs) = (store.tip().0.height, snapshots()?.output_count());
             Ok(Offer { height, changed, outputs }.encode())
         }
-        SnapshotRequest::ChangeAfter(after) => block(first_change(store, after, changed)?),
+        SnapshotRequest::Stored(at_most) => Ok(StoredRange::of(store, history, at_most)?.encode()),
+        SnapshotRequest::ChangeAfter(after) => {
+            let pruned_to = store.pruned_to();
+            match history.copy_after(after).filter(|it| *it <= pruned_to) {
+                Some(copied) => block(copied),
+                None => block(first_change(store, after.max(pruned_to), changed)?),
+            }
+        }
         SnapshotRequest::StepAfter(after) => {
             let Some((height, elections)) = history.step_after(after) else {
                 return Ok(Vec::new());

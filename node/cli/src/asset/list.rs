@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cairn_client::{
     Condition, ErrorCode, PublicKey, Query, TransactionId,
     api::{AssetOrigin, Output, OutputEscrow},
-    condition_of,
+    output_condition,
 };
 use clap::Args;
 use serde_json::json;
@@ -14,7 +14,7 @@ use super::{cells, show::signers_of, signers};
 use crate::{
     Context,
     certified::ReadSource,
-    client::{Client, failure, json_of},
+    client::{Client, failure},
     json::Json,
     names,
     print::{Printed, Row, Rows},
@@ -91,7 +91,11 @@ fn holdings(
     let read = |query| client.library().outputs(query).items().peekable();
     let mut outputs = read(query.clone().parameter("include", "asset"));
     let is_earlier_version = matches!(outputs.peek(), Some(Err(error)) if error.code() == Some(&ErrorCode::ParamUnknown));
-    if is_earlier_version && arguments.issuer.is_none() {
+    let is_pruned = matches!(outputs.peek(), Some(Err(error)) if error.is_pruned());
+    if (is_earlier_version || is_pruned) && arguments.issuer.is_none() {
+        if is_pruned {
+            note!("the node has pruned old blocks, so classes and issuers are not shown");
+        }
         outputs = read(query);
     }
     let mut held = BTreeMap::<_, Holding>::new();
@@ -113,7 +117,7 @@ impl Holding {
         } else if output.public_keys.len() == 1 {
             &mut self.own
         } else {
-            let condition = condition_of(&json_of(&output.condition)["details"].to_string())?;
+            let condition = output_condition(&output)?;
             &mut self.joint.entry(signers_of(&condition)).or_insert((condition, Total::default())).1
         };
         total.amount += u128::from(output.amount.parse::<u64>().ok()?);

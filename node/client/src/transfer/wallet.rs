@@ -105,18 +105,36 @@ impl Wallet<'_> {
 
     /// The same, each with whether it has shares outside an escrow.
     fn made(&self, outputs: &[OutputReference]) -> Result<Vec<(Unspent, bool)>> {
-        let mut makers = HashMap::new();
+        let (mut makers, mut state) = (HashMap::new(), Vec::new());
         let one = |output: &OutputReference| {
             let (output, asset) = (*output, self.asset);
             let maker = match makers.entry(output.transaction) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => new.insert(self.client.transaction(&output.transaction)?),
+                Entry::Vacant(new) => match self.client.transaction(&output.transaction) {
+                    Err(error) if error.is_pruned() => {
+                        if state.is_empty() {
+                            state = self.client.spendable_from_state(self.keys, &asset)?;
+                        }
+                        let found = state.iter().find(|it| it.spend.output == output);
+                        return found.map(|it| (it.clone(), true)).ok_or(error);
+                    }
+                    maker => new.insert(maker?),
+                },
             };
             if maker.asset() != asset {
                 self.client.check_asset(&asset)?;
             }
             let found = output_of(maker, output.index, asset)?;
             if can_spend(&found.spend.condition, self.keys) {
+                // The change would go to co-owners that one validator can have invented.
+                let has_others =
+                    found.spend.condition.keys().iter().any(|it| !self.keys.contains(it));
+                if has_others && maker.mark().is_some() && !self.client.can_confirm() {
+                    return Err(Error::invalid(
+                        self.client.url(),
+                        Fault::UnconfirmedErasure(maker.id()),
+                    ));
+                }
                 let is_free = maker.terms().is_none_or(|terms| {
                     terms.has_shares() && terms.escrow.iter().all(|it| it.output != output.index)
                 });
@@ -142,7 +160,12 @@ impl Wallet<'_> {
                 return self.needs_others(&locked.spend);
             }
             let nothing = PaymentError::NothingHeld { keys, asset };
-            return self.client.origin(&asset).err().unwrap_or(nothing.into());
+            return self
+                .client
+                .origin(&asset)
+                .err()
+                .filter(|it| !it.is_pruned())
+                .unwrap_or(nothing.into());
         };
         let joint = sum(&held.locked);
         PaymentError::Insufficient { keys, asset, amount, spendable, joint }.into()

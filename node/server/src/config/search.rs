@@ -6,28 +6,40 @@ use cairn_api_types::SearchOff;
 use super::{ConfigFile, Overrides, check_name};
 
 /// `None` if it does.
-pub(super) fn off(file: &ConfigFile, flags: &Overrides) -> Result<Option<SearchOff>, String> {
+pub(super) fn off(
+    file: &ConfigFile,
+    flags: &Overrides,
+    retention: Option<&cairn_pruning::Retention>,
+) -> Result<Option<SearchOff>, String> {
     let flagged = flags.search_on.as_ref().map(|names| {
         names.split([',', ' ']).filter(|it| !it.is_empty()).map(str::to_owned).collect::<Vec<_>>()
     });
     let flagged = flagged.filter(|names| !names.is_empty());
     let is_in = |names: &Option<Vec<String>>| names.as_ref().map(|it| it.contains(&file.name));
     let is_on = flags.search.or(is_in(&flagged)).or(file.search).or(is_in(&file.search_on));
+    if retention.is_some() && is_on == Some(true) {
+        return Err("retention: a node that prunes keeps no search index, but `search` or `search_on` asks for one here".to_owned());
+    }
     let mut nodes = flagged.or_else(|| file.search_on.clone()).unwrap_or_default();
     nodes.iter().try_for_each(|name| check_name("search_on", name))?;
     nodes.retain(|name| *name != file.name);
     let url = flags.search_url.as_deref().or(file.search_url.as_deref());
-    let url = url.map(str::trim).filter(|it| !it.is_empty()).map(checked_url).transpose()?;
-    Ok((is_on == Some(false)).then_some(SearchOff { url, nodes }))
+    let url = url
+        .map(str::trim)
+        .filter(|it| !it.is_empty())
+        .map(|it| checked_url("search_url", it))
+        .transpose()?;
+    let url = url.or_else(|| retention?.history_url.clone());
+    Ok((is_on == Some(false) || retention.is_some()).then_some(SearchOff { url, nodes }))
 }
 
 /// Every client sees the URL, so it must not contain a secret. The error does not repeat it.
-fn checked_url(text: &str) -> Result<String, String> {
+pub(super) fn checked_url(field: &str, text: &str) -> Result<String, String> {
     let is_http =
         text.parse::<Uri>().is_ok_and(|it| matches!(it.scheme_str(), Some("http" | "https")));
     if !is_http || text.contains(['@', '?', '#']) {
         let wanted = "an HTTP URL without a password or a query";
-        return Err(format!("search_url: must be {wanted}, such as \"https://search.example\""));
+        return Err(format!("{field}: must be {wanted}, such as \"https://search.example\""));
     }
     let root = text.trim_end_matches('/').trim_end_matches("/api/v1").trim_end_matches("/api/v2");
     Ok(root.to_owned())

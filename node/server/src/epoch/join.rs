@@ -9,7 +9,10 @@
 //!    fetches the earlier blocks in the background.
 //!
 //! If a step fails, the next epoch fetches and executes all blocks.
+//!
+//! A validator or an observer also takes steps 2 to 4 when the validators have pruned its next block.
 
+mod links;
 mod sources;
 
 use std::{
@@ -42,14 +45,15 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use self::sources::{Ask, STEP_TIMEOUT, Sources, has_a_correct_one};
+use self::sources::{STEP_TIMEOUT, Sources, has_a_correct_one};
+pub(crate) use self::{links::Links, sources::Ask};
 use super::{
     Node, OpenedEpoch,
     mesh::{MeshOpener, Peers},
 };
 use crate::{start::read_history, status::StatusPublisher, store_failure};
 use cairn_base::exit::Failure;
-use cairn_chain::shell::{Offer, SnapshotRequest, ask_blocks};
+use cairn_chain::shell::{Offer, SnapshotRequest};
 use cairn_history::History;
 
 /// A snapshot is taken if the ledger of the peers is more than so many times as large.
@@ -88,7 +92,16 @@ pub(super) struct JoinAttempts {
 /// The validators that are known so far, and the connections to them.
 struct KnownValidators {
     history: Arc<History>,
-    mesh: Arc<Mesh>,
+    links: Links,
+}
+
+/// Fetches and installs a snapshot. No block may be stored meanwhile.
+pub(crate) struct SnapshotFetch<'a> {
+    pub(crate) node: &'a Node,
+    /// Connects to the validators of a history.
+    pub(crate) connect: &'a dyn Fn(&Arc<History>) -> Result<Links, Failure>,
+    /// Reports the progress.
+    pub(crate) report: &'a dyn Fn(&str),
 }
 
 /// Finds out whether a snapshot is worthwhile, and fetches it.
@@ -136,11 +149,39 @@ impl Joiner<'_> {
     /// Fetches and installs a snapshot, between two epochs. Returns the history for the next one.
     pub(super) async fn join(&self) -> Result<Arc<History>, Failure> {
         self.attempts.has_joined.store(true, Ordering::Relaxed);
-        self.report_joining("looks for one");
+        SnapshotFetch {
+            node: self.node,
+            connect: &|it| self.connect(it),
+            report: &|it| self.report_joining(it),
+        }
+        .run()
+        .await
+    }
+
+    /// Connects to the validators of a history, and serves them nothing.
+    fn connect(&self, history: &Arc<History>) -> Result<Links, Failure> {
+        let peers =
+            Peers::of(&self.node.config, &self.node.genesis, history, &self.node.member_key)?;
+        let mesh = self.mesh.open(self.node, peers, history);
+        self.mesh.start(&mesh)?;
+        Ok(Links::Mesh(mesh))
+    }
+
+    fn report_joining(&self, progress: &str) {
+        let why = format!("it joins from a snapshot, and {progress}");
+        self.status.report_pause(why, &self.node.metrics);
+    }
+}
+
+impl SnapshotFetch<'_> {
+    /// Returns the history of the store afterwards, also if no snapshot was taken.
+    pub(crate) async fn run(&self) -> Result<Arc<History>, Failure> {
+        block_in_place(|| self.node.pruner.wait());
+        (self.report)("looks for one");
         let watch = Stopwatch::start();
-        let mut known = self.connect(self.node.query.history())?;
+        let mut known = self.known(self.node.query.history())?;
         let joined = self.fetch_snapshot(&mut known).await;
-        known.mesh.stop().await;
+        known.links.stop().await;
         match joined {
             Ok(Height(height)) => {
                 tracing::info!(target: "cairn_node::node", height, seconds = watch.seconds(), "joined from a snapshot");
@@ -172,11 +213,11 @@ impl Joiner<'_> {
             let store = store.snapshots().expect("no other store asks for a snapshot");
             store.install(&last, next.state_root, &mut iter::from_fn(|| receiver.blocking_recv()))
         });
-        let sources = Sources::new(&*known.mesh, &known.history.epoch().set, height);
+        let sources = Sources::new(&known.links, &known.history.epoch().set, height);
         let shards = stream::iter(0..=u8::MAX).map(|shard| sources.shard(shard));
         let (mut shards, mut fetched) = (shards.buffered(SHARDS_AT_ONCE).enumerate(), Ok(()));
         while let Some((done, chunks)) = shards.next().await {
-            self.report_joining(&format!("has fetched {} % of it", done * 100 / 256));
+            (self.report)(&format!("has fetched {} % of it", done * 100 / 256));
             let is_taken = match chunks {
                 Ok(chunks) => sender.send(chunks).await.is_ok(),
                 Err(why) => {
@@ -203,22 +244,22 @@ impl Joiner<'_> {
         &self,
         known: &mut KnownValidators,
     ) -> Result<(Block, Header), NotJoined> {
-        let KnownValidators { history, mesh } = known;
+        let KnownValidators { history, links } = known;
         let ask = |peer| {
-            let answer = mesh.request(peer, SnapshotRequest::Offer);
+            let answer = links.request(peer, SnapshotRequest::Offer);
             async move { Some((peer, Offer::decode(&answer.await.ok()?).ok()?)) }
         };
-        let offers = join_all(mesh.connected().into_iter().map(ask)).await;
+        let offers = join_all(links.reachable().into_iter().map(ask)).await;
         let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
         let before = history.epoch().made;
         for (peer, offer) in &offers {
-            if let Err(why) = follow_changes(mesh, history, *peer, offer.changed).await {
-                tracing::debug!(target: "cairn_node::node", why, peer = mesh.name(*peer), "a change of the federation was not taken");
+            if let Err(why) = follow_changes(links, history, *peer, offer.changed).await {
+                tracing::debug!(target: "cairn_node::node", why, from = *peer, "a change of the federation was not taken");
             }
         }
         if history.epoch().made != before {
-            mesh.stop().await;
-            *known = self.connect(Arc::clone(history)).map_err(NotJoined::Failed)?;
+            links.stop().await;
+            *known = self.known(Arc::clone(history)).map_err(NotJoined::Failed)?;
             return Err(NotJoined::Yet("the validators keep changing".to_owned()));
         }
         let having = |height| offers.iter().filter(move |it| it.1.height >= height).map(|it| *it.0);
@@ -234,8 +275,8 @@ impl Joiner<'_> {
             return Err(NotJoined::Yet(format!("the chain of the peers is too short: {why}")));
         }
         for peer in having(height) {
-            if let Some((last, next)) = certified_pair(mesh, history, peer, height).await
-                && let Some(named) = named_headers(mesh, history, peer).await
+            if let Some((last, next)) = certified_pair(links, history, peer, height).await
+                && let Some(named) = named_headers(links, history, peer).await
             {
                 let check = |header: &Header| history.check_trusted(header);
                 let trusted = named.iter().chain([&next]).try_for_each(check);
@@ -247,18 +288,8 @@ impl Joiner<'_> {
         Err(NotJoined::Yet(format!("no validator sends block {height}, {why}")))
     }
 
-    /// Connects to the validators of a history, and serves them nothing.
-    fn connect(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
-        let peers =
-            Peers::of(&self.node.config, &self.node.genesis, &history, &self.node.member_key)?;
-        let mesh = self.mesh.open(self.node, peers, &history);
-        self.mesh.start(&mesh)?;
-        Ok(KnownValidators { history, mesh })
-    }
-
-    fn report_joining(&self, progress: &str) {
-        let why = format!("it joins from a snapshot, and {progress}");
-        self.status.report_pause(why, &self.node.metrics);
+    fn known(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
+        Ok(KnownValidators { links: (self.connect)(&history)?, history })
     }
 }
 
@@ -301,14 +332,14 @@ async fn are_far_ahead(
 
 /// Verifies the changes of the federation that a peer has, up to a height.
 async fn follow_changes(
-    mesh: &Mesh,
+    links: &Links,
     history: &mut Arc<History>,
     peer: Peer,
     to: Height,
 ) -> Result<(), String> {
     let (mut blocks, mut followed) = (0, Ok(()));
     while history.tip().changed() < to && followed.is_ok() {
-        followed = next_change(mesh, history, peer).await.map(|next| *history = Arc::new(next));
+        followed = next_change(links, history, peer).await.map(|next| *history = Arc::new(next));
         blocks += u64::from(followed.is_ok());
     }
     if blocks > 0 {
@@ -317,14 +348,31 @@ async fn follow_changes(
     followed
 }
 
-/// The history after the next change that a peer has. From protocol 3 on, it skips ended elections.
-async fn next_change(mesh: &Mesh, history: &History, peer: Peer) -> Result<History, String> {
-    let (after, skips) = (history.tip().changed(), history.rules().skips_ended_elections());
+/// The history after the next change that a peer has. From protocol 3 on, it skips ended elections, unless
+/// the node prunes: it would never fetch their blocks, which readers of its feed need.
+async fn next_change(links: &Links, history: &History, peer: Peer) -> Result<History, String> {
+    let skips = history.rules().skips_ended_elections();
+    if skips
+        && history.prunes()
+        && let Ok(next) = fetch_change(links, history, peer, false).await
+    {
+        return Ok(next);
+    }
+    fetch_change(links, history, peer, skips).await
+}
+
+async fn fetch_change(
+    links: &Links,
+    history: &History,
+    peer: Peer,
+    skips: bool,
+) -> Result<History, String> {
+    let after = history.tip().changed();
     let request = match skips {
         true => SnapshotRequest::StepAfter(after),
         false => SnapshotRequest::ChangeAfter(after),
     };
-    let bytes = mesh.request(peer, request).await.map_err(|error| error.to_string())?;
+    let bytes = links.request(peer, request).await.map_err(|error| error.to_string())?;
     let mut reader = Reader::new("change of the federation", &bytes);
     let elections = if skips { reader.bytes(bytes.len()) } else { Ok(&[][..]) };
     let elections = elections.map_err(|error| error.to_string())?;
@@ -335,12 +383,12 @@ async fn next_change(mesh: &Mesh, history: &History, peer: Peer) -> Result<Histo
 
 /// Fetches and verifies the block before a height, and the header at it.
 async fn certified_pair(
-    mesh: &Mesh,
+    links: &Links,
     history: &History,
     peer: Peer,
     height: Height,
 ) -> Option<(Block, Header)> {
-    let fetch = |height| certified(mesh, history, peer, height);
+    let fetch = |height| certified(links, history, peer, height);
     let (last, next) = (fetch(Height(height.0 - 1)).await?, fetch(height).await?.header);
     // Otherwise a change is missing, and other validators decide at that height.
     let changed = next.federation.as_ref().map_or(Height(0), |link| link.changed);
@@ -349,17 +397,19 @@ async fn certified_pair(
 }
 
 /// The certified headers that a peer has at the heights that the trust file names.
-async fn named_headers(mesh: &Mesh, history: &History, peer: Peer) -> Option<Vec<Header>> {
+async fn named_headers(links: &Links, history: &History, peer: Peer) -> Option<Vec<Header>> {
     let named: Vec<_> = history.trust().iter().flat_map(|trust| trust.blocks()).collect();
     let mut headers = Vec::new();
     for block in named {
-        headers.push(certified(mesh, history, peer, block.height).await?.header);
+        let sent = links.header(&history.epoch().set, block.height, peer).await?;
+        let is_right =
+            sent.header.height == block.height && sent.is_decided_by(history.at(block.height));
+        headers.push(is_right.then_some(sent.header)?);
     }
     Some(headers)
 }
 
-async fn certified(mesh: &Mesh, history: &History, peer: Peer, height: Height) -> Option<Block> {
-    let blocks = ask_blocks(mesh, Arc::clone(&history.epoch().set), height, peer).await;
+async fn certified(links: &Links, history: &History, peer: Peer, height: Height) -> Option<Block> {
     let is_right = |it: &Block| it.header.height == height && history.verify(it).is_ok();
-    blocks.into_iter().next().filter(is_right)
+    links.block(&history.epoch().set, height, peer).await.filter(is_right)
 }

@@ -45,7 +45,7 @@ impl ConsentSigner {
 
     fn has_approved(&self, protocol: u16) -> Result<bool, String> {
         let id = claimed_id(&self.approval(protocol)?).expect("an approval has an id");
-        Ok(self.query.transaction(&id).map_err(|error| error.to_string())?.found.is_some())
+        Ok(self.query.block_of(&id).map_err(|error| error.to_string())?.found.is_some())
     }
 }
 

@@ -54,7 +54,14 @@ pub(super) fn publish(
         loop {
             let status = complete(&node, reporter.status());
             let pause = if status.ready { LOOK } else { LOOK_WHILE_NOT_READY };
-            sender.send_modify(|old| *old = NodeStatus { sinks: old.sinks.clone(), ..status });
+            sender.send_modify(|old| {
+                *old = NodeStatus {
+                    sinks: old.sinks.clone(),
+                    pruning: old.pruning.clone(),
+                    erasure: old.erasure.clone(),
+                    ..status
+                }
+            });
             sleep(pause).await;
         }
     }

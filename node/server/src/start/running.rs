@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use cairn_accounts::Accounts;
 use cairn_api::{Admin, Api, ApiParts, Identity, NodeStatus, access::authorities_of, serve};
 use cairn_base::exit::{ExitCode, Failure};
+use cairn_erasure::{Eraser, EraserParts};
 use cairn_ledger::genesis::Genesis;
 use cairn_mempool::Mempool;
 use cairn_query::Query;
@@ -26,7 +27,9 @@ use crate::{
     config::Config,
     delegate::Delegator,
     epoch::{Node, signing::Signing},
+    erasure::ErasingNode,
     failures::store_failure,
+    purge::Purger,
     status::volume,
 };
 
@@ -70,8 +73,20 @@ impl Running {
         let (status_sender, status) = watch::channel(NodeStatus::default());
         let sinks_status = status_sender.clone();
         let query = Arc::new(Query::new(Arc::clone(&store) as _, Arc::clone(&genesis)));
-        let certifier = Certifier::new(Arc::clone(&query), Arc::clone(&metrics));
+        let eraser = tokio::task::block_in_place(|| {
+            Eraser::open(EraserParts {
+                store: Arc::clone(&store),
+                query: Arc::clone(&query),
+                metrics: Arc::clone(&metrics),
+                data: config.data.clone(),
+                prunes: config.retention.is_some(),
+            })
+        });
+        let certifier =
+            Certifier::new(Arc::clone(&query), Arc::clone(&metrics), Arc::clone(&eraser));
+        let pruner = crate::pruning::open(&config, &genesis, &store, &metrics)?;
         let node = Node {
+            pruner,
             config,
             genesis,
             member_key,
@@ -82,6 +97,8 @@ impl Running {
             mempool,
             metrics,
             certifier,
+            eraser,
+            chain_inbox: parking_lot::Mutex::default(),
         };
         let (node, voting) = (Arc::new(node), signing.zip(listeners.mesh));
         let participation = Participation::start(&node, history, voting, status_sender).await?;
@@ -116,6 +133,7 @@ impl Running {
             settings: settings(config, http.access),
         });
         node.certifier.attach(&api);
+        api.erase_with(Arc::clone(&node.eraser), Arc::clone(&node.certifier) as _);
         let (stop_serving, stop) = watch::channel(false);
         let http = [
             (listeners.api, api.router(), http.api.clone()),
@@ -125,6 +143,9 @@ impl Running {
         let mut servers = Vec::from(http.map(|(listener, router, serving)| {
             tokio::spawn(serve(listener, router, serving, stop.clone()))
         }));
+        let purger = Purger::new(Arc::clone(&node), Arc::clone(&search), api.streams());
+        let host = ErasingNode { node: Arc::clone(&node), purger, status: sinks_status.clone() };
+        servers.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));
         let sinks = SinkHost {
             api: api.router(),
             genesis: Arc::clone(genesis),
@@ -173,6 +194,7 @@ impl Running {
             node.certifier.stop();
             search.stop();
             accounts.stop();
+            node.pruner.wait();
             node.store.stop();
             traces.stop();
         });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cairn_accounts::{Accounts, AccountsSettings};
 use cairn_base::exit::Failure;
 use cairn_history::History;
-use cairn_ledger::genesis::Genesis;
+use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_query::Query;
 use cairn_search::Search;
 use cairn_store::{DamagedBlocks, Findings, Store, StoreError, embedded::Embedded};
@@ -73,9 +73,15 @@ pub(crate) fn read_history(
     store: &dyn Store,
 ) -> Result<Arc<History>, Failure> {
     let history = History::read(store, genesis, &config.data).map_err(store_failure)?;
+    let history = history.pruning(config.retention.is_some() || store.pruned_to().0 > 0);
     let history = trust::apply(config, history, store)?;
     history.keep_missing(store);
     Ok(Arc::new(history))
+}
+
+/// Such a node keeps no index of searches or accounts, because both need all blocks.
+fn prunes(config: &Config, store: &dyn Store) -> bool {
+    config.retention.is_some() || store.pruned_to() > Height(0)
 }
 
 pub(super) fn open_accounts(
@@ -83,7 +89,11 @@ pub(super) fn open_accounts(
     store: &Arc<dyn Store>,
     metrics: &Arc<Metrics>,
 ) -> Result<Arc<Accounts>, Failure> {
-    let directory = Some(config.data.join(cairn_accounts::DIRECTORY));
+    let directory = config.data.join(cairn_accounts::DIRECTORY);
+    if prunes(config, &**store) {
+        return Accounts::pruned(&directory).map(Arc::new).map_err(store_failure);
+    }
+    let directory = Some(directory);
     let settings = AccountsSettings { directory, always_current: config.accounts_always_current };
     let accounts = Accounts::open(settings, store.clone(), Arc::clone(metrics));
     Ok(Arc::new(accounts.map_err(store_failure)?))
@@ -96,7 +106,12 @@ pub(super) fn open_search(
     metrics: &Arc<Metrics>,
 ) -> Result<Arc<Search>, Failure> {
     let (store, metrics) = (Arc::clone(store), Arc::clone(metrics));
-    if let Some(off) = config.search_off.clone() {
+    let (directory, mut off) = (config.data.join("search"), config.search_off.clone());
+    if prunes(config, &*store) {
+        cairn_search::remove_index(&directory).map_err(Failure::general)?;
+        off.get_or_insert_default();
+    }
+    if let Some(off) = off {
         let tip = query.history().tip();
         let is_known = |name: &String| {
             tip.set().validators().iter().any(|it| it.name == *name)
@@ -109,6 +124,6 @@ pub(super) fn open_search(
         metrics.search_off.set(1);
         return Ok(Arc::new(Search::switched_off(store, off)));
     }
-    let search = Search::open(&config.data.join("search"), store, metrics);
+    let search = Search::open(&directory, store, metrics);
     Ok(Arc::new(search.map_err(store_failure)?))
 }

@@ -168,7 +168,12 @@ impl StatusReporter {
             self.count(&now);
             leader = self.count_leaders(leader);
             status.send_if_modified(|old| {
-                let now = NodeStatus { sinks: old.sinks.clone(), ..now };
+                let now = NodeStatus {
+                    sinks: old.sinks.clone(),
+                    pruning: old.pruning.clone(),
+                    erasure: old.erasure.clone(),
+                    ..now
+                };
                 let changed = *old != now;
                 *old = now;
                 changed

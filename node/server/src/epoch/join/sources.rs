@@ -23,7 +23,7 @@ pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// The validators that can be asked.
-pub(super) trait Ask {
+pub(crate) trait Ask {
     /// Those that are connected.
     fn reachable(&self) -> Vec<Peer>;
 

@@ -1,0 +1,86 @@
+//! Reads from the state in place of transactions that every given node has pruned. No hash proves such an answer, so
+//! two of several nodes must give it.
+
+use crate::{Client, Error, Escrowed, Height, PublicKey, Query, Result, TransactionId, Unspent};
+
+/// The HTTP status of `PRUNED`, in both versions of the API.
+pub(crate) const GONE: u16 = 410;
+
+impl Error {
+    /// Whether the answer needs blocks that the nodes have pruned.
+    pub fn is_pruned(&self) -> bool {
+        matches!(self, Self::Rejected(answer) if answer.status == GONE)
+    }
+}
+
+impl Client {
+    /// The same as [`Client::escrowed_by`]. Of a pruned transaction it finds the open escrows with this party.
+    pub fn escrowed_for(&self, id: &TransactionId, party: &PublicKey) -> Result<Vec<Escrowed>> {
+        let pruned = match self.escrowed_by(id) {
+            Err(error) if error.is_pruned() => error,
+            result => return result,
+        };
+        // The ledger refuses a claim or a refund with a false asset or amount.
+        let listed = self.outputs(Query::new().owner(party).spent(false).page_size(1000));
+        let listed = listed.items().collect::<Result<Vec<_>>>()?.into_iter();
+        let open = listed.filter(|it| it.output.transaction_id == *id).filter_map(|it| {
+            let (escrow, amount) = (it.escrow?, it.amount.parse().ok()?);
+            let (sender, receiver, until) = (escrow.sender, escrow.receiver, escrow.until_ms);
+            Some(Escrowed {
+                output: it.output.into(),
+                asset: it.asset_id,
+                amount,
+                sender,
+                receiver,
+                until,
+            })
+        });
+        Some(open.collect::<Vec<_>>()).filter(|it| !it.is_empty()).ok_or(pruned)
+    }
+
+    /// The unspent outputs of some keys that a payment may spend without their transactions.
+    pub(crate) fn spendable_from_state(
+        &self,
+        keys: &[PublicKey],
+        asset: &TransactionId,
+    ) -> Result<Vec<Unspent>> {
+        let read = |client: &Self| -> Result<Vec<Unspent>> {
+            let pages =
+                keys.iter().flat_map(|key| client.unspent_pages(key, Some(asset), Height(0)));
+            let listed = pages.collect::<Result<Vec<_>>>()?.into_iter().flatten();
+            Ok(listed.filter(|it| !it.is_in_escrow).map(|it| it.output).collect())
+        };
+        // The change goes to the listed owners. If that is the payer alone, a lie only gets the payment refused.
+        let is_own = |it: &Unspent| {
+            it.spend.condition.keys().iter().chain(&it.spend.owners).all(|key| keys.contains(key))
+        };
+        let mut outputs = read(self)?;
+        if self.urls().len() == 1 {
+            outputs.retain(is_own);
+        } else if keys.len() > 1 || !outputs.iter().all(is_own) {
+            let lists: Vec<_> = self.each_alone().filter_map(|it| read(&it).ok()).collect();
+            let is_confirmed =
+                |it: &Unspent| lists.iter().filter(|list| list.contains(it)).count() > 1;
+            outputs.retain(|it| keys.len() == 1 && is_own(it) || is_confirmed(it));
+        }
+        Ok(outputs)
+    }
+
+    /// Whether two nodes name this asset for a unique value. It is true with certified reads, or with one URL.
+    pub(crate) fn confirms_unique(
+        &self,
+        class: &str,
+        (field, value): (&str, &str),
+        id: TransactionId,
+    ) -> bool {
+        let agrees =
+            |client: &Self| client.unique_asset(class, field, value).is_ok_and(|it| it == Some(id));
+        self.is_certified()
+            || !self.can_confirm()
+            || self.each_alone().filter(agrees).nth(1).is_some()
+    }
+
+    fn each_alone(&self) -> impl Iterator<Item = Self> {
+        self.in_turn().map(|at| self.only(at, self.0.limits.request_timeout))
+    }
+}

@@ -1,0 +1,291 @@
+//! Decides which salt and which envelopes a write gets.
+
+mod opening;
+mod readers;
+mod repeatable;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering::Relaxed,
+};
+
+use cairn_base::clock;
+use cairn_ledger::{
+    class::Class,
+    ids::{ChainId, Hash},
+    json::Value,
+    terms::Terms,
+};
+use cairn_seal::{
+    Fields, Reader, Sealed, free_form, has_data, has_field, has_salt, sealed_bytes_max,
+};
+
+pub use self::{readers::PublishedKey, repeatable::Repeatable};
+use crate::{
+    Client, Error, Notice, PaymentError, Prepared, PublicKey, Result, SealingError, SigningKey,
+    TransactionId,
+    terms::{text_of, value_of},
+};
+
+/// Names or paths of fields, each with the signing keys of its readers.
+type Audiences = BTreeMap<String, BTreeSet<PublicKey>>;
+
+/// The fields that a write seals, and for whom.
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct Seals(Audiences);
+
+/// Salts and seals drafts. [`Client::protection`] makes it; the default changes nothing.
+#[derive(Clone, Debug, Default)]
+pub struct Protection {
+    pub(crate) salting: Salting,
+    /// Known if there are fields.
+    chain: Option<ChainId>,
+    fields: Fields,
+    /// The fields and readers that the caller has named, without those of the class.
+    named: Audiences,
+}
+
+/// Whether a write gets salt.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Salting {
+    /// It has no data, or the chain refuses salt.
+    #[default]
+    Off,
+    /// The chain takes it.
+    On,
+    /// No validator has told the protocol. The write gets none.
+    Unknown,
+}
+
+impl Seals {
+    /// Adds a field: `data.price`, `metadata.deal.price`, or `price` for that member of both.
+    pub fn field(mut self, name: &str, readers: impl IntoIterator<Item = PublicKey>) -> Self {
+        self.0.entry(name.to_owned()).or_default().extend(readers);
+        self
+    }
+
+    /// Whether it names no field.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The paths of its fields in some results of [`free_form`].
+    ///
+    /// # Errors
+    /// [`SealingError::NoField`] if none has one of them. A mistyped name would leave a value in clear.
+    pub fn paths_in(&self, contents: &[Vec<u8>]) -> Result<Audiences> {
+        let mut found = Audiences::new();
+        for (name, readers) in &self.0 {
+            let mut paths = Vec::from(paths_of(name));
+            paths.retain(|path| contents.iter().any(|it| has_field(it, path)));
+            if paths.is_empty() {
+                return Err(SealingError::NoField(name.clone()).into());
+            }
+            paths.into_iter().for_each(|path| found.entry(path).or_default().extend(readers));
+        }
+        Ok(found)
+    }
+
+    /// Those for one member of a group.
+    pub(crate) fn within(&self, content: &[u8]) -> Self {
+        let mut own = self.clone();
+        own.0.retain(|name, _| paths_of(name).iter().any(|path| has_field(content, path)));
+        own
+    }
+
+    pub(crate) fn and(self, other: Self) -> Self {
+        other.0.into_iter().fold(self, |all, (name, readers)| all.field(&name, readers))
+    }
+}
+
+impl Protection {
+    /// Whether it seals a field of a transaction in clear.
+    pub fn seals(&self, draft: &[u8]) -> bool {
+        self.fields.keys().any(|path| has_field(draft, path))
+    }
+
+    /// A field of a draft that an earlier transaction has not sealed for all readers that the caller has named.
+    pub fn unmet<'a>(&'a self, draft: &[u8], earlier: &Sealed) -> Option<&'a str> {
+        let is_unmet = |(path, readers): &(&String, &BTreeSet<PublicKey>)| {
+            let found = BTreeSet::from_iter(earlier.readers(path));
+            has_field(draft, path) && (found.is_empty() || !found.is_superset(readers))
+        };
+        self.named.iter().find(is_unmet).map(|(path, _)| path.as_str())
+    }
+
+    /// Adds random salt, and seals. `comparer` is the signer of a write with a named idempotency key.
+    pub(crate) fn apply(&self, draft: Prepared, comparer: Option<&SigningKey>) -> Result<Prepared> {
+        self.with_salt(draft, Hash(clock::random()), comparer)
+    }
+
+    fn with_salt(
+        &self,
+        mut draft: Prepared,
+        salt: Hash,
+        signer: Option<&SigningKey>,
+    ) -> Result<Prepared> {
+        if self.salting != Salting::On {
+            return Ok(draft);
+        }
+        if self.chain.is_some() && self.seals(&draft.to_json()) {
+            let terms = Terms { chain: self.chain, ..Terms::default() }.add_to("null");
+            draft = cairn_seal::with_terms(&draft, &terms.map_err(PaymentError::Build)?)?;
+        }
+        Ok(cairn_seal::protect(&draft, salt, &self.fields, signer)?)
+    }
+
+    /// An upper bound for the bytes that envelopes add to metadata.
+    pub(crate) fn growth(&self, metadata: &str) -> usize {
+        let metadata = value_of("metadata", metadata).unwrap_or(Value::Null);
+        let of_field = |(path, readers): (&String, &Vec<Reader>)| {
+            let value = path.split('.').skip(1).try_fold(&metadata, Value::get)?;
+            Some(sealed_bytes_max(text_of(value).len(), readers.len()))
+        };
+        self.fields.iter().filter_map(of_field).sum()
+    }
+
+    /// Salt without a request, for a chain that is known to take it.
+    pub(crate) fn salt_only() -> Self {
+        Self { salting: Salting::On, ..Self::default() }
+    }
+
+    pub(crate) fn warn_if_unknown(&self, client: &Client) {
+        if self.salting == Salting::Unknown {
+            client.notify(&Notice::Unsalted);
+        }
+    }
+}
+
+impl Client {
+    /// Finds the protocol and the reader keys for many writes at once, such as an import. `contents` are results of
+    /// [`free_form`]. The fields and readers that the class demands are added.
+    pub fn protection(
+        &self,
+        contents: &[Vec<u8>],
+        class: Option<&Class>,
+        seals: &Seals,
+    ) -> Result<Protection> {
+        self.find_protection(contents, class, seals).inspect(|it| it.warn_if_unknown(self))
+    }
+
+    /// The same for one write. It checks sealed values by the schemas, which validators cannot do.
+    pub(crate) fn protection_of(
+        &self,
+        (data, metadata): (Option<&str>, &str),
+        class: Option<&Class>,
+        seals: &Seals,
+    ) -> Result<Protection> {
+        let content = [free_form(data.unwrap_or("null"), metadata)];
+        let protection = self.find_protection(&content, class, seals)?;
+        if let Some(class) = class.filter(|_| !protection.fields.is_empty()) {
+            let parts = [
+                ("asset.data", &class.data_schema, data),
+                ("metadata", &class.metadata_schema, Some(metadata)),
+            ];
+            for (name, schema, text) in parts {
+                if let (Some(schema), Some(text)) = (schema, text) {
+                    let mut members =
+                        value_of(name, text)?.as_object().unwrap_or_default().to_vec();
+                    members.retain(|(name, _)| name != "$cairn");
+                    schema.check(&Value::Object(members), name).map_err(Error::refused)?;
+                }
+            }
+        }
+        Ok(protection)
+    }
+
+    /// The same for the metadata of a transfer or an issue, under the asset's own version of its class.
+    pub(crate) fn protection_for(
+        &self,
+        asset: &TransactionId,
+        metadata: &str,
+        seals: &Seals,
+    ) -> Result<Protection> {
+        let class = || match self.origin(asset)?.class {
+            Some(it) => self.declared(&it.name, Some(it.version)).map(|(class, _)| Some(class)),
+            None => Ok(None),
+        };
+        let asks = has_data(&free_form("null", metadata)) && self.salting()? == Salting::On;
+        let class = match if asks { class() } else { Ok(None) } {
+            Err(error) if error.is_pruned() => None,
+            found => found?,
+        };
+        self.protection_of((None, metadata), class.as_ref(), seals)
+    }
+
+    fn find_protection(
+        &self,
+        contents: &[Vec<u8>],
+        class: Option<&Class>,
+        seals: &Seals,
+    ) -> Result<Protection> {
+        let named = seals.paths_in(contents)?;
+        let mut audiences = named.clone();
+        if let Some(class) = class {
+            self.add_demands(class, contents, &mut audiences)?;
+        }
+        if audiences.is_empty() {
+            let salting = match contents.iter().find(|it| has_data(it)) {
+                None => Salting::Off,
+                Some(first) if has_salt(first) => Salting::On,
+                Some(_) => self.salting()?,
+            };
+            return Ok(Protection { salting, ..Protection::default() });
+        }
+        let chain = Some(self.chain_for_terms()?);
+        let ids: BTreeSet<_> = audiences.values().flatten().collect();
+        let all = ids.into_iter().map(|id| self.reader(id)).collect::<Result<Vec<_>>>()?;
+        let of = |ids: BTreeSet<_>| all.iter().filter(|it| ids.contains(&it.id)).copied().collect();
+        let fields = audiences.into_iter().map(|(path, ids)| (path, of(ids))).collect();
+        Ok(Protection { salting: Salting::On, chain, fields, named })
+    }
+
+    fn add_demands(&self, class: &Class, contents: &[Vec<u8>], to: &mut Audiences) -> Result<()> {
+        if let Some(field) = class.unique.iter().find(|it| to.contains_key(&format!("data.{it}"))) {
+            return Err(SealingError::Unique(field.clone()).into());
+        }
+        let mut demands = Vec::from_iter(&class.sealed);
+        demands.retain(|demand| contents.iter().any(|it| has_field(it, &demand.field)));
+        if !demands.is_empty() {
+            self.confirm_version(class)?;
+        }
+        for demand in demands {
+            let around = to.keys().find(|path| demand.field.starts_with(&format!("{path}.")));
+            let path = around.unwrap_or(&demand.field).clone();
+            let readers = to.entry(path).or_default();
+            let mut added = demand.readers.clone();
+            added.retain(|reader| readers.insert(*reader));
+            if !added.is_empty() {
+                self.notify(&Notice::DemandedReaders { field: &demand.field, readers: &added });
+            }
+        }
+        Ok(())
+    }
+
+    /// A chain that takes salt always will, so that answer is kept.
+    fn salting(&self) -> Result<Salting> {
+        let known = &self.0.state.takes_salt;
+        if known.load(Relaxed) {
+            return Ok(Salting::On);
+        }
+        match self.status() {
+            Ok(status) if status.rules().has_erasure() => {
+                known.store(true, Relaxed);
+                Ok(Salting::On)
+            }
+            Ok(_) => Ok(Salting::Off),
+            // The API key may only write.
+            Err(Error::Rejected(answer)) if matches!(answer.status, 401 | 403) => {
+                Ok(Salting::Unknown)
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// The paths that a name can mean.
+fn paths_of(name: &str) -> [String; 3] {
+    let whole = name.strip_prefix("asset.").unwrap_or(name);
+    [whole.to_owned(), format!("data.{name}"), format!("metadata.{name}")]
+}

@@ -1,0 +1,79 @@
+//! The blocks that changed the federation outlive pruning as copies. Validators that join and readers of the
+//! feed need them to know who votes.
+
+use std::sync::Arc;
+
+use cairn_ledger::{block::Block, ids::Height};
+use cairn_store::{StoreError, StoreReader};
+
+use super::{History, corrupt};
+
+impl History {
+    /// The same history for a node that prunes, or does not.
+    #[must_use]
+    pub fn pruning(self, prunes: bool) -> Self {
+        Self { prunes, ..self }
+    }
+
+    /// Whether this node prunes.
+    pub fn prunes(&self) -> bool {
+        self.prunes
+    }
+
+    /// The result of reading a block, with its copy in place of [`StoreError::Pruned`].
+    pub fn or_copy(
+        &self,
+        height: Height,
+        read: Result<Option<Arc<Block>>, StoreError>,
+    ) -> Result<Option<Arc<Block>>, StoreError> {
+        match (read, &self.copies) {
+            (Err(error @ StoreError::Pruned { .. }), Some(copies)) => {
+                copies.block(height).map(Some).ok_or(error)
+            }
+            (read, _) => read,
+        }
+    }
+
+    /// The heights from `from` to `to` at which a block changed the federation, in ascending order.
+    pub fn changed_heights(
+        &self,
+        store: &dyn StoreReader,
+        from: Height,
+        to: Height,
+    ) -> Result<Vec<Height>, StoreError> {
+        let (mut changes, mut height) = (Vec::new(), to);
+        while height >= from.max(Height(1)) {
+            let copy = |error| self.or_copy(height, Err(error)).map(|it| Some(it?.header.clone()));
+            let header = store.header(height).or_else(copy)?;
+            let header = header.ok_or_else(|| corrupt(height, "it is not there"))?;
+            changes.extend(header.changes_federation().then_some(height));
+            height = header.federation.map_or(Height(0), |link| link.changed);
+        }
+        changes.reverse();
+        Ok(changes)
+    }
+
+    /// The height of the first copy after a height.
+    pub fn copy_after(&self, height: Height) -> Option<Height> {
+        self.copies.as_ref()?.heights().into_iter().filter(|it| *it > height).min()
+    }
+
+    /// Copies the changes among the blocks that are about to be pruned.
+    ///
+    /// # Errors
+    /// When one cannot be read or written. Nothing may be pruned then.
+    pub fn copy_changes(&self, store: &dyn StoreReader, to: Height) -> Result<(), StoreError> {
+        let Some(copies) = &self.copies else { return Ok(()) };
+        for height in self.changed_heights(store, store.pruned_to().next(), to)? {
+            // The block is read again after the write, because an erasure may have changed it meanwhile.
+            let mut written = copies.block(height);
+            while let Some(block) = store.block(height)?.filter(|it| written.as_ref() != Some(it)) {
+                if !copies.write_block(&block) {
+                    return Err(corrupt(height, "no copy of it can be written"));
+                }
+                written = Some(block);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,228 @@
+//! Decides which old blocks a node drops.
+//!
+//! [`Retention`] says which blocks the node wants to drop. It may drop those that a verified backup has, or
+//! validators that do not prune and have more than a third of the voting power. It asks them before every
+//! step, and they learn that it prunes before it asks. So two validators never rely on each other.
+//!
+//! The node keeps asking afterwards, and reports when the copies of its pruned blocks have become too few.
+
+mod backup;
+mod copies;
+mod settings;
+#[cfg(test)]
+mod tests;
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_api_types::{HistoryHolders, PruningStatus};
+use cairn_base::clock::{self, Stopwatch};
+use cairn_chain::shell::StoredRange;
+use cairn_history::History;
+use cairn_ledger::ids::{BlockId, ChainId, Height, Peer};
+use cairn_store::{Store, StoreError};
+use cairn_telemetry::metrics::{Metrics, value_of};
+use parking_lot::Mutex;
+
+pub use self::settings::{BackupSource, Retention, RetentionSection};
+use self::{backup::BackupWatch, copies::OtherCopies};
+
+const LOG_TARGET: &str = "cairn_node::pruning";
+
+/// The number of last blocks that always stay. Peers that restart look for their signatures in them.
+const KEPT_BLOCKS: u64 = 16;
+
+/// The least time between two steps, each of which may write a snapshot.
+const STEP_EVERY: Duration = Duration::from_secs(5);
+
+/// A height above which no block may be dropped now, and the reason.
+pub type Hold = (Height, String);
+
+/// What a node knows at one moment.
+pub struct Facts<'a> {
+    /// Who votes.
+    pub history: &'a History,
+    /// The answers that other validators have just given.
+    pub ranges: Vec<(Peer, StoredRange)>,
+    /// Whether every other validator has answered.
+    pub all_answered: bool,
+    /// The holds of the readers of blocks inside the node. It is called only if there is something to drop.
+    pub holds: &'a dyn Fn() -> Vec<Hold>,
+}
+
+/// The result of a round.
+#[derive(Debug)]
+pub struct Round {
+    /// `None` if pruning does not concern this node.
+    pub status: Option<PruningStatus>,
+    /// Whether a correct validator has dropped the block that this node needs next.
+    pub is_left_behind: bool,
+}
+
+/// Prunes one store.
+pub struct Pruner {
+    store: Arc<dyn Store>,
+    chain: ChainId,
+    metrics: Arc<Metrics>,
+    retention: Option<Retention>,
+    backup: Option<BackupWatch>,
+    /// It is locked during a round.
+    last_step: Mutex<Option<Stopwatch>>,
+}
+
+impl Pruner {
+    /// Without `retention` it drops nothing.
+    ///
+    /// # Errors
+    /// When no thread can be started.
+    pub fn new(
+        store: Arc<dyn Store>,
+        chain: ChainId,
+        retention: Option<Retention>,
+        metrics: Arc<Metrics>,
+    ) -> std::io::Result<Self> {
+        let backup = retention
+            .as_ref()
+            .and_then(|it| it.backup.clone())
+            .map(BackupWatch::start)
+            .transpose()?;
+        Ok(Self { store, chain, metrics, retention, backup, last_step: Mutex::default() })
+    }
+
+    /// Whether the node prunes, or lacks old blocks.
+    pub fn is_concerned(&self) -> bool {
+        self.retention.is_some()
+            || self.store.pruned_to() > Height(0)
+            || self.first_absent().is_some()
+    }
+
+    /// Waits for the end of a round that is under way.
+    pub fn wait(&self) {
+        drop(self.last_step.lock());
+    }
+
+    /// Drops what it wants to and may. It blocks.
+    pub fn round(&self, facts: &Facts<'_>) -> Round {
+        let mut last_step = self.last_step.lock();
+        let copies = self.other_copies(facts);
+        let (held, held_back_because) = match self.step(facts, &copies, &mut last_step) {
+            Ok(held) => held.unzip(),
+            Err(error) => {
+                tracing::warn!(target: LOG_TARGET, %error, "old blocks cannot be dropped");
+                (Some(1), Some("the store fails; the log has the reason".to_owned()))
+            }
+        };
+        let (pruned_to, next) = (self.store.pruned_to(), self.store.tip().0.height.next());
+        let lacking = self.first_absent().unwrap_or(next);
+        let is_cut_off =
+            copies.have_dropped(lacking) && copies.ranges.iter().all(|(_, it)| it.after >= lacking);
+        let at_risk_because = if is_cut_off && held.is_none() {
+            Some(format!(
+                "this node lacks block {lacking}, which all connected validators have pruned: restore a backup here"
+            ))
+        } else {
+            (pruned_to > copies.existing()).then(|| copies.shortfall())
+        };
+        self.metrics.pruned_height.set(value_of(pruned_to.0));
+        self.metrics.pruning_held_blocks.set(value_of(held.unwrap_or(0)));
+        self.metrics.history_at_risk.set(at_risk_because.is_some().into());
+        let history = HistoryHolders {
+            url: self.retention.as_ref().and_then(|it| it.history_url.clone()),
+            validators: copies.holders(pruned_to),
+            backup: copies.backup.is_ok_and(|to| to >= pruned_to),
+        };
+        let is_shown = self.retention.is_some() || pruned_to > Height(0) || is_cut_off;
+        let status =
+            PruningStatus { pruned_to: pruned_to.0, held_back_because, at_risk_because, history };
+        Round { status: is_shown.then_some(status), is_left_behind: copies.have_dropped(next) }
+    }
+
+    fn other_copies<'a>(&self, facts: &Facts<'a>) -> OtherCopies<'a> {
+        let (set, store) = (&facts.history.epoch().set, &*self.store);
+        let on_this_branch = facts
+            .ranges
+            .iter()
+            .filter(|(_, it)| it.last <= it.after || !contradicts(store, it.last, it.block));
+        let ranges = on_this_branch
+            .filter_map(|(peer, it)| Some((set.validators().get(usize::from(*peer))?, *it)));
+        let backup = self.backup.as_ref().ok_or("`retention` names no backup");
+        let backup = backup.and_then(|it| it.claim()?.covers(store, self.chain));
+        OtherCopies { ranges: ranges.collect(), total_power: set.total_power(), backup }
+    }
+
+    /// Returns the number of blocks that it wants to drop and may not, and the reason.
+    fn step(
+        &self,
+        facts: &Facts<'_>,
+        copies: &OtherCopies<'_>,
+        last_step: &mut Option<Stopwatch>,
+    ) -> Result<Option<(u64, String)>, StoreError> {
+        let (pruned_to, joined_after) = (self.store.pruned_to(), joined_after(&*self.store));
+        let Some(retention) = &self.retention else {
+            // It stops waiting for blocks that no validator has. It has none of them, so it drops nothing.
+            let are_gone = facts.all_answered
+                && copies.have_dropped(Height(1))
+                && facts.ranges.iter().all(|(_, it)| it.after > Height(0));
+            if let Some(to) =
+                joined_after.filter(|_| are_gone && self.first_absent() == Some(Height(1)))
+            {
+                self.store.prune(to)?;
+            }
+            return Ok(None);
+        };
+        let wanted = joined_after.map_or_else(|| self.wanted(retention), Ok)?;
+        let cannot_fetch = self.first_absent().is_some_and(|it| copies.have_dropped(it));
+        let mut holds = vec![(
+            if cannot_fetch { copies.existing() } else { copies.lasting() },
+            copies.shortfall(),
+        )];
+        // Programs without protocol 3 cannot catch up with peers that prune.
+        if !facts.history.rules().has_erasure() {
+            holds = vec![(Height(0), "pruning needs protocol 3".to_owned())];
+        } else if wanted > pruned_to {
+            holds.extend((facts.holds)());
+        }
+        let (limit, why) = holds.into_iter().min_by_key(|it| it.0).expect("there is one");
+        let to = wanted.min(limit).max(pruned_to);
+        if to > Height(0) && last_step.as_ref().is_none_or(|it| it.elapsed() >= STEP_EVERY) {
+            // A node that has joined got its copies with the snapshot.
+            if joined_after.is_none() {
+                facts.history.copy_changes(&*self.store, to)?;
+            }
+            let Height(height) = self.store.prune(to)?;
+            tracing::debug!(target: LOG_TARGET, height, "old blocks were dropped");
+            *last_step = Some(Stopwatch::start());
+        }
+        Ok((wanted > to).then(|| (wanted.0 - to.0, why)))
+    }
+
+    /// The last block that is beyond a limit.
+    fn wanted(&self, retention: &Retention) -> Result<Height, StoreError> {
+        let most = self.store.tip().0.height.0.saturating_sub(KEPT_BLOCKS);
+        let by_size = retention.bytes.map_or(0, |bytes| self.store.prunable_for(bytes).0);
+        let (mut low, mut high) = (by_size.min(most).max(self.store.pruned_to().0), most);
+        while let Some(age) = retention.age
+            && low < high
+        {
+            let middle = high - (high - low) / 2;
+            let time_ms = self.store.header(Height(middle))?.map_or(u64::MAX, |it| it.time_ms);
+            let is_old = Duration::from_millis(clock::unix_ms().saturating_sub(time_ms)) > age;
+            if is_old { low = middle } else { high = middle - 1 }
+        }
+        Ok(Height(low))
+    }
+
+    fn first_absent(&self) -> Option<Height> {
+        self.store.snapshots()?.first_absent()
+    }
+}
+
+/// The height before the snapshot with which a store began, while it lacks earlier blocks.
+fn joined_after(store: &dyn Store) -> Option<Height> {
+    store.snapshot_height().map(|it| Height(it.0.saturating_sub(1)))
+}
+
+/// Whether a block is not the store's own, as far as the store has blocks to compare it with.
+fn contradicts(store: &dyn Store, height: Height, block: BlockId) -> bool {
+    height > joined_after(store).unwrap_or_else(|| store.pruned_to())
+        && !matches!(store.header(height), Ok(Some(own)) if own.id() == block)
+}

@@ -1,0 +1,55 @@
+use cairn_store::{StoreReader, memory::MemoryStore, testing::Federation};
+
+use super::{backup::BackupClaim, *};
+
+#[test]
+fn blocks_may_be_dropped_only_if_their_other_copies_stay() {
+    let full = |last| (false, 0, last);
+    #[rustfmt::skip]
+    let table = [
+        (vec![full(90), full(70), full(50)],   0,  (70, 70), "the second of four decides"),
+        (vec![full(u64::MAX)],                 0,  (0, 0),   "one validator's word"),
+        (vec![full(90), (true, 0, 90)],        0,  (0, 90),  "one has just turned retention on"),
+        (vec![full(90), (false, 30, 90)],      0,  (0, 0),   "one has turned it off again"),
+        (vec![],                               40, (40, 40), "a backup suffices"),
+        (vec![(true, 40, 90), (true, 35, 80)], 40, (40, 80), "two keep what the backup lacks"),
+        (vec![(true, 40, 90), (true, 41, 90)], 40, (40, 40), "block 41 exists once"),
+    ];
+    let federation = Federation::new(4);
+    let set = federation.genesis.set();
+    for (answers, verified, expected, why) in table {
+        let range = |(prunes, after, last)| StoredRange {
+            prunes,
+            after: Height(after),
+            last: Height(last),
+            block: BlockId::default(),
+        };
+        let ranges = set.validators().iter().zip(answers.into_iter().map(range)).collect();
+        let copies =
+            OtherCopies { ranges, total_power: set.total_power(), backup: Ok(Height(verified)) };
+        assert_eq!((copies.lasting().0, copies.existing().0), expected, "{why}");
+    }
+}
+
+#[test]
+fn a_backup_counts_only_with_verified_blocks_of_this_branch() {
+    let federation = Federation::new(1);
+    let (store, chain) = (MemoryStore::new(&federation.genesis), federation.genesis.chain());
+    (0..3).for_each(|_| drop(federation.commit(&store, &[])));
+    let good = BackupClaim {
+        chain_id: chain.to_string(),
+        verified: 2,
+        certified: 3,
+        block: store.tip().0.block,
+    };
+    assert_eq!(good.covers(&store, chain), Ok(Height(2)));
+    for claim in [
+        BackupClaim { chain_id: "another".to_owned(), ..good.clone() },
+        BackupClaim { block: BlockId([7; 32]), ..good.clone() },
+        BackupClaim { verified: 0, ..good.clone() },
+        BackupClaim { certified: 0, ..good.clone() },
+        BackupClaim { certified: 4, ..good },
+    ] {
+        assert!(claim.covers(&store, chain).is_err(), "{claim:?}");
+    }
+}

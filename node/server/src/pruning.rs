@@ -1,0 +1,135 @@
+//! Gives [`cairn_pruning`] its facts, and publishes its status. A node with all blocks and without `retention`
+//! sends no request, unless it is stuck behind the others.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use cairn_api_types::{NodeStatus, SinkState, SinkStatus};
+use cairn_base::exit::Failure;
+use cairn_chain::shell::{SnapshotRequest, StoredRange};
+use cairn_ledger::{genesis::Genesis, ids::Height};
+use cairn_mesh::Peer;
+use cairn_pruning::{Facts, Hold, Pruner, Round};
+use cairn_store::Store;
+use cairn_telemetry::metrics::Metrics;
+use futures_util::future::join_all;
+use tokio::{
+    sync::watch,
+    task::block_in_place,
+    time::{sleep, timeout},
+};
+
+use crate::{
+    config::Config,
+    epoch::{
+        Node,
+        join::{Ask, Links},
+    },
+    store_failure,
+};
+
+const ROUND_EVERY: Duration = Duration::from_secs(1);
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// The rounds without a new block after which a node that is left behind takes a snapshot: if no connected
+/// validator has its next block, and if one claims to.
+const STUCK_ROUNDS: (u32, u32) = (2, 30);
+
+pub(crate) fn open(
+    config: &Config,
+    genesis: &Genesis,
+    store: &Arc<dyn Store>,
+    metrics: &Arc<Metrics>,
+) -> Result<Pruner, Failure> {
+    if config.retention.is_some() {
+        // From now on the store remembers what snapshots need of the blocks that it drops.
+        block_in_place(|| store.prune(Height(0))).map_err(store_failure)?;
+    }
+    Pruner::new(Arc::clone(store), genesis.chain(), config.retention.clone(), Arc::clone(metrics))
+        .map_err(|error| Failure::general(format!("no thread for pruning: {error}")))
+}
+
+/// Runs until it is aborted, or has set `wants_snapshot`.
+pub(crate) async fn run(
+    node: Arc<Node>,
+    links: Links,
+    status: watch::Sender<NodeStatus>,
+    wants_snapshot: Arc<AtomicBool>,
+) {
+    let takes_snapshots =
+        node.config.snapshot_min_outputs.is_some() && node.store.snapshots().is_some();
+    let mut stuck = 0;
+    loop {
+        let before = node.query.height();
+        sleep(ROUND_EVERY).await;
+        let (tip, history) = (node.query.height(), node.query.history());
+        stuck = if tip == before && status.borrow().best_peer > tip.0 { stuck + 1 } else { 0 };
+        if stuck == 0 && !node.pruner.is_concerned() && status.borrow().pruning.is_none() {
+            continue;
+        }
+        let others = (0..)
+            .zip(history.epoch().set.validators())
+            .filter(|(_, it)| it.member_key != node.member_key.public());
+        let others: Vec<Peer> = others.map(|(peer, _)| peer).collect();
+        let answers = join_all(others.iter().map(|peer| ask(&links, *peer, tip))).await;
+        // The indexes of another epoch stand for other validators.
+        if node.query.history().epoch().made != history.epoch().made {
+            continue;
+        }
+        let ranges: Vec<_> = answers.into_iter().flatten().collect();
+        let is_offered = ranges.iter().any(|(_, it)| it.after <= tip);
+        let Round { status: pruning, is_left_behind } = block_in_place(|| {
+            let (all_answered, sinks) =
+                (ranges.len() == others.len(), status.borrow().sinks.clone());
+            node.pruner.round(&Facts {
+                history: &history,
+                ranges,
+                all_answered,
+                holds: &|| holds(&node, &sinks),
+            })
+        });
+        if is_left_behind && takes_snapshots && stuck > 0 {
+            if stuck >= if is_offered { STUCK_ROUNDS.1 } else { STUCK_ROUNDS.0 } {
+                return wants_snapshot.store(true, Ordering::Relaxed);
+            }
+            continue;
+        }
+        // Nothing that waits for a change of the status depends on pruning.
+        status.send_if_modified(|status| {
+            status.pruning = pruning;
+            false
+        });
+    }
+}
+
+async fn ask(links: &Links, peer: Peer, tip: Height) -> Option<(Peer, StoredRange)> {
+    let answer = timeout(ANSWER_WITHIN, links.request(peer, SnapshotRequest::Stored(tip))).await;
+    Some((peer, StoredRange::decode(&answer.ok()?.ok()?).ok()?))
+}
+
+/// The blocks that the eraser and the node's own sinks still need.
+fn holds(node: &Node, sinks: &[SinkStatus]) -> Vec<Hold> {
+    let scanned = node.eraser.scanned();
+    let mut holds = vec![(scanned, format!("erasures are known only up to block {scanned}"))];
+    if node.config.sinks.runs_here() && sinks.is_empty() {
+        holds.push((Height(0), "its sinks have not started".to_owned()));
+    }
+    let why = |name| {
+        format!(
+            "sink {name} needs the class or the issuers of assets of any age: run it on a node without `retention`"
+        )
+    };
+    holds.extend(node.config.sinks.needing_history().map(|name| (Height(0), why(name))));
+    // The resolver has no position. Every other sink compares its last block with the node's.
+    let reading = sinks.iter().filter(|it| it.name != "resolve" || it.state != SinkState::Running);
+    holds.extend(
+        reading.map(|it| (Height(it.height.unwrap_or(0).saturating_sub(1)), it.to_string())),
+    );
+    holds
+}

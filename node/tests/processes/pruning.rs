@@ -1,0 +1,135 @@
+//! Four validators turn `retention` on, one after the other.
+
+use std::fs;
+
+use cairn_api_types::PruningStatus;
+
+use super::{
+    client::{Client, asset_and_transfer, id_of},
+    commands::{Shell, text},
+    federation::{Federation, Node, until},
+    observers::{admit, gets, set_up},
+    old_machines::{all_vote, empty},
+};
+
+fn restart_pruning(node: &mut Node) {
+    if node.is_running() {
+        node.kill();
+    }
+    let lines = "retention = { size = '1 KB', backup = '../backup' }\n".to_owned();
+    fs::write(node.config(), lines + &fs::read_to_string(node.config()).unwrap()).unwrap();
+    node.start();
+}
+
+fn reports(node: &Node, what: &str, holds: impl Fn(&PruningStatus) -> bool) -> PruningStatus {
+    until(&format!("{} {what}", node.name), || {
+        serde_json::from_value(node.status()?["pruning"].take()).ok().filter(&holds)
+    })
+}
+
+fn run(shell: &Shell, line: &str) -> serde_json::Value {
+    shell.value(&line.split(' ').collect::<Vec<_>>())
+}
+
+fn names_who_has_the_history(node: &Node, id: &str, key: &str) {
+    for path in [
+        "v1/blocks/1",
+        "v1/transactions/ID",
+        "v1/transactions?asset_id=ID",
+        "v1/outputs?public_key=KEY",
+        "v2/blocks/1",
+        "v2/blocks?before=3",
+        "v2/transactions/ID",
+        "v2/transactions/ID/receipt",
+        "v2/assets/ID",
+        "v2/assets/ID/history",
+        "v2/outputs?asset_id=ID",
+        "v2/outputs?public_key=KEY",
+        "v2/feed",
+        "v2/stream?from=1",
+    ] {
+        let path = format!("/api/{}", path.replace("ID", id).replace("KEY", key));
+        let (status, body) = node.asks(node.api, &path).unwrap();
+        assert!(
+            status == 410 && body.contains("ask validator-1 or validator-2"),
+            "{path}: {status} {body}"
+        );
+    }
+    assert_eq!(
+        node.asks(node.api, &format!("/api/v2/transactions/{}", "7".repeat(64))).unwrap().0,
+        404
+    );
+}
+
+#[test]
+fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
+    let mut federation = Federation::found_changing("pruning", 4, 4);
+    federation.start_all();
+    all_vote(&federation.nodes);
+    let (home, client) = (federation.scratch.0.clone(), Client::new());
+    let shell = Shell::at(&home, federation.nodes[0].api);
+    let (alice, bob) = (shell.key("alice"), shell.key("bob"));
+    run(&shell, "class create coin --unique name --key alice.key");
+    let coin =
+        run(&shell, r#"asset create --class coin --data {"name":"a"} --amount 9 --key alice.key"#);
+    let escrow =
+        run(&shell, &format!("escrow create coin/a 2 --to {bob} --until 1d --key alice.key"));
+    let old = asset_and_transfer(0);
+    old.iter()
+        .for_each(|it| assert_eq!(client.commit(federation.nodes[0].api, it).unwrap().0, 202));
+    federation.nodes[3].kill();
+    let mut observer = set_up(&federation, "auditor", 0);
+    admit(&federation, &observer);
+    let old_height = federation.nodes[0].end().unwrap();
+    (0..18).for_each(|_| _ = federation.nodes[0].commits());
+    let has_pruned = |it: &PruningStatus| it.pruned_to > old_height;
+
+    restart_pruning(&mut federation.nodes[0]);
+    reports(&federation.nodes[0], "relies on two others", has_pruned);
+    names_who_has_the_history(&federation.nodes[0], text(&coin, "id"), &alice);
+
+    run(
+        &shell,
+        &format!("backup create --to backup --admin 127.0.0.1:{}", federation.nodes[1].admin),
+    );
+    federation.nodes[1..3].iter_mut().for_each(restart_pruning);
+    for node in &federation.nodes[1..3] {
+        let waits = |it: &PruningStatus| {
+            it.held_back_because.as_ref().is_some_and(|why| why.contains("never verified"))
+        };
+        assert_eq!(reports(node, "keeps the last copies", waits).pruned_to, 0);
+    }
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    run(&shell, "backup verify backup --genesis trusted.json");
+    for node in &federation.nodes[1..3] {
+        assert_eq!(reports(node, "relies on the backup", has_pruned).at_risk_because, None);
+    }
+
+    // No node has the blocks that these two need next.
+    restart_pruning(&mut federation.nodes[3]);
+    observer.start();
+    run(&shell, &format!("asset transfer --asset coin/a --to {bob}:3 --key alice.key"));
+    run(&shell, &format!("escrow claim {} --key bob.key", text(&escrow, "id")));
+    run(&shell, r#"asset create --class coin --data {"name":"b"} --key alice.key"#);
+    assert_eq!(run(&shell, &format!("asset list --owner {bob}"))["amount"], "5");
+    all_vote(&federation.nodes);
+
+    // The new consensus key of an empty volume changes the validators.
+    federation.nodes[2].kill();
+    empty(&federation.nodes[2]);
+    federation.nodes[2].start();
+    federation.nodes[3].commits();
+    all_vote(&federation.nodes);
+    federation.nodes[0].kill();
+    gets(&observer, &federation.nodes[2].commits());
+    federation.nodes[0].start_and_serve();
+    for node in &federation.nodes {
+        let (status, body) = client.commit(node.api, &old[1]).unwrap();
+        assert!(status == 400 && body.contains(&id_of(&old[1]).to_string()), "{status} {body}");
+        assert_eq!(node.asks(node.api, "/api/v2/feed?blocks=changes").unwrap().0, 200);
+    }
+
+    fs::remove_dir_all(home.join("backup")).unwrap();
+    reports(&federation.nodes[1], "notices the loss", |it| it.at_risk_because.is_some());
+    federation.nothing_alarming();
+}
