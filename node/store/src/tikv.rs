@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`AuthenticatedKeys`] | the keys in TiKV ([`families`]), each value with a keyed hash whose secret is on the validator's volume |
 //! | [`BlockKeys`] | the blocks among them, in pieces; a cache; the damaged blocks |
+//! | [`keyring`] | the key that encrypts each block, on the volume; [`removal`] destroys it to erase or prune |
 //! | [`Committer`] | the tip: one key in TiKV ([`stored_tip`]), and a copy on the volume ([`pinned`]) |
 //! | [`Index`] | the rows for transactions, spent outputs, owners and assets, on the volume |
 //! | [`State`] | the tip, and the rows that the index does not have yet ([`overlay`]) |
@@ -15,8 +16,8 @@
 //! precedence, so that a rollback of TiKV is detected ([`opening`]). [`remote`] has the calls to TiKV,
 //! and [`fault_injection`] the faults for the simulation.
 //!
-//! A thread that holds several locks takes them in this order: [`Committer::commits`], [`Signals`],
-//! [`State`].
+//! A thread that holds several locks takes them in this order: [`Committer::commits`] or
+//! [`BlockKeys::rewriting`], [`Signals`], [`State`].
 
 mod authenticated;
 mod block_keys;
@@ -25,11 +26,13 @@ mod families;
 pub mod fault_injection;
 mod index;
 mod index_reads;
+mod keyring;
 mod opening;
 mod overlay;
 mod pinned;
 mod reading;
 mod remote;
+mod removal;
 mod scrub;
 mod signals;
 mod stored_tip;
@@ -48,7 +51,7 @@ use cairn_ledger::{
     state::{Changes, StateHash},
 };
 use cairn_tikv::Space;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 pub use scrub::ScrubReport;
 use tokio::sync::watch;
 
@@ -103,6 +106,9 @@ pub struct TikvStore {
     committer: Committer,
     scrub: Arc<Scrub>,
     signals: Arc<Signals>,
+    /// The keys of all volumes that this validator has had.
+    all_volumes: Option<TikvKeys>,
+    pruning: Mutex<removal::PruningProgress>,
     workers: Workers,
     /// Dropped last, so that the directory stays locked until then.
     directory: Directory,
@@ -171,8 +177,12 @@ impl TikvStore {
         let secret = Secret::read_or_make(&held.join("tikv.secret"))?;
         let all = space.below(&format!("v-{validator}"));
         let remote = over(TikvKeys::new(all.below(&secret.volume())));
-        opening::log_other_volumes(&TikvKeys::new(all), &secret.volume(), findings)?;
-        Self::start(Opened::open(remote, held, secret, genesis, findings)?, options, findings)
+        let all = TikvKeys::new(all);
+        opening::log_other_volumes(&all, &secret.volume(), findings)?;
+        let mut store =
+            Self::start(Opened::open(remote, held, secret, genesis, findings)?, options, findings)?;
+        store.all_volumes = Some(all);
+        Ok(store)
     }
 
     /// Compares all rows with the blocks, and the blocks with their certificates and the state in
@@ -182,6 +192,17 @@ impl TikvStore {
     /// [`StoreError::Unreachable`] when TiKV does not respond.
     pub fn scrub(&self) -> Result<ScrubReport, StoreError> {
         self.scrub.run(true)
+    }
+
+    fn of_trusted_block<T>(
+        &self,
+        height: Height,
+        read: impl FnOnce() -> Result<Option<T>, StoreError>,
+    ) -> Result<Option<T>, StoreError> {
+        if height > self.pruned_to() && self.blocks.distrusted.lock().contains(&height) {
+            return Err(StoreError::Damaged { height });
+        }
+        self.of_block(height, read)
     }
 
     /// Reads a part of a block. A damaged block is fetched from a peer.
@@ -225,7 +246,7 @@ impl StoreReader for TikvStore {
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.of_block(height, || self.blocks.block(height))
+        self.of_trusted_block(height, || self.blocks.block(height))
     }
 
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
@@ -233,7 +254,7 @@ impl StoreReader for TikvStore {
     }
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
-        self.of_block(place.height, || self.blocks.transaction(place))
+        self.of_trusted_block(place.height, || self.blocks.transaction(place))
     }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
@@ -269,6 +290,10 @@ impl StoreReader for TikvStore {
         least: usize,
     ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
         self.reader.outputs_between(owner, &heights, newest_first, least)
+    }
+
+    fn pruned_to(&self) -> Height {
+        self.tikv.keyring.pruned_to()
     }
 
     fn unavailable_because(&self) -> Option<String> {
@@ -310,6 +335,37 @@ impl Maintenance for TikvStore {
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
         self.scrub.repair(block)
+    }
+
+    fn distrust(&self, height: Height) {
+        self.blocks.distrusted.lock().insert(height);
+    }
+
+    fn erase(
+        &self,
+        heights: &[Height],
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<(), StoreError> {
+        self.erase_blocks(heights, edit)
+    }
+
+    fn prune(&self, to: Height) -> Result<Height, StoreError> {
+        self.prune_blocks(to)
+    }
+
+    fn prunable_for(&self, bytes: u64) -> Height {
+        let mut kept = 0;
+        self.with_sizes(|sizes| {
+            let too_old = sizes.iter().rev().find(|(_, size)| {
+                kept += **size;
+                kept > bytes
+            });
+            too_old.map_or(self.pruned_to(), |(height, _)| *height)
+        })
+    }
+
+    fn block_bytes(&self) -> u64 {
+        self.with_sizes(|sizes| sizes.values().sum())
     }
 }
 

@@ -16,7 +16,10 @@ use std::{
 use cairn_ledger::{encoding::DecodeError, ids::ChainId};
 use cairn_tikv::Pair;
 
-use super::remote::{RemoteKeys, Update};
+use super::{
+    keyring::Keyring,
+    remote::{RemoteKeys, Update, remove_range},
+};
 use crate::{
     Findings, Problem, StoreError,
     files::{corrupt, io_error, replace},
@@ -76,6 +79,7 @@ pub(super) struct ScannedKey {
 pub(super) struct AuthenticatedKeys {
     remote: Arc<dyn RemoteKeys>,
     name: String,
+    pub(super) keyring: Keyring,
     key: [u8; 32],
     /// A file that exists after damage was found. The next start then verifies all rows.
     note: PathBuf,
@@ -85,14 +89,14 @@ pub(super) struct AuthenticatedKeys {
 impl AuthenticatedKeys {
     pub(super) fn new(
         remote: Arc<dyn RemoteKeys>,
-        secret: &Secret,
+        (secret, keyring): (&Secret, Keyring),
         chain: &ChainId,
         note: PathBuf,
         findings: Findings,
     ) -> Self {
         let name = remote.name();
         let material = [&secret.0[..], &chain.0, name.as_bytes()].concat();
-        Self { remote, name, key: blake3::derive_key(CONTEXT, &material), note, findings }
+        Self { remote, name, keyring, key: blake3::derive_key(CONTEXT, &material), note, findings }
     }
 
     /// The binding for the index of these blocks.
@@ -100,11 +104,6 @@ impl AuthenticatedKeys {
         let key = blake3::derive_key("cairn 2026 names of rows in TiKV", &self.key);
         let label = blake3::derive_key("cairn 2026 label of a register of rows", &self.key);
         IndexBinding { key, label }
-    }
-
-    /// The value of a key.
-    pub(super) fn get(&self, key: Vec<u8>) -> Result<Option<Vec<u8>>, StoreError> {
-        Ok(self.get_many(vec![key.clone()])?.remove(&key))
     }
 
     /// The values of those keys that exist.
@@ -173,6 +172,10 @@ impl AuthenticatedKeys {
     /// Removes all keys.
     pub(super) fn remove_each(&self, keys: Vec<Vec<u8>>) -> Result<(), StoreError> {
         self.remote.remove_each(keys)
+    }
+
+    pub(super) fn remove_range(&self, range: Range<Vec<u8>>) -> Result<(), StoreError> {
+        remove_range(&*self.remote, range)
     }
 
     /// Replaces the value of a key atomically by the result of `decide`. A foreign value counts as

@@ -1,14 +1,17 @@
 //! The blocks in TiKV: reads, a cache in front of them, and the blocks that have to come from a peer.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
 
 use cairn_ledger::{
     block::{self, Block, Header, Place},
     genesis::Genesis,
     ids::Height,
 };
-use cairn_tikv::Pair;
-use parking_lot::{Mutex, MutexGuard};
+use cairn_tikv::{KeyTree, Pair, TreeKey};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use super::{
     authenticated::AuthenticatedKeys,
@@ -17,6 +20,7 @@ use super::{
         blocks::{self, PIECE_BYTES, PIECES_MAX},
         ends::{self, Ends},
     },
+    keyring::BlockVersion,
 };
 use crate::{DamageCounts, StoreError, recent::Recent, rows::Rows};
 
@@ -29,7 +33,13 @@ const DAMAGED_MAX: usize = 1024;
 pub(super) struct BlockKeys {
     genesis: Arc<Genesis>,
     tikv: Arc<AuthenticatedKeys>,
+    /// Held from reading a block until writing it again, so that no erased data returns.
+    pub(super) rewriting: Mutex<()>,
+    /// Readers share it, so that the version of a block stays until they have read and cached it.
+    versions: RwLock<()>,
     recent: Mutex<Recent>,
+    /// Readable blocks with a false mark of erasure.
+    pub(super) distrusted: Mutex<BTreeSet<Height>>,
     /// Blocks that could not be read.
     damaged: Mutex<BTreeSet<Height>>,
     counts: Mutex<DamageCounts>,
@@ -37,8 +47,8 @@ pub(super) struct BlockKeys {
 
 impl BlockKeys {
     pub(super) fn new(genesis: Arc<Genesis>, tikv: Arc<AuthenticatedKeys>) -> Self {
-        let (recent, damaged, counts) = Default::default();
-        Self { genesis, tikv, recent, damaged, counts }
+        let (rewriting, versions, recent, distrusted, damaged, counts) = Default::default();
+        Self { genesis, tikv, rewriting, versions, recent, distrusted, damaged, counts }
     }
 
     pub(super) fn genesis(&self) -> &Genesis {
@@ -46,8 +56,71 @@ impl BlockKeys {
     }
 
     /// The keys and values that store a block.
-    pub(super) fn pairs(&self, block: &Block, rows: &Rows) -> Vec<Pair> {
-        block_rows(block, self.genesis.validators().len(), rows)
+    pub(super) fn pairs(&self, block: &Block, rows: &Rows) -> Result<Vec<Pair>, StoreError> {
+        Ok(self.pairs_of(self.tikv.keyring.version(block.header.height)?, block, rows))
+    }
+
+    fn pairs_of(&self, version: BlockVersion, block: &Block, rows: &Rows) -> Vec<Pair> {
+        let pairs = block_rows(block, self.genesis.validators().len(), rows);
+        pairs.into_iter().map(|pair| version.stored(&block.header, pair)).collect()
+    }
+
+    /// Writes a block under a new key. It counts after [`BlockKeys::switch_to`].
+    pub(super) fn write_version(&self, block: &Block) -> Result<TreeKey, StoreError> {
+        let key = TreeKey::replacement(cairn_base::clock::random());
+        let pairs = self.pairs_of(BlockVersion(key), block, &self.rows(block)?);
+        let keys: Vec<_> = pairs.iter().map(|(key, _)| key.clone()).collect();
+        self.tikv.put_each(pairs)?;
+        // The only other copy is about to become unreadable.
+        if keys.len() != self.tikv.get_authentic(keys)?.len() {
+            return Err(StoreError::Unreachable("TiKV has lost a part of a write".to_owned()));
+        }
+        Ok(key)
+    }
+
+    pub(super) fn switch_to(&self, versions: &[(Height, TreeKey)]) -> Result<(), StoreError> {
+        if versions.is_empty() {
+            return Ok(());
+        }
+        self.change_keys(|tree| {
+            versions.iter().for_each(|(height, key)| tree.replace(height.0, *key))
+        })
+    }
+
+    pub(super) fn forget_through(&self, to: Height) -> Result<(), StoreError> {
+        self.change_keys(|tree| tree.remove_below(to.next().0))
+    }
+
+    fn change_keys(&self, change: impl FnOnce(&mut KeyTree)) -> Result<(), StoreError> {
+        let _no_readers = self.versions.write();
+        self.tikv.keyring.change(change)?;
+        *self.recent.lock() = Recent::default();
+        Ok(())
+    }
+
+    /// The bytes of blocks up to the end of their transactions; 0 for a damaged one.
+    pub(super) fn sizes(
+        &self,
+        heights: impl Iterator<Item = Height>,
+    ) -> Result<Vec<u64>, StoreError> {
+        let _version = self.versions.read();
+        let keys = heights.map(|it| Ok(self.tikv.keyring.version(it)?.key(&ends::key(it))));
+        let keys = keys.collect::<Result<Vec<_>, StoreError>>()?;
+        let found = self.tikv.get_authentic(keys.clone())?;
+        let size = |it: Ends| it.first as u64 + it.ends.last().copied().map_or(0, u64::from);
+        let ends = keys.iter().map(|key| Ends::decode(found.get(key)?).ok());
+        Ok(ends.map(|ends| ends.map_or(0, size)).collect())
+    }
+
+    /// Those rows of a block that exist.
+    fn get(
+        &self,
+        height: Height,
+        keys: impl IntoIterator<Item = Vec<u8>>,
+    ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
+        let version = self.tikv.keyring.version(height)?;
+        let found = self.tikv.get_many(keys.into_iter().map(|key| version.key(&key)).collect())?;
+        Ok(found.into_iter().filter_map(|pair| version.row(pair)).collect())
     }
 
     pub(super) fn cache(&self, block: &Arc<Block>) {
@@ -73,6 +146,7 @@ impl BlockKeys {
         if let Some(block) = self.recent.lock().get(height) {
             return Ok(Some(block));
         }
+        let _version = self.versions.read();
         let block = Arc::new(self.read(height)?);
         self.cache(&block);
         Ok(Some(block))
@@ -82,8 +156,8 @@ impl BlockKeys {
         if let Some(block) = self.recent.lock().get(height) {
             return Ok(Some(block.header.clone()));
         }
-        let key = blocks::key(height, 0);
-        let Some(value) = self.tikv.get(key.clone())? else {
+        let (_version, key) = (self.versions.read(), blocks::key(height, 0));
+        let Some(value) = self.get(height, [key.clone()])?.remove(&key) else {
             return Err(self.tikv.damaged(&key, "a block is not there"));
         };
         let front = blocks::decode(&value).and_then(|(_, piece)| block::front(&piece));
@@ -94,8 +168,8 @@ impl BlockKeys {
         if let Some(block) = self.recent.lock().get(place.height) {
             return Ok(block.body.get(place.index as usize).cloned());
         }
-        let key = ends::key(place.height);
-        let Some(value) = self.tikv.get(key.clone())? else {
+        let (_version, key) = (self.versions.read(), ends::key(place.height));
+        let Some(value) = self.get(place.height, [key.clone()])?.remove(&key) else {
             return Err(self.tikv.damaged(&key, "the ends of a block are not there"));
         };
         let ends = Ends::decode(&value).map_err(self.tikv.malformed(&key))?;
@@ -104,7 +178,7 @@ impl BlockKeys {
         let numbers = part.start / PIECE_BYTES..part.end.div_ceil(PIECE_BYTES);
         let number = |number| u16::try_from(number).unwrap_or(u16::MAX);
         let keys = numbers.clone().map(|at| blocks::key(place.height, number(at)));
-        let found = self.tikv.get_many(keys.collect())?;
+        let found = self.get(place.height, keys)?;
         for at in numbers {
             let key = blocks::key(place.height, number(at));
             let piece = found.get(&key).and_then(|value| blocks::decode(value).ok());
@@ -133,13 +207,15 @@ impl BlockKeys {
 
     /// Records that a block is stored again.
     pub(super) fn remove_damaged(&self, height: Height) {
-        if self.damaged.lock().remove(&height) {
+        let was_distrusted = self.distrusted.lock().remove(&height);
+        if self.damaged.lock().remove(&height) || was_distrusted {
             self.counts.lock().repaired += 1;
         }
     }
 
     pub(super) fn damaged(&self) -> Vec<Height> {
-        self.damaged.lock().iter().copied().collect()
+        let all = &*self.damaged.lock() | &*self.distrusted.lock();
+        all.range(self.tikv.keyring.pruned_to().next()..).copied().collect()
     }
 
     pub(super) fn counts(&self) -> MutexGuard<'_, DamageCounts> {
@@ -150,7 +226,9 @@ impl BlockKeys {
 impl AuthenticatedKeys {
     /// The encoded form of a block.
     fn block_bytes(&self, height: Height) -> Result<Vec<u8>, StoreError> {
-        let pieces = self.scan(blocks::range(height), PIECES_MAX + 1, false)?;
+        let version = self.keyring.version(height)?;
+        let pieces = self.scan(version.range(&blocks::range(height)), PIECES_MAX + 1, false)?;
+        let pieces: Vec<_> = pieces.into_iter().filter_map(|pair| version.row(pair)).collect();
         blocks::join(&pieces, height).map_err(|missing| {
             self.damaged(&blocks::key(height, missing.0), "a piece of a block is not there")
         })

@@ -65,7 +65,7 @@ impl Committer {
         }
         self.writer.wait_for_rows()?;
         directory.prepare_for(&block.header, self.blocks.genesis())?;
-        let pieces = self.blocks.pairs(block, &rows);
+        let pieces = self.blocks.pairs(block, &rows)?;
         let tip = Tip::after(&block.header, changes.state.root());
         let stored = StoredTip { tip, state: changes.state.clone(), writer: self.me };
         let written =

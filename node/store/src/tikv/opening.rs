@@ -19,8 +19,9 @@ use super::{
     authenticated::{AuthenticatedKeys, Secret},
     block_keys::BlockKeys,
     commit::{Commits, Committer},
-    families::{CHECKPOINT, Checkpoint, TIP, rows_of},
+    families::{CHECKPOINT, Checkpoint, TIP, blocks, rows_of},
     index::Index,
+    keyring::{ENCRYPTED, Keyring, START_ANEW},
     overlay::Overlay,
     pinned::{self, Pinned},
     reading::RowReader,
@@ -32,7 +33,7 @@ use super::{
 };
 use crate::{
     Findings, Problem, StoreError,
-    files::{Directory, io_error},
+    files::{Directory, corrupt, io_error},
     threads::Workers,
 };
 use cairn_base::clock::Stopwatch;
@@ -91,14 +92,22 @@ impl Opened {
         let note = directory.join("tikv.damaged");
         let tikv = Arc::new(AuthenticatedKeys::new(
             remote,
-            &secret,
+            (&secret, Keyring::open(directory.join("tikv.keys"))?),
             &genesis.chain(),
             note,
             findings.clone(),
         ));
         let mut pinned = Pinned::open(directory.join(pinned::FILE))?;
-        let checkpoint = read_authentic(&tikv, CHECKPOINT, |value| Checkpoint::decode(value).ok())?
-            .unwrap_or_default();
+        tikv.keyring.create(|| {
+            let Some(last) = pinned.stored().map(|it| it.tip.height) else { return Ok(false) };
+            Ok(read_authentic(&tikv, &blocks::key(last, 0), |it| it.first().copied())?
+                == Some(ENCRYPTED))
+        })?;
+        let pruned = tikv.keyring.pruned_to();
+        let mut checkpoint =
+            read_authentic(&tikv, CHECKPOINT, |value| Checkpoint::decode(value).ok())?
+                .unwrap_or_default();
+        checkpoint.height = checkpoint.height.max(pruned);
         let stored = TipSelection { tikv: &tikv, genesis: &genesis, checkpoint, findings }
             .claim(pinned.stored())?;
         if !pinned.stored().is_some_and(|pinned| pinned.is_at(&stored)) {
@@ -113,6 +122,11 @@ impl Opened {
         // The index has its own damage note in the same directory.
         let index =
             Index::open(&directory.join("rows"), &tikv.binding(), stored.tip.height, findings)?;
+        if index.height() < pruned {
+            let what =
+                format!("it is lost, and the blocks up to {pruned} are pruned: {START_ANEW}");
+            return Err(corrupt(&directory.join("rows"), 0, what));
+        }
         let state =
             State { tip: stored.tip.clone(), hash: stored.state, overlay: Overlay::new(settled) };
         Ok(Self { genesis, tikv, index, state, pinned, me: stored.writer, directory })
@@ -185,6 +199,8 @@ impl TikvStore {
             committer,
             scrub,
             signals,
+            all_volumes: None,
+            pruning: Mutex::default(),
             workers,
             directory,
         }
@@ -343,6 +359,10 @@ impl TipSelection<'_> {
                 return Ok(stored.clone());
             }
         }
+        if self.tikv.keyring.pruned_to() > Height(0) {
+            let what = format!("the last blocks of a pruned store are lost: {START_ANEW}");
+            return Err(StoreError::Corrupt { path: prefix.to_owned(), at: 0, what });
+        }
         if order.iter().any(Option::is_some) {
             tracing::error!(
                 target: "cairn_node::store::tikv::opening", code = "STORE_ROLLED_BACK",
@@ -361,7 +381,7 @@ impl TipSelection<'_> {
         for height in (first..=tip.0).map(Height) {
             match self.tikv.block(height, self.genesis) {
                 Ok(block) if height < tip || block.header.id() == stored.tip.block => {}
-                Ok(_) => return Ok(false),
+                Ok(_) | Err(StoreError::Pruned { .. }) => return Ok(false),
                 Err(error @ StoreError::Corrupt { .. }) => {
                     tracing::error!(target: "cairn_node::store::tikv::opening", %error, height = height.0, "a block below the tip is not there");
                     self.findings.add(Problem::MissingBlockOfTip(height), self.tikv.name(), error);

@@ -67,6 +67,19 @@ pub(super) trait RemoteKeys: Send + Sync + 'static {
     fn close(&self);
 }
 
+/// Removes the keys of a range. It reads their values, which may be large, so it takes few at a time.
+pub(super) fn remove_range(
+    remote: &dyn RemoteKeys,
+    mut range: Range<Vec<u8>>,
+) -> Result<(), StoreError> {
+    loop {
+        let page = remote.scan(range.clone(), 32, false)?;
+        let Some((last, _)) = page.last() else { return Ok(()) };
+        range.start.clone_from(last);
+        remote.remove_each(page.into_iter().map(|(key, _)| key).collect())?;
+    }
+}
+
 /// The keys in TiKV.
 pub(super) struct TikvKeys {
     space: Space,

@@ -122,11 +122,12 @@ impl Scrub {
         let (mut report, mut counted) = (ScrubReport::default(), DamageCounts::default());
         let chain = self.blocks.genesis().chain();
         let start = ChainState { parent: BlockId(chain.0), state: StateHash::default() };
-        let mut chained = Some(start);
+        let pruned = self.tikv.keyring.pruned_to();
+        let mut chained = (pruned == Height(0)).then_some(start);
         self.writer.settle();
         let settled = self.state.read().overlay.settled();
-        for height in (1..=settled.0).map(Height) {
-            let mut bytes = 0;
+        for height in (pruned.0 + 1..=settled.0).map(Height) {
+            let (mut bytes, rewriting) = (0, self.blocks.rewriting.lock());
             chained = match self.signals.retry(|| self.blocks.read(height)) {
                 Ok(block) => {
                     bytes = block.body.iter().map(|transaction| transaction.len()).sum();
@@ -138,8 +139,10 @@ impl Scrub {
                     self.note(&mut report, Problem::WrongBlock, error.to_string());
                     None
                 }
+                Err(StoreError::Pruned { .. }) => None,
                 Err(error) => return Err(error),
             };
+            drop(rewriting);
             report.blocks += 1;
             self.count(&report, &mut counted);
             if !self.rest(at_once, bytes) {
@@ -179,7 +182,7 @@ impl Scrub {
     ) -> Result<Option<ChainState>, StoreError> {
         let height = block.header.height;
         let rows = self.blocks.rows(block)?;
-        let mut expected = self.blocks.pairs(block, &rows);
+        let mut expected = self.blocks.pairs(block, &rows)?;
         let keys: Vec<_> = expected.iter().map(|(key, _)| key.clone()).collect();
         let found = self.signals.retry(|| self.tikv.get_authentic(keys.clone()))?;
         expected.retain(|(key, value)| found.get(key) != Some(value));
@@ -326,7 +329,17 @@ impl Scrub {
         }
         certified::check(block, self.blocks.genesis())?;
         let rows = Rows::replayed(block).map_err(foreign)?;
-        self.tikv.put_each(self.blocks.pairs(block, &rows))?;
+        let _rewriting = self.blocks.rewriting.lock();
+        if header.height <= self.tikv.keyring.pruned_to() {
+            return Ok(());
+        }
+        // The stored block may have other bytes, which its key must no longer open.
+        if block.marks().next().is_some() || self.blocks.distrusted.lock().contains(&header.height)
+        {
+            self.blocks.switch_to(&[(header.height, self.blocks.write_version(block)?)])?;
+        } else {
+            self.tikv.put_each(self.blocks.pairs(block, &rows)?)?;
+        }
         self.index.write(&families::rows_of(&rows), Height(0))?;
         self.index.found(header.height);
         self.blocks.remove_damaged(header.height);

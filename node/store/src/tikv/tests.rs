@@ -7,6 +7,7 @@ mod large;
 mod lists;
 mod memory_keys;
 mod random_chains;
+mod removal;
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::atomic::Ordering};
 

@@ -28,6 +28,10 @@ pub(in super::super) fn key(height: Height, number: u16) -> Vec<u8> {
     writer.finish()
 }
 
+pub(in super::super) fn is_piece(key: &[u8]) -> bool {
+    key.starts_with(&[LETTER]) && !key.ends_with(&CERTIFICATE.to_be_bytes())
+}
+
 /// The keys of a block. The certificate is the last one.
 pub(in super::super) fn range(height: Height) -> Range<Vec<u8>> {
     let mut end = key(height, CERTIFICATE);

@@ -12,7 +12,7 @@ use cairn_base::clock::Stopwatch;
 /// Running servers and their directory.
 pub(super) struct Cluster {
     pub(super) servers: Servers,
-    _scratch: Scratch,
+    scratch: Scratch,
 }
 
 /// The cluster of this process. The last test that uses it stops it.
@@ -23,7 +23,7 @@ pub(super) fn cluster() -> Arc<Cluster> {
         return cluster;
     }
     let scratch = Scratch::new();
-    let cluster = Arc::new(Cluster { servers: Servers::start(&scratch.0), _scratch: scratch });
+    let cluster = Arc::new(Cluster { servers: Servers::start(&scratch.0), scratch });
     *shared = Arc::downgrade(&cluster);
     cluster
 }
@@ -114,6 +114,52 @@ fn with_servers_forged_and_removed_rows_are_restored() {
             scenario.check(&store);
             store.stop();
         }
+    }
+}
+
+/// Whether a file below a path has the name: as it is, or in a packed value.
+fn files_have_name(path: &Path) -> bool {
+    if let Ok(entries) = fs::read_dir(path) {
+        return entries.flatten().any(|entry| files_have_name(&entry.path()));
+    }
+    let bytes = fs::read(path).unwrap_or_default();
+    // A frame of Zstandard follows five bytes. Its end is not known.
+    let packed = |at: usize| {
+        let value = bytes.get(at.checked_sub(5)?..)?;
+        (0..value.len().min(1024)).find_map(|end| cairn_tikv::unpack(&value[..end], 2048))
+    };
+    let mut values = memchr::memmem::find_iter(&bytes, b"\x28\xB5\x2F\xFD").filter_map(packed);
+    removal::has_name(&bytes) || values.any(|value| removal::has_name(&value))
+}
+
+#[test]
+fn with_servers_no_file_has_erased_text() {
+    if crate::servers::skipped() {
+        return;
+    }
+    let cluster = cluster();
+    // Protocol 2 is written in clear, which shows that the search finds the name.
+    for protocol in [3, 2] {
+        let mut federation = Federation::new(1);
+        let validators = federation.genesis.validators().to_vec();
+        let genesis = Genesis::of_protocol(protocol, "erasing".to_owned(), [7; 16], validators);
+        federation.genesis = Arc::new(genesis.unwrap());
+        let space = space(&cluster.servers, &federation.genesis);
+        let volumes = [Scratch::new(), Scratch::new()];
+        let [_abandoned, store] = volumes.each_ref().map(|volume| {
+            let genesis = Arc::clone(&federation.genesis);
+            let store = TikvStore::open(space.clone(), &volume.0, genesis, "one").unwrap();
+            removal::commit_names(&federation, &store);
+            store
+        });
+        removal::erase_name(&store).unwrap();
+        assert!(store.scrub().unwrap().is_clean());
+        for (_, value) in keys_of(space.client(), &space) {
+            let piece = families::blocks::decode(&value[..value.len() - 16]);
+            assert!(!piece.is_ok_and(|(_, piece)| removal::has_name(&piece)));
+        }
+        assert!(!files_have_name(&volumes[1].0));
+        assert_eq!(files_have_name(&cluster.scratch.0), protocol == 2);
     }
 }
 

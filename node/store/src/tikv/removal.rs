@@ -1,0 +1,138 @@
+//! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete what these have encrypted.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use cairn_ledger::{block::Block, ids::Height};
+
+use super::{
+    TikvStore,
+    families::{LETTERS, blocks, ends},
+    keyring::is_committed_in_clear,
+    remote::{RemoteKeys, remove_range},
+};
+use crate::{StoreError, StoreReader, erased::edited};
+
+/// The number of blocks for which the keyring is written once, and whose sizes are read at once.
+const BLOCKS_TOGETHER: usize = 256;
+
+/// What this process has learned for pruning.
+#[derive(Default)]
+pub(super) struct PruningProgress {
+    /// TiKV has no block up to here.
+    deleted_to: Height,
+    /// The bytes of each kept block, before compression.
+    sizes: BTreeMap<Height, u64>,
+}
+
+impl TikvStore {
+    pub(super) fn erase_blocks(
+        &self,
+        heights: &[Height],
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<(), StoreError> {
+        let mut damaged = None;
+        for some in heights.chunks(BLOCKS_TOGETHER) {
+            let _rewriting = self.blocks.rewriting.lock();
+            let (mut versions, mut headers) = (Vec::new(), Vec::new());
+            for &height in some {
+                let stored =
+                    match self.of_trusted_block(height, || self.blocks.read(height).map(Some)) {
+                        Ok(Some(block)) => block,
+                        Ok(None) | Err(StoreError::Pruned { .. }) => continue,
+                        Err(error @ StoreError::Damaged { .. }) => {
+                            damaged.get_or_insert(error);
+                            continue;
+                        }
+                        Err(error) => return Err(error),
+                    };
+                // After a rollback, a peer's erased copy has the key of the whole block that was here.
+                let needs_key = stored.marks().next().is_some()
+                    && self.tikv.keyring.version(height)?.is_first();
+                if let Some(block) =
+                    edited(&stored, edit)?.as_ref().or(needs_key.then_some(&stored))
+                {
+                    versions.push((height, self.blocks.write_version(block)?));
+                }
+                headers.push(stored.header);
+            }
+            self.blocks.switch_to(&versions)?;
+            headers.iter().try_for_each(|it| self.delete_other_versions(it.height))?;
+            headers.retain(is_committed_in_clear);
+            self.delete_in_other_volumes(&headers.iter().map(|it| it.height).collect::<Vec<_>>())?;
+        }
+        self.delete_pruned()?;
+        damaged.map_or(Ok(()), Err)
+    }
+
+    fn delete_other_versions(&self, height: Height) -> Result<(), StoreError> {
+        let (version, ends) = (self.tikv.keyring.version(height)?, ends::key(height));
+        for own in [blocks::range(height), ends.clone()..[&ends[..], &[0]].concat()] {
+            let (all, own) = (keys_at(own.start[0], height..height.next()), version.range(&own));
+            self.tikv.remove_range(all.start..own.start)?;
+            self.tikv.remove_range(own.end..all.end)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes clear blocks of this validator's earlier volumes. Their other blocks are unreadable without those.
+    fn delete_in_other_volumes(&self, heights: &[Height]) -> Result<(), StoreError> {
+        let Some(all) = self.all_volumes.as_ref().filter(|_| !heights.is_empty()) else {
+            return Ok(());
+        };
+        let mut from = vec![0];
+        while let Some((key, _)) = all.scan(from..vec![0xFF], 1, false)?.pop() {
+            let volume = key.split(|byte| *byte == b'/').next().unwrap_or_default();
+            let below = |rest: &[u8]| [volume, b"/", rest].concat();
+            if !self.tikv.name().as_bytes().ends_with(&below(b"")) {
+                for range in heights.iter().copied().map(blocks::range) {
+                    remove_range(all, below(&range.start)..below(&range.end))?;
+                }
+            }
+            from = [volume, b"0"].concat();
+        }
+        Ok(())
+    }
+
+    /// The index keeps its rows.
+    pub(super) fn prune_blocks(&self, to: Height) -> Result<Height, StoreError> {
+        let to = to.min(Height(self.state.read().tip.height.0.saturating_sub(1)));
+        if self.index.height() < to {
+            self.writer.settle();
+        }
+        let to = to.min(self.state.read().overlay.settled());
+        if to > self.pruned_to() && self.index.gap().is_none() {
+            let _rewriting = self.blocks.rewriting.lock();
+            self.blocks.forget_through(to)?;
+        }
+        self.delete_pruned().map(|()| self.pruned_to())
+    }
+
+    fn delete_pruned(&self) -> Result<(), StoreError> {
+        let (from, to) = (self.pruning.lock().deleted_to, self.pruned_to());
+        for letter in LETTERS {
+            self.tikv.remove_range(keys_at(letter, from.next()..to.next()))?;
+        }
+        self.pruning.lock().deleted_to = to;
+        Ok(())
+    }
+
+    /// Reads the sizes of the kept blocks. The newest are missing while TiKV is unreachable.
+    pub(super) fn with_sizes<T>(&self, read: impl FnOnce(&BTreeMap<Height, u64>) -> T) -> T {
+        let (pruned, tip) = (self.pruned_to(), self.state.read().tip.height);
+        let sizes = &mut self.pruning.lock().sizes;
+        *sizes = sizes.split_off(&pruned.next());
+        let known = sizes.keys().next_back().copied().unwrap_or(pruned);
+        for first in (known.0 + 1..=tip.0).step_by(BLOCKS_TOGETHER) {
+            let heights = (first..=tip.0).take(BLOCKS_TOGETHER).map(Height);
+            let Ok(found) = self.blocks.sizes(heights.clone()) else { break };
+            sizes.extend(heights.zip(found));
+        }
+        read(sizes)
+    }
+}
+
+/// The keys of all versions of some blocks in a family.
+fn keys_at(letter: u8, heights: Range<Height>) -> Range<Vec<u8>> {
+    let key = |height: Height| [&[letter][..], &height.0.to_be_bytes()].concat();
+    key(heights.start)..key(heights.end)
+}

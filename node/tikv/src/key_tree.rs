@@ -1,0 +1,164 @@
+//! Encryption keys that can be destroyed one by one. No client can remove a value from TiKV's logs, old files
+//! and backups, but it can make the value unreadable there.
+//!
+//! The keys are the leaves of a binary tree in which each node derives its children: the puncturable
+//! pseudorandom function of Goldreich, Goldwasser and Micali. At first only the root is kept. To destroy a leaf, its
+//! ancestors are replaced by their other children. So using a further key changes nothing that is stored.
+
+use std::collections::BTreeMap;
+
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+
+/// The version of the encoded tree.
+const FORMAT: u8 = 1;
+/// First leaf, level, whether it was replaced, seed.
+const NODE_BYTES: usize = 8 + 1 + 1 + 32;
+
+/// A key for each number.
+#[derive(Clone)]
+pub struct KeyTree(BTreeMap<u64, TreeKey>);
+
+/// The key of one number. In the tree it stands for `2^level` numbers.
+#[derive(Clone, Copy)]
+pub struct TreeKey {
+    level: u8,
+    is_replacement: bool,
+    seed: [u8; 32],
+}
+
+impl KeyTree {
+    /// The keys that follow from random bytes.
+    pub fn new(seed: [u8; 32]) -> Self {
+        Self([(0, TreeKey { level: 64, is_replacement: false, seed })].into())
+    }
+
+    /// The least number that has a key.
+    pub fn first(&self) -> u64 {
+        self.0.keys().next().copied().unwrap_or(0)
+    }
+
+    /// The key of a number; `None` below [`KeyTree::first`].
+    pub fn key(&self, number: u64) -> Option<TreeKey> {
+        let (_, ancestor) = self.0.range(..=number).next_back()?;
+        Some((0..ancestor.level).rev().fold(*ancestor, |node, bit| node.child(number >> bit & 1)))
+    }
+
+    /// Destroys the key of a number, and gives it another.
+    pub fn replace(&mut self, number: u64, key: TreeKey) {
+        self.isolate(number);
+        self.0.entry(number).and_modify(|old| *old = key);
+    }
+
+    /// Destroys the keys below a number.
+    pub fn remove_below(&mut self, number: u64) {
+        self.isolate(number);
+        self.0 = self.0.split_off(&number);
+    }
+
+    /// The bytes to store, with a checksum.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut bytes = vec![FORMAT];
+        for (first, node) in &self.0 {
+            bytes.extend(first.to_be_bytes());
+            bytes.extend([node.level, node.is_replacement.into()]);
+            bytes.extend(node.seed);
+        }
+        bytes.extend(*blake3::hash(&bytes).as_bytes());
+        bytes
+    }
+
+    /// `None` if the bytes are damaged, or of another version.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (content, checksum) = bytes.split_last_chunk::<32>()?;
+        let nodes =
+            content.strip_prefix(&[FORMAT]).filter(|_| blake3::hash(content) == *checksum)?;
+        let node = |bytes: &[u8]| {
+            let (first, rest) = bytes.split_first_chunk()?;
+            let (&[level, replaced], seed) = rest.split_first_chunk()?;
+            let key = TreeKey { level, is_replacement: replaced == 1, seed: seed.try_into().ok()? };
+            Some((u64::from_be_bytes(*first), key))
+        };
+        nodes.chunks(NODE_BYTES).map(node).collect::<Option<_>>().map(Self)
+    }
+
+    /// Splits nodes until the number has one of its own.
+    fn isolate(&mut self, number: u64) {
+        while let Some((&first, &node)) = self.0.range(..=number).next_back()
+            && node.level > 0
+        {
+            self.0.insert(first, node.child(0));
+            self.0.insert(first + (1 << (node.level - 1)), node.child(1));
+        }
+    }
+}
+
+impl TreeKey {
+    /// A key of random bytes, for [`KeyTree::replace`].
+    pub fn replacement(seed: [u8; 32]) -> Self {
+        Self { level: 0, is_replacement: true, seed }
+    }
+
+    /// The public name of a replacement; `None` for the first key of a number.
+    pub fn version(&self) -> Option<[u8; 8]> {
+        self.derive(b"version").first_chunk().copied().filter(|_| self.is_replacement)
+    }
+
+    /// AES-256-GCM. The nonce is a keyed hash of the value, so a repeated write has the same bytes.
+    pub fn encrypt(&self, mut value: Vec<u8>) -> Vec<u8> {
+        let hash = blake3::keyed_hash(&self.derive(b"nonce"), &value);
+        let nonce: [u8; NONCE_LEN] = std::array::from_fn(|at| hash.as_bytes()[at]);
+        self.cipher()
+            .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut value)
+            .expect("a value is far below 64 GiB");
+        value.extend(nonce);
+        value
+    }
+
+    /// `None` unless this key has encrypted the bytes.
+    pub fn decrypt(&self, bytes: &[u8]) -> Option<Vec<u8>> {
+        let (ciphertext, nonce) = bytes.split_last_chunk()?;
+        let (mut value, nonce) = (ciphertext.to_vec(), Nonce::assume_unique_for_key(*nonce));
+        let length = self.cipher().open_in_place(nonce, Aad::empty(), &mut value).ok()?.len();
+        value.truncate(length);
+        Some(value)
+    }
+
+    fn cipher(&self) -> LessSafeKey {
+        let key = UnboundKey::new(&AES_256_GCM, &self.derive(b"cipher"));
+        LessSafeKey::new(key.expect("the key has 32 bytes"))
+    }
+
+    fn child(&self, side: u64) -> Self {
+        Self { level: self.level - 1, seed: self.derive(&side.to_be_bytes()), ..*self }
+    }
+
+    fn derive(&self, purpose: &[u8]) -> [u8; 32] {
+        blake3::keyed_hash(&self.seed, purpose).into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn destroyed_keys_are_gone_and_the_others_stay() {
+        let mut tree = KeyTree::new([1; 32]);
+        let numbers = (0..40).chain([1 << 40, u64::MAX]);
+        let values: Vec<_> =
+            numbers.map(|it| (it, tree.key(it).unwrap().encrypt(vec![7]))).collect();
+        tree.replace(17, TreeKey::replacement([2; 32]));
+        tree.remove_below(5);
+        tree.replace(2, TreeKey::replacement([3; 32]));
+        let mut bytes = tree.encode();
+        let tree = KeyTree::decode(&bytes).unwrap();
+        for (number, value) in values {
+            let expected = (number >= 5 && number != 17).then(|| vec![7]);
+            assert_eq!(tree.key(number).and_then(|key| key.decrypt(&value)), expected, "{number}");
+        }
+        let covered: u128 = tree.0.values().map(|node| 1 << node.level).sum();
+        assert_eq!((tree.first(), covered), (5, (1 << 64) - 5), "no ancestor is left");
+        bytes[20] ^= 1;
+        assert!(KeyTree::decode(&bytes).is_none());
+    }
+}
