@@ -28,7 +28,7 @@ impl Root {
     }
 }
 
-/// A committed transaction, parsed as JSON.
+/// A committed transaction, parsed as JSON, without its salt and the content of its sealed fields.
 #[derive(Debug)]
 pub(super) struct Transaction<'a>(Value<'a>, Terms, TransactionId);
 
@@ -36,7 +36,14 @@ impl<'a> Transaction<'a> {
     /// Parses a committed transaction. `None` if it is not a transaction, which cannot happen in a
     /// valid block. Such bytes have no words and no fields.
     pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
-        let value = json::parse(bytes, Strictness::Lenient).ok()?;
+        let mut value = json::parse(bytes, Strictness::Lenient).ok()?;
+        if let Some(metadata) = member_mut(&mut value, "metadata") {
+            remove_salt(metadata);
+            empty_envelopes(metadata);
+        }
+        if let Some(asset) = member_mut(&mut value, "asset") {
+            empty_envelopes(asset);
+        }
         let terms = terms_in(value.get("metadata"));
         let id = value.get("id")?.as_str()?.parse().ok()?;
         Some(Self(value, terms, id))
@@ -44,6 +51,10 @@ impl<'a> Transaction<'a> {
 
     pub(super) fn id(&self) -> TransactionId {
         self.2
+    }
+
+    pub(super) fn is_erased(&self) -> bool {
+        self.0.get("erased").is_some()
     }
 
     pub(super) fn terms(&self) -> &Terms {
@@ -129,4 +140,33 @@ impl<'a> Document<'a> {
             Root::Metadata => self.metadata,
         }
     }
+}
+
+fn member_mut<'v, 'a>(value: &'v mut Value<'a>, name: &str) -> Option<&'v mut Value<'a>> {
+    let Value::Object(members) = value else { return None };
+    members.iter_mut().find(|(key, _)| key == name).map(|(_, member)| member)
+}
+
+/// Leaves the metadata as it was before a client added the salt.
+fn remove_salt(metadata: &mut Value<'_>) {
+    let is_empty_without = |value: &mut Value<'_>, name: &str| {
+        let Value::Object(members) = value else { return false };
+        members.retain(|(key, _)| key != name);
+        members.is_empty()
+    };
+    if member_mut(metadata, "$cairn").is_some_and(|terms| is_empty_without(terms, "salt"))
+        && is_empty_without(metadata, "$cairn")
+    {
+        *metadata = Value::Null;
+    }
+}
+
+/// A sealed field exists, and has no words and no members.
+fn empty_envelopes(value: &mut Value<'_>) {
+    let is_envelope = value.get("sealed").and_then(Value::as_str) == Some("cairn/1");
+    let Value::Object(members) = value else { return };
+    if is_envelope {
+        members.clear();
+    }
+    members.iter_mut().for_each(|(_, member)| empty_envelopes(member));
 }

@@ -6,7 +6,7 @@
 //! * [`feed`]: the thread that indexes blocks; [`checkpoint`]: the position and the checksums of the
 //!   index on disk; [`scrub`]: the thread that compares them; [`merges`]: compares them before a merge.
 //! * [`conditions`]: translates filters to queries; [`first`]: finds the first documents in an
-//!   order.
+//!   order; [`places`]: finds the documents that an erasure replaces.
 //!
 //! The index contains only copies. If it is missing, damaged, ahead of the store, or of another
 //! layout or chain, it is removed and rebuilt from the blocks. There is no [`Snapshot`] until the
@@ -19,6 +19,7 @@ mod feed;
 mod first;
 mod merges;
 mod paths;
+mod places;
 mod schema;
 mod scrub;
 #[cfg(test)]
@@ -47,11 +48,12 @@ use tantivy::{
 };
 use tokio::sync::watch;
 
+pub use self::checkpoint::remove_index;
 pub(super) use self::feed::Options;
 use self::{
     columns::Known,
     conditions::{Clauses, Lookup, Within, all_of},
-    feed::Feed,
+    feed::{Feed, PurgeRequests},
     first::{First, Firsts},
     schema::{Fields, MAKES, WORD_BYTES_HASHED, pack, search_terms, unpack},
     scrub::Scrub,
@@ -97,6 +99,7 @@ struct IndexState {
     /// The number of callers that wait.
     waiting: watch::Sender<usize>,
     asked: watch::Sender<Asked>,
+    purges: PurgeRequests,
     findings: Findings<IndexProblem>,
 }
 
@@ -179,6 +182,7 @@ impl Index {
             read: RwLock::new(None),
             waiting: watch::Sender::new(0),
             asked: watch::Sender::new(Asked::Follow),
+            purges: PurgeRequests::default(),
             findings,
         });
         let index = Self { store, state, workers: Mutex::default() };
@@ -232,6 +236,10 @@ impl Index {
                 }
             })
         })
+    }
+
+    pub(super) fn purge(&self, places: impl Iterator<Item = Place>, timeout: Duration) -> bool {
+        self.state.purges.run(&places::AtPlaces(Arc::new(places.map(pack).collect())), timeout)
     }
 
     pub(super) fn stop(&self) {

@@ -79,7 +79,14 @@ impl Transaction<'_> {
         labels.extend(match terms.declares {
             Some(Declares::Class) if self.number("version") == Some(1) => Some(Label::NewClass),
             Some(Declares::PolicyVote) => self.number("number").map(Label::Vote),
-            Some(Declares::Class | Declares::Policy | Declares::Observer) | None => None,
+            Some(
+                Declares::Class
+                | Declares::Policy
+                | Declares::Observer
+                | Declares::Erasure
+                | Declares::ErasureVote,
+            )
+            | None => None,
         });
         labels
     }

@@ -33,6 +33,7 @@ mod words;
 pub use filter::{
     COMPARISONS_MAX, FILTER_BYTES_MAX, Filter, FilterError, NESTING_MAX, ORDER_BYTES_MAX, Path,
 };
+pub use index::remove_index;
 pub use label::{IdPrefix, Label};
 
 /// What a text search covers.
@@ -368,6 +369,13 @@ impl Search {
     /// When the thread cannot be started.
     pub fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
         self.index.as_ref().map_or(Ok(()), |index| index.scrub_every(period))
+    }
+
+    /// Indexes these transactions again if the store has erased them, or has got their data back. Returns true when
+    /// no file of the index has their former words. Blocks the thread. After `timeout` the work goes on, and a call
+    /// with the same places waits for it.
+    pub fn purge(&self, places: impl IntoIterator<Item = Place>, timeout: Duration) -> bool {
+        self.index.as_ref().is_none_or(|index| index.purge(places.into_iter(), timeout))
     }
 
     /// Ends background work.

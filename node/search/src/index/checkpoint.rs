@@ -2,6 +2,7 @@
 //! committed together with the documents, so both always have the same height.
 
 use std::{
+    collections::BTreeSet,
     ffi::OsStr,
     fs::{self, File, Permissions},
     io,
@@ -9,9 +10,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::open_uncached;
+use cairn_base::files::{in_file, open_uncached, sync_directory};
 use cairn_ledger::ids::{BlockId, ChainId, Height};
-use tantivy::{Index, IndexMeta, IndexReader, ReloadPolicy, directory::footer::Footer};
+use tantivy::{
+    Index, IndexMeta, IndexReader, ReloadPolicy, directory::footer::Footer, index::SegmentComponent,
+};
 
 use super::{columns::Columns, schema::Fields};
 use cairn_store::{StoreError, StoreReader};
@@ -173,10 +176,34 @@ impl Listed {
 /// The files of the listed segments, relative to the directory of the index.
 pub(super) fn files_of(metas: &IndexMeta) -> Vec<PathBuf> {
     let files = metas.list_segment_files().into_iter();
-    // tantivy lists files that this index never has: for deleted documents, and a temporary one for
+    // tantivy lists files that need not exist: for deleted documents, and a temporary one for
     // each segment that it has merged.
     let exists = |kind: &OsStr| kind != "del" && kind != "temp";
-    files.filter(|file| file.extension().is_none_or(exists)).collect()
+    let deletions = metas.segments.iter().filter(|segment| segment.has_deletes());
+    let deletions = deletions.map(|segment| segment.relative_path(SegmentComponent::Delete));
+    files.filter(|file| file.extension().is_none_or(exists)).chain(deletions).collect()
+}
+
+/// The files of segments that are being written, or are no longer used.
+pub(super) fn unlisted_files(path: &Path, index: &Index) -> tantivy::Result<BTreeSet<String>> {
+    let listed = index.load_metas()?.list_segment_files();
+    let mut files = BTreeSet::new();
+    for entry in fs::read_dir(path)? {
+        files.extend(entry?.file_name().into_string());
+    }
+    files.retain(|name| is_of_segment(name) && !listed.contains(Path::new(name)));
+    Ok(files)
+}
+
+/// Removes an index that is not open, if there is one.
+///
+/// # Errors
+/// When a file cannot be removed.
+pub fn remove_index(directory: &Path) -> io::Result<()> {
+    if !directory.is_dir() {
+        return Ok(());
+    }
+    clear(directory).and_then(|()| sync_directory(directory)).map_err(in_file(directory))
 }
 
 /// Reads a file and compares it with its checksum. Ends early when `goes_on` returns false.
@@ -214,6 +241,12 @@ impl Opened {
             .ok_or_else(|| unusable(path, &"it has other columns"))?;
         let reader = reader(&index).map_err(|error| unusable(path, &error))?;
         Ok(Self { index, reader, checkpoint, columns })
+    }
+
+    /// Removes the files that a crash has left. The index must have no writer.
+    pub(super) fn remove_unlisted(&self, path: &Path) -> tantivy::Result<()> {
+        let files = unlisted_files(path, &self.index)?;
+        Ok(files.iter().try_for_each(|name| fs::remove_file(path.join(name)))?)
     }
 
     /// Replaces the index with an empty one.
@@ -280,9 +313,12 @@ fn clear(path: &Path) -> io::Result<()> {
 /// Whether a file belongs to an index, by its name. Names of segments are UUIDs. Earlier versions
 /// wrote `closed` and `damaged`.
 fn belongs_to_index(name: &str) -> bool {
+    is_of_segment(name) || ["meta.json", ".managed.json", "closed", "damaged"].contains(&name)
+}
+
+fn is_of_segment(name: &str) -> bool {
     let stem = name.split('.').next().unwrap_or_default();
-    let is_segment = stem.len() == 32 && stem.bytes().all(|byte| byte.is_ascii_hexdigit());
-    is_segment || ["meta.json", ".managed.json", "closed", "damaged"].contains(&name)
+    stem.len() == 32 && stem.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 fn reader(index: &Index) -> tantivy::Result<IndexReader> {

@@ -1,6 +1,8 @@
 //! The indexing thread. It opens the index, adds the stored blocks, and rebuilds the index when it
 //! is damaged. Commits of blocks never wait for it.
 
+mod purge;
+
 use std::{
     collections::{HashMap, HashSet},
     io,
@@ -20,9 +22,12 @@ use cairn_ledger::{
 use tantivy::{TantivyError, directory::error::OpenWriteError};
 use tokio::runtime::Runtime;
 
+use self::purge::PURGE_POLL;
+pub(super) use self::purge::PurgeRequests;
 use super::{
     Asked, IndexState, Snapshot,
     checkpoint::{Opened, Unopened},
+    columns::Columns,
     paths::Paths,
     writer::{FieldValues, Writer},
 };
@@ -44,6 +49,9 @@ const FREE_BYTES_MIN: u64 = 256 * 1024 * 1024;
 /// Maximum number of cached assets. Their data is needed for their transfers.
 const ASSETS_KEPT: usize = 512;
 
+/// The greatest nice value of merges. An erasure waits for them; other merges only follow the indexing.
+const MERGE_NICE: i32 = 3;
+
 /// Settings that tests change.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Options {
@@ -64,7 +72,7 @@ pub(crate) struct Options {
     /// Whether stopping waits until files are merged. That is needed only if the same process opens
     /// the directory again.
     pub(super) finish_merges: bool,
-    /// The nice value of its threads. With 10 they get a tenth of the time of others on a busy
+    /// The nice value of indexing. With 10 it gets a tenth of the time of others on a busy
     /// machine. With 19, clients on a busy machine waited seconds for what they had just written.
     pub(super) nice: i32,
 }
@@ -136,6 +144,7 @@ pub(super) struct Feed {
     documents: usize,
     bytes: usize,
     since_commit: Stopwatch,
+    since_purge_step: Stopwatch,
     /// The current interval of commits while callers wait.
     pause: Duration,
 }
@@ -163,6 +172,7 @@ impl Feed {
             documents: 0,
             bytes: 0,
             since_commit: Stopwatch::start(),
+            since_purge_step: Stopwatch::start(),
             pause: options.pause,
         })
     }
@@ -172,7 +182,7 @@ impl Feed {
     pub(super) fn run(mut self) {
         // Applies to this thread and to those that the index starts from it. Without permission,
         // the priority stays as it is.
-        let _ = rustix::process::setpriority_process(None, self.options.nice);
+        let _ = rustix::process::setpriority_process(None, self.options.nice.min(MERGE_NICE));
         while !self.is_asked_to(Asked::Stop) {
             // tantivy may panic on damaged files.
             let ended = catch_unwind(AssertUnwindSafe(|| self.open_and_follow()));
@@ -231,8 +241,9 @@ impl Feed {
         (self.committed, self.documents, self.bytes) = (opened.checkpoint.height, 0, 0);
         self.tell_height(opened.checkpoint.height);
         self.show(&opened);
+        opened.remove_unlisted(&self.state.path)?;
         let mut writer = Writer::new(&opened.index, Arc::clone(&self.state))?;
-        self.follow(&mut opened, &mut writer)?;
+        self.follow_at_low_priority(&mut opened, &mut writer)?;
         // Merging threads write to the directory, which may be opened again immediately.
         if self.options.finish_merges || !self.is_asked_to(Asked::Stop) {
             writer.wait_for_merges()?;
@@ -285,13 +296,31 @@ impl Feed {
         }
     }
 
+    /// A thread cannot raise its priority again, so this takes another.
+    fn follow_at_low_priority(
+        &mut self,
+        opened: &mut Opened,
+        writer: &mut Writer,
+    ) -> Result<(), FeedError> {
+        std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().name("search".to_owned());
+            let following = thread.spawn_scoped(scope, || {
+                let _ = rustix::process::setpriority_process(None, self.options.nice);
+                self.follow(opened, writer)
+            });
+            following.map_err(TantivyError::from)?.join().unwrap_or(Err(FeedError::Panic))
+        })
+    }
+
     fn follow(&mut self, opened: &mut Opened, writer: &mut Writer) -> Result<(), FeedError> {
         let (mut tips, mut asked) = (self.store.tips(), self.state.asked.subscribe());
         let (mut waiting, mut paths) = (self.state.waiting.subscribe(), Paths::new());
         while *asked.borrow_and_update() == Asked::Follow {
             let tip = *tips.borrow_and_update();
             self.hide_until_backfilled(opened.checkpoint.height);
+            self.purge(opened, writer)?;
             while opened.checkpoint.height < tip && self.is_asked_to(Asked::Follow) {
+                self.purge(opened, writer)?;
                 let documents = match self.take_next(opened, &mut paths) {
                     // This passes by itself: the block is fetched from a peer, the store is
                     // reachable again, or disk space is freed. Earlier blocks become searchable
@@ -343,6 +372,8 @@ impl Feed {
             self.runtime.block_on(async {
                 tokio::select! {
                     _ = tips.changed() => {}
+                    () = self.state.purges.requested.notified() => {}
+                    () = tokio::time::sleep(PURGE_POLL), if self.state.purges.is_pending() => {}
                     _ = asked.changed() => {}
                 }
             });
@@ -374,14 +405,8 @@ impl Feed {
             if *outcome != Outcome::Committed {
                 continue;
             }
-            let Some(transaction) = Transaction::read(bytes) else { continue };
-            let kept = if transaction.makes() { None } else { self.asset_of(&transaction)? };
-            let (data, origin) = kept.map(|kept| (kept.data, kept.origin)).unzip();
-            let data = data.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
-            let earlier = data.zip(origin);
-            let (place, fields) = (Place { height, index }, &self.state.fields);
             let known = (&mut *paths, &mut opened.columns);
-            documents.push(fields.document(place, &transaction, earlier, known));
+            documents.extend(self.document(Place { height, index }, bytes, known)?);
             self.bytes += bytes.len();
         }
         self.documents += documents.len();
@@ -389,6 +414,20 @@ impl Feed {
             opened.checkpoint.after(height, header.id(), &opened.columns, documents.len());
         self.tell_height(height);
         Ok(documents)
+    }
+
+    /// The document of a committed transaction.
+    fn document(
+        &mut self,
+        place: Place,
+        bytes: &[u8],
+        known: (&mut Paths, &mut Columns),
+    ) -> Result<Option<FieldValues>, StoreError> {
+        let Some(transaction) = Transaction::read(bytes) else { return Ok(None) };
+        let kept = if transaction.makes() { None } else { self.asset_of(&transaction)? };
+        let (data, origin) = kept.map(|kept| (kept.data, kept.origin)).unzip();
+        let data = data.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
+        Ok(Some(self.state.fields.document(place, &transaction, data.zip(origin), known)))
     }
 
     /// The asset of a transfer or a further issue. Its whole CREATE is not cached, because that may have

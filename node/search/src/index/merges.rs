@@ -13,7 +13,8 @@ use super::{
     checkpoint::{Unopened, check, files_of},
 };
 
-/// tantivy's usual policy, for segments that are not damaged.
+/// tantivy's usual policy, for segments that are not damaged. A segment with deleted documents is rewritten at once,
+/// because it has erased words.
 pub(super) struct CheckedMerges(pub(super) Arc<IndexState>);
 
 impl CheckedMerges {
@@ -34,7 +35,10 @@ impl CheckedMerges {
 
 impl MergePolicy for CheckedMerges {
     fn compute_merge_candidates(&self, segments: &[SegmentMeta]) -> Vec<MergeCandidate> {
-        let mut merges = LogMergePolicy::default().compute_merge_candidates(segments);
+        let (stale, others): (Vec<_>, Vec<_>) =
+            segments.iter().cloned().partition(SegmentMeta::has_deletes);
+        let mut merges: Vec<_> = stale.iter().map(|it| MergeCandidate(vec![it.id()])).collect();
+        merges.extend(LogMergePolicy::default().compute_merge_candidates(&others));
         merges.retain(|merge| {
             let mut merged = segments.iter().filter(|segment| merge.0.contains(&segment.id()));
             merged.all(|segment| self.is_intact(segment))

@@ -66,6 +66,9 @@ pub(super) struct Fields {
 /// The term of all transactions that create assets.
 pub(super) const MAKES: Fact = [0; 8];
 
+/// The term of all erased transactions.
+pub(super) const ERASED: Fact = [1; 8];
+
 impl Fields {
     pub(super) fn new() -> Self {
         let mut schema = Schema::builder();
@@ -108,6 +111,9 @@ impl Fields {
         let data = data.as_ref().or(transaction.data());
         let mut add_term = |term| values.push((self.terms, FieldValue::Term(term)));
         transaction.labels(origin).iter().filter_map(label_term).for_each(&mut add_term);
+        if transaction.is_erased() {
+            add_term(ERASED);
+        }
         for (root, value) in [(Root::Asset, data), (Root::Metadata, transaction.metadata())] {
             if let Some(value) = value {
                 paths.add(root, value, &mut add_term);

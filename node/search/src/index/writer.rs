@@ -8,6 +8,7 @@ use std::{iter, slice, sync::Arc};
 use tantivy::{
     Document, Index, IndexWriter, Segment,
     indexer::{AddOperation, IndexWriterOptions, SegmentWriter},
+    query::Query,
     schema::{
         Field, Value,
         document::{ReferenceValue, ReferenceValueLeaf},
@@ -62,12 +63,21 @@ impl Writer {
                 self.open.insert((segment, writer))
             }
         };
-        // The stamp orders additions and deletions, and nothing is deleted.
+        // Deletions ignore the stamps in a segment that is added as a whole.
         writer.add_document(AddOperation { opstamp: 0, document })?;
         if writer.mem_usage() >= BUFFER_BYTES {
             self.finish_segment()?;
         }
         Ok(())
+    }
+
+    /// The next commit deletes the documents that match.
+    pub(super) fn delete(&self, query: Box<dyn Query>) -> tantivy::Result<()> {
+        self.segments.delete_query(query).map(drop)
+    }
+
+    pub(super) fn remove_unused_files(&self) -> tantivy::Result<()> {
+        self.segments.garbage_collect_files().wait().map(drop)
     }
 
     /// Makes all added documents durable, together with a text.

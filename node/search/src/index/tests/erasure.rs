@@ -1,0 +1,98 @@
+//! Erased words leave the files of the index. Salt and ciphertext never enter them.
+
+use cairn_ledger::erasure;
+
+use super::*;
+use crate::index::schema::{equals_text_term, path_name};
+
+/// All terms and all strings of columns, decoded, including those of deleted documents.
+fn contents(scratch: &Scratch) -> BTreeSet<Vec<u8>> {
+    let (index, fields) = (tantivy::Index::open_in_dir(&scratch.0).unwrap(), Fields::new());
+    assert_eq!(checkpoint::unlisted_files(&scratch.0, &index).unwrap(), BTreeSet::new());
+    let mut found = BTreeSet::new();
+    for segment in index.searchable_segments().unwrap() {
+        let segment = tantivy::SegmentReader::open(&segment).unwrap();
+        for field in [fields.terms, fields.asset_words, fields.metadata_words] {
+            let inverted = segment.inverted_index(field).unwrap();
+            let mut terms = inverted.terms().stream().unwrap();
+            while terms.advance() {
+                found.insert(terms.key().to_vec());
+            }
+        }
+        let column = |number| segment.fast_fields().str(&format!("columns.c{number}")).unwrap();
+        for column in (0..8).filter_map(column) {
+            let mut texts = column.dictionary().stream().unwrap();
+            while texts.advance() {
+                found.insert(texts.key().to_vec());
+            }
+        }
+    }
+    found
+}
+
+fn customer(name: &str) -> Step {
+    let data = format!(r#"{{"name":"{name}"}}"#);
+    Step::Create { issuer: 1, data, metadata: "null".to_owned(), shares: vec![1] }
+}
+
+#[test]
+fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
+    let federation = Federation::newest(1);
+    let store = Arc::new(MemoryStore::new(&federation.genesis));
+    let (mut ledger, scratch) = (Ledger { federation, store, ..Ledger::new() }, Scratch::new());
+    let transfer = || Step::Transfer { which: 4, metadata: r#"{"a":"kept"}"#.to_owned(), to: 2 };
+    ledger.commit(&["b", "c", "d", "e", "Zorblat Quux"].map(customer));
+    ledger.commit(&[transfer()]);
+    wait(&ledger.search(&scratch), ledger.tip());
+    let hash = equals_text_term(&path_name(&Path::parse("asset.name").unwrap()), "Zorblat Quux");
+    let traces = [&b"zorblat"[..], b"quux", b"Zorblat Quux", &hash];
+    assert!(traces.iter().all(|it| contents(&scratch).contains(*it)));
+
+    // A crash has left a file that tantivy does not know.
+    fs::write(scratch.0.join(format!("{}.fast", "0".repeat(32))), "Zorblat Quux").unwrap();
+    let search = ledger.search(&scratch);
+    ledger.commit(&[transfer()]);
+    wait(&search, ledger.tip());
+    let place = Place { height: Height(1), index: 4 };
+    let mark = erasure::Mark { erasure: TransactionId([1; 32]), height: Height(3), time_ms: 1 };
+    ledger.store.erase(&[place.height], &mut |it| assert!(it.erase(4, mark).unwrap())).unwrap();
+    assert!(search.purge([place], Duration::from_secs(60)));
+    assert!(traces.iter().all(|it| !contents(&scratch).contains(*it)));
+
+    // The asset's data was cached for its transfers.
+    ledger.commit(&[transfer()]);
+    wait(&search, ledger.tip());
+    drop(search);
+    assert!(traces.iter().all(|it| !contents(&scratch).contains(*it)));
+    let files = || fs::read_dir(&scratch.0).unwrap().map(|it| it.unwrap().file_name());
+    let (before, search) = (files().collect::<BTreeSet<_>>(), ledger.search(&scratch));
+    assert!(search.purge([place], Duration::from_secs(60)));
+    assert_eq!(files().collect::<BTreeSet<_>>(), before, "nothing is rebuilt or merged again");
+    let all = Selection::all(Rows::Transactions, ledger.tip());
+    let by_issuer = Selection { labels: vec![Label::Issuer(key(1).public())], ..all.clone() };
+    assert_eq!(search.count(&by_issuer).unwrap(), 8);
+    for (filter, count) in [(r#"metadata.a = "kept""#, 3), (r#"asset.name >= "A""#, 4)] {
+        let filter = Some(Filter::parse(filter).unwrap());
+        assert_eq!(search.count(&Selection { filter, ..all.clone() }).unwrap(), count);
+    }
+}
+
+#[test]
+fn salt_and_envelopes_are_not_searched() {
+    let envelope = r#"{"sealed":"cairn/1","ciphertext":"ab"}"#;
+    let table = [
+        (r#"{"$cairn":{"salt":"ab"}}"#.to_owned(), "null"),
+        (r#"{"$cairn":{"salt":"ab"},"salt":"sea"}"#.to_owned(), r#"{"salt":"sea"}"#),
+        (r#"{"$cairn":{"salt":"ab","until":1}}"#.to_owned(), r#"{"$cairn":{"until":1}}"#),
+        (
+            format!(r#"{{"a":{{"b":{envelope}}},"sealed":"wax"}}"#),
+            r#"{"a":{"b":{}},"sealed":"wax"}"#,
+        ),
+    ];
+    for (metadata, expected) in table {
+        let text = format!(r#"{{"id":"{}","metadata":{metadata}}}"#, "0".repeat(64));
+        let (read, mut searched) = (Transaction::read(text.as_bytes()).unwrap(), Vec::new());
+        cairn_ledger::json::write_canonical(read.metadata().unwrap(), &mut searched);
+        assert_eq!(String::from_utf8(searched).unwrap(), expected);
+    }
+}
