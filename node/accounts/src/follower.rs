@@ -244,7 +244,7 @@ fn catching(work: impl FnOnce() -> Result<()>) -> Result<()> {
         .unwrap_or_else(|_| Err(IndexError::Unusable("it cannot be read".to_owned())))
 }
 
-fn remove(path: &Path) -> std::result::Result<(), StoreError> {
+pub(crate) fn remove(path: &Path) -> std::result::Result<(), StoreError> {
     let removed = match fs::metadata(path) {
         Ok(found) if found.is_dir() => fs::remove_dir_all(path),
         Ok(_) => fs::remove_file(path),

@@ -12,7 +12,7 @@
 //! * `follower`: the thread that opens the table and adds blocks.
 
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, atomic::Ordering},
     thread::{self, JoinHandle},
     time::Duration,
@@ -59,12 +59,15 @@ pub enum NotIndexed {
     Behind(Height),
     /// It cannot read further blocks at present, for this reason.
     Blocked(String),
+    /// The node prunes, and keeps no index.
+    Pruned,
 }
 
 /// The index of accounts.
 pub struct Accounts {
     shared: Arc<Shared>,
     follower: Mutex<Option<JoinHandle<()>>>,
+    is_pruned: bool,
 }
 
 impl Accounts {
@@ -86,7 +89,16 @@ impl Accounts {
             path: DIRECTORY.to_owned(),
             source,
         };
-        Ok(Self { shared, follower: Mutex::new(Some(started.map_err(failed)?)) })
+        Ok(Self { shared, follower: Mutex::new(Some(started.map_err(failed)?)), is_pruned: false })
+    }
+
+    /// Removes the index of a node that prunes: it would grow with the history, and could not be rebuilt.
+    ///
+    /// # Errors
+    /// When the directory cannot be removed.
+    pub fn pruned(directory: &Path) -> Result<Self, StoreError> {
+        follower::remove(directory)?;
+        Ok(Self { shared: Arc::default(), follower: Mutex::default(), is_pruned: true })
     }
 
     /// The accounts after a stored block.
@@ -94,6 +106,9 @@ impl Accounts {
     /// # Errors
     /// When the index does not have the block within `timeout`. It keeps working towards it.
     pub async fn at(&self, height: Height, timeout: Duration) -> Result<AccountsAt, NotIndexed> {
+        if self.is_pruned {
+            return Err(NotIndexed::Pruned);
+        }
         {
             let mut demand = self.shared.demand.lock();
             let height = demand.as_ref().map_or(height, |it| it.height.max(height));

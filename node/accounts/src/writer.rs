@@ -10,7 +10,6 @@ use cairn_ledger::{
     block::Block,
     execution::Outcome,
     ids::{Height, PublicKey},
-    json::Strictness,
     transaction,
 };
 use cairn_store::StoreError;
@@ -37,9 +36,7 @@ pub(crate) fn add_block(table: &Table, block: &Block) -> Result<()> {
         .filter(|(_, (_, outcome))| **outcome == Outcome::Committed)
         .map(|(index, (bytes, _))| (index, Arc::clone(bytes)))
         .unzip();
-    for (index, parsed) in
-        indexes.into_iter().zip(transaction::parse_all(&bodies, Strictness::Lenient))
-    {
+    for (index, parsed) in indexes.into_iter().zip(transaction::parse_all_stored(&bodies)) {
         if let Some(posting) = Posting::of(&parsed.map_err(|_| StoreError::Damaged { height })?) {
             post(table, &posting, DecisionTime { height, index, time_ms })?;
         }

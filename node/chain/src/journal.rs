@@ -36,6 +36,7 @@ use cairn_ledger::{
 mod disk;
 mod guard;
 mod layout;
+mod purge;
 mod scan;
 #[cfg(test)]
 mod tests;

@@ -330,6 +330,11 @@ impl DirectPath {
         ended.into_iter().map(|Ended { ending, .. }| ending).collect()
     }
 
+    /// Drops the batches of the last blocks. A peer that still needs one fetches the block.
+    pub fn forget_decided(&mut self) {
+        self.pool.forget_decided();
+    }
+
     /// When [`DirectPath::advance`] is due without an event, or [`DirectPath::has_work`] turns true.
     /// `has_work` is what that has returned last.
     pub fn deadline(&self, has_work: bool) -> Option<Duration> {

@@ -408,6 +408,10 @@ impl Pool {
         self.held(id).map(|held| &held.batch).or_else(|| self.ended.get(id).and_then(|_| served()))
     }
 
+    pub(crate) fn forget_decided(&mut self) {
+        self.served.clear();
+    }
+
     pub(crate) fn of_origin(&self, origin: Peer) -> impl Iterator<Item = &Arc<SignedBatch>> {
         self.queues[usize::from(origin)].held.values().map(|held| &held.batch)
     }

@@ -232,6 +232,15 @@ impl Mempool {
         state.is_pending(id) || state.held.contains(id)
     }
 
+    /// Drops the pending and held copies of erased transactions. Their outcome is [`SubmitOutcome::Unknown`].
+    pub fn discard<'a>(&self, ids: impl IntoIterator<Item = &'a TransactionId>) {
+        for id in ids {
+            let mut state = self.state.lock();
+            state.resolve(id, &SubmitOutcome::Unknown);
+            state::answer(state.held.remove(id), &SubmitOutcome::Unknown);
+        }
+    }
+
     /// The pending transaction that is this prerequisite.
     pub fn prerequisite(&self, wanted: Prerequisite) -> Option<Arc<Admitted>> {
         let state = self.state.lock();

@@ -71,6 +71,7 @@ mod follow;
 mod keys;
 mod lease;
 mod prefix;
+mod purge;
 mod read;
 mod retention;
 mod slot;

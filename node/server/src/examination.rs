@@ -135,7 +135,7 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
         );
         return Err(Failure::new(ExitCode::Corrupt, why).into());
     }
-    if config.search_off.is_none() {
+    if config.search_off.is_none() && store.pruned_to().0 == 0 {
         let (directory, metrics) = (config.data.join("search"), opened.http.api.metrics.clone());
         let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
         // A missing block delays the search index, but not the check of its files.

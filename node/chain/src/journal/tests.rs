@@ -384,3 +384,42 @@ fn a_journal_that_is_older_than_the_store_is_noticed() {
     let (mut journal, _) = open(&disk, 5);
     assert!(journal.learn(sign(SignKind::Precommit, 5, 0, 7)).unwrap());
 }
+
+#[test]
+fn a_purge_removes_earlier_bodies_and_keeps_the_height_in_progress() {
+    let (disk, mut journal) = new();
+    journal.append_body(BlockId([1; 32]), &vec![b"a name ".repeat(500).into()]);
+    journal.sync().unwrap();
+    journal.reset(Height(2)).unwrap();
+    journal.append(b"vote", Some(sign(SignKind::Prevote, 2, 0, 1))).unwrap();
+    journal.sync().unwrap();
+    assert!(disk.holds_durably(b"a name"));
+    journal.purge().unwrap();
+    assert!(!disk.holds_durably(b"a name"));
+    disk.crash(|| false);
+    let (journal, recovered) = open(&disk, 1);
+    assert_eq!(recovered.records, [Record::Input(b"vote".to_vec())]);
+    assert_eq!(recovered.warnings, [""; 0]);
+    assert!(journal.check(&sign(SignKind::Prevote, 2, 0, 2)).is_err());
+}
+
+#[test]
+fn a_purge_of_an_unused_journal_keeps_its_signatures_or_its_damage() {
+    let path = std::env::temp_dir().join(format!("cairn-purged-journal-{}", std::process::id()));
+    let signature = sign(SignKind::Prevote, 1, 0, 1);
+    for is_damaged in [false, true] {
+        let (disk, mut journal) = new();
+        journal.append_body(BlockId([1; 32]), &vec![b"a name".as_slice().into()]);
+        journal.append(b"vote", Some(signature)).unwrap();
+        journal.sync().unwrap();
+        let mut bytes = disk.bytes();
+        bytes[0] ^= u8::from(is_damaged);
+        std::fs::write(&path, bytes).unwrap();
+        Journal::purge_file(&path, CHAIN, Height(2)).unwrap();
+        assert_eq!(memchr::memmem::find(&std::fs::read(&path).unwrap(), b"a name"), None);
+        let opened = Journal::open(&path, CHAIN, KEY, Height(2)).ok();
+        let last = opened.map(|(journal, _)| journal.last(SignKind::Prevote).copied());
+        assert_eq!(last, (!is_damaged).then_some(Some(signature)));
+    }
+    std::fs::remove_file(&path).unwrap();
+}

@@ -78,6 +78,7 @@ impl<H: Host> Chain<H> {
                 Ok(())
             }
             Event::Abstention(request) => self.answer_abstention(request),
+            Event::Purge(request) => self.purge(&request),
             Event::Stop | Event::DuplicateGone => Ok(()),
         }
     }
@@ -127,10 +128,10 @@ impl<H: Host> Chain<H> {
                     self.times.decision.decided = Some(Stopwatch::start());
                     self.commit()?;
                 }
-                Effect::CommitSynced { from: _, header, certificate: _ } => {
+                Effect::CommitSynced { from, header, certificate: _ } => {
                     self.history.check_trusted(&header)?;
                     self.times.decision.decided = Some(Stopwatch::start());
-                    self.commit_synced(header.id())?;
+                    self.commit_synced(from, header.id())?;
                 }
                 Effect::Evidence(evidence) => self.store_evidence(&evidence),
                 Effect::Alarm(alarm) => tracing::error!(
@@ -478,8 +479,8 @@ impl<H: Host> Chain<H> {
             if block.certificate.verify_by(&self.set).is_err() {
                 return Ok(());
             }
-            let stored = self.executor.commit_synced(block)?;
-            return self.stored(&stored, true);
+            let stored = self.store_synced(from, block)?;
+            return stored.map_or(Ok(()), |stored| self.stored(&stored, true));
         }
         self.block_sync.receive(from, blocks, &self.set);
         if !self.offer_synced(height) {
@@ -522,18 +523,34 @@ impl<H: Host> Chain<H> {
         true
     }
 
-    fn commit_synced(&mut self, id: BlockId) -> Result<(), Fatal> {
+    fn commit_synced(&mut self, from: Peer, id: BlockId) -> Result<(), Fatal> {
         let Some(block) = self.block_sync.take_offered(id) else {
             return Err(Fatal::Bug(
                 "a decided block was never received, which is a bug".to_owned(),
             ));
         };
-        let stored = match &self.direct {
-            Some(direct) => self.executor.commit_synced_knowing(&block, direct.admitted())?,
-            None => self.executor.commit_synced(&block)?,
+        let Some(stored) = self.store_synced(from, &block)? else {
+            // The decision stands, and the peers are asked for its body in turn.
+            self.block_sync.discard();
+            self.decided.block = Some((block.header, block.certificate));
+            return self.commit();
         };
         self.metrics.sync_blocks.inc();
         self.stored(&stored, false)
+    }
+
+    /// Stores a certified block. `None` if the peer has erased data that the rules need.
+    fn store_synced(&mut self, from: Peer, block: &Block) -> Result<Option<Stored>, Fatal> {
+        let stored = match &self.direct {
+            Some(direct) => self.executor.commit_synced_knowing(block, direct.admitted()),
+            None => self.executor.commit_synced(block),
+        };
+        if let Err(error @ CommitError::FalseErasure { .. }) = &stored {
+            let from = self.name(from);
+            tracing::warn!(target: LOG_TARGET, from, %error, "a peer sent a falsely erased block");
+            return Ok(None);
+        }
+        Ok(Some(stored?))
     }
 
     fn name(&self, validator: Peer) -> &str {

@@ -1,8 +1,12 @@
 //! The prefix of a chain's keys, which is claimed when TiKV first answers.
 
+use std::sync::Arc;
+
 use cairn_ledger::ids::ChainId;
-use cairn_tikv::{ClaimError, Client, Space};
+use cairn_tikv::{CallError, ClaimError, Client, Space};
 use tokio::sync::OnceCell;
+
+use super::{keys::ChainKeys, purge};
 
 /// A prefix that a chain may not have claimed yet.
 #[derive(Debug)]
@@ -26,6 +30,15 @@ impl Prefix {
     pub async fn space(&self) -> Result<&Space, ClaimError> {
         let claim = || Space::claim(self.client.clone(), &self.name, self.chain.0);
         self.claimed.get_or_try_init(claim).await
+    }
+
+    /// Deletes the transactions in the log of a chain that has been upgraded to protocol 3.
+    ///
+    /// # Errors
+    /// [`CallError`]. The next call continues.
+    pub async fn delete_logged_transactions(self: Arc<Self>) -> Result<(), CallError> {
+        let chain = self.chain;
+        purge::delete_transactions(&ChainKeys::Unclaimed(self), &chain).await
     }
 
     /// The keys below the prefix, if it is claimed.

@@ -1,6 +1,11 @@
 //! Opens the ordered log that the configuration names.
 
-use std::{io::ErrorKind, sync::Arc};
+use std::{
+    fs,
+    io::{self, ErrorKind},
+    path::Path,
+    sync::Arc,
+};
 
 use cairn_ledger::{
     ids::{ChainId, Height, Position},
@@ -25,7 +30,10 @@ use crate::{
     LOG_TARGET,
     config::{Config, OrderKind},
 };
-use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    files::{in_file, sync_directory},
+};
 use cairn_chain::role::Role;
 use cairn_history::{Epoch, History};
 
@@ -76,6 +84,25 @@ pub(crate) fn check_order(
             "order \"direct\" needs protocol 3, and this chain has protocol {protocol}: keep the log until the chain is upgraded"
         );
         return Err(Failure::new(ExitCode::Config, why));
+    }
+    Ok(())
+}
+
+/// Removes the Raft logs of the sets of validators before a height, their records and their damaged copies.
+pub(crate) fn remove_logs_before(data: &Path, made: Height) -> io::Result<()> {
+    for entry in fs::read_dir(data)? {
+        let name = entry?.file_name();
+        let (path, name) = (data.join(&name), name.to_string_lossy());
+        let stem = name.split('.').next().unwrap_or_default();
+        let of = match stem.strip_prefix("raft-") {
+            Some(height) => height.parse().ok(),
+            None => (stem == "raft").then_some(0),
+        };
+        if of.is_some_and(|of: u64| of < made.0) {
+            let removed =
+                if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
+            removed.and_then(|()| sync_directory(data)).map_err(in_file(&path))?;
+        }
     }
     Ok(())
 }
@@ -152,23 +179,9 @@ impl LogOpener<'_> {
         Ok(opened)
     }
 
-    /// Removes the Raft logs of the sets of validators before a height, and their records.
     fn remove_logs_before(&self, made: Height) {
-        let Ok(entries) = std::fs::read_dir(&self.node.config.data) else { return };
-        for entry in entries.flatten() {
-            let name = entry.file_name();
-            let name = name.to_string_lossy();
-            let stem = name.split('.').next().unwrap_or_default();
-            let of = match stem.strip_prefix("raft-") {
-                Some(height) => height.parse().ok(),
-                None => (stem == "raft").then_some(0),
-            };
-            if of.is_some_and(|of: u64| of < made.0) {
-                let path = entry.path();
-                // Ignore errors: a leftover log only wastes space.
-                let _ = std::fs::remove_dir_all(&path).or_else(|_| std::fs::remove_file(&path));
-            }
-        }
+        // Ignore errors: a leftover log only wastes space, and an erasure tries again.
+        let _ = remove_logs_before(&self.node.config.data, made);
     }
 
     async fn raft(

@@ -161,6 +161,12 @@ impl Tikv {
         Ok(order)
     }
 
+    /// Deletes what protocols 1 and 2 have left in the log. Blocks the thread.
+    pub(crate) fn delete_logged_transactions(&self) -> Result<(), CallError> {
+        let prefix = Arc::clone(&self.prefix);
+        self.client.wait(move |_| prefix.delete_logged_transactions())
+    }
+
     /// Has old versions collected now and then, for as long as the node runs.
     pub(crate) async fn collect_garbage(self) {
         let mut has_failed = false;

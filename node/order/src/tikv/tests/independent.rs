@@ -49,3 +49,21 @@ async fn a_damaged_slot_is_skipped() {
         reach(&reader, last).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_log_goes_on_after_the_transactions_of_an_earlier_protocol_are_deleted() {
+    for references in [0, 2] {
+        let (fake_keys, mut nodes) = (FakeKeys::new(4), Nodes::new(4, FAST));
+        let writer = nodes.open(0, fake_keys.line(0), None);
+        let mut positions = Vec::new();
+        for seed in 0..20 + references {
+            positions
+                .push(append(&writer, &batch(seed, 1, if seed < 20 { 500 } else { 45 })).await.0);
+        }
+        crate::tikv::purge::delete_transactions(&*fake_keys.line(1), &CHAIN).await.unwrap();
+        let left = fake_keys.slots().into_iter().filter(|it| positions.contains(it));
+        assert_eq!(left.collect::<Vec<_>>(), positions[20..]);
+        let late = nodes.open(1, fake_keys.line(1), None);
+        reach(&late, append(&writer, &batch(30, 1, 45)).await).await;
+    }
+}

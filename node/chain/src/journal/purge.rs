@@ -1,0 +1,45 @@
+//! Removes the bodies of earlier heights. A new height overwrites only as many bytes as its records have.
+
+use std::{fs::OpenOptions, io, path::Path};
+
+use cairn_base::files::in_file;
+use cairn_ledger::ids::{ChainId, Height, PublicKey};
+
+use super::{Journal, JournalError, layout::AREA, scan::read_all};
+
+impl Journal {
+    /// Writes zeros over everything behind the records of the height in progress, durably. After an error the
+    /// process must end, as after one of [`Journal::sync`].
+    pub fn purge(&mut self) -> Result<(), JournalError> {
+        self.sync()?;
+        let (image, end) = (read_all(self.disk.as_ref())?, AREA + self.synced);
+        let stale = usize::try_from(end).ok().and_then(|end| image.get(end..)).unwrap_or_default();
+        let Some(last) = stale.iter().rposition(|byte| *byte != 0) else { return Ok(()) };
+        // The slot of this height must be durable first: the slot before it attests the stale records.
+        self.sync_disk()?;
+        self.write(end, &vec![0; last + 1])?;
+        self.sync_disk()
+    }
+
+    /// Purges a journal of any key that is not open, if it exists. It keeps its signatures. `tip` is the height
+    /// of a stored block.
+    pub fn purge_file(path: &Path, chain: ChainId, tip: Height) -> Result<(), JournalError> {
+        let opened = match Self::open(path, chain, PublicKey([0; 32]), tip) {
+            Err(JournalError::ForeignKey { found, .. }) => Self::open(path, chain, found, tip),
+            opened => opened,
+        };
+        match opened {
+            Ok((mut journal, _)) => journal.purge(),
+            Err(JournalError::Missing { .. } | JournalError::ForeignChain { .. }) => Ok(()),
+            Err(JournalError::Corrupt { .. }) => {
+                truncate(path).map_err(in_file(path)).map_err(JournalError::io("truncating"))
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// An empty file is a corrupt journal too, so its key still never signs.
+fn truncate(path: &Path) -> io::Result<()> {
+    OpenOptions::new().write(true).truncate(true).open(path)?.sync_all()
+}
