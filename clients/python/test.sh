@@ -8,15 +8,7 @@ shift
 cd "$(dirname "$0")"
 package=$PWD
 
-pinned=$(sha256sum tests/requirements.txt | cut -c1-16)
-venv=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools/python-client-$pinned
-pip() { "$venv/bin/pip" --quiet --disable-pip-version-check "$@"; }
-if [ ! -e "$venv/installed" ]; then
-  rm -rf "$venv"
-  { python3 -m venv "$venv" && pip install -r tests/requirements.txt; } ||
-    { echo "the packages of the Python client cannot be installed" >&2; exit 75; }
-  touch "$venv/installed"
-fi
+venv=$(tests/environment.sh)
 
 # shellcheck disable=SC1091
 source ../../e2e/federation.sh
@@ -28,7 +20,7 @@ export CAIRN_URL CAIRN=$cairn FEDERATION=$data/federation PYTHONDONTWRITEBYTECOD
 
 mkdir "$data/project"
 cd "$data/project"
-pip install --no-index --no-build-isolation --no-deps --target packages "$package"
+"$venv/bin/pip" --quiet --disable-pip-version-check install --no-index --no-build-isolation --no-deps --target packages "$package"
 [ -e packages/cairn_client/py.typed ]
 awk '/^```/ { is_code = /python/; next } is_code' "$package"/{README,reference}.md >readme.py
 "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$package/src" readme.py

@@ -26,10 +26,10 @@ start_federation "$port"
 # A copy is built, so the checkout stays as it is.
 build=$data/checkout/clients/typescript
 mkdir -p "$build" "$data/project"
-cp -r src generate.mjs package.json tsconfig.json ./*.md "$build"
+cp -r src bundle.mjs generate.mjs package.json tsconfig.json ./*.md "$build"
 ln -s "$root/docs" "$root/node" "$data/checkout"
 ln -s "$tools/node_modules" "$build"
-(cd "$build" && npm pack >&2)
+(cd "$build" && npm pack >&2 && node bundle.mjs --check)
 
 cp test/* "$data/project"
 code_of() { awk '/^```/ { inside = /^```ts/; next } inside' "$@"; }
@@ -46,8 +46,10 @@ ln -s "$tools"/node_modules/{pg,@types} node_modules
 CHROMIUM=$(command -v chromium || command -v chromium-browser || command -v google-chrome) ||
   echo "SKIPPED, not tested: the library in a browser, because there is no chromium: apt-get install chromium" >&2
 CAIRN_URL=$(federation_urls "$port")
+PYTHON=$("$root/clients/python/tests/environment.sh")/bin/python
+export PYTHON PYTHONPATH=$root/clients/python/src PYTHONDONTWRITEBYTECODE=1 no_proxy=127.0.0.1
 export CHROMIUM CAIRN_URL CAIRN=$cairn ROOT=$root TOOLS=$tools
-node --test --test-reporter=spec --test-concurrency=2 {browser,certified,wallet,faults,outbox,vectors}.test.mjs
+node --test --test-reporter=spec --test-concurrency=2 {browser,certified,wallet,faults,outbox,privacy,vectors}.test.mjs
 # It changes the policy, so it runs alone.
 node --test --test-reporter=spec declarations.test.mjs
 # It kills a validator, so it runs last.

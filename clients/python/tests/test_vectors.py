@@ -6,10 +6,22 @@ from pathlib import Path
 
 import pytest
 
-from cairn_client import Group, Parsed, Prepared, SigningKey, Trust, VerifyError, ed25519
+from cairn_client import (
+    Group,
+    Parsed,
+    Prepared,
+    ReaderKeys,
+    SealError,
+    SigningKey,
+    Trust,
+    VerifyError,
+    ed25519,
+)
 from cairn_client.canonical import canonical, digest, parse
 from cairn_client.conditions import condition_of, uri
+from cairn_client.envelope import open_fields, padded
 from cairn_client.terms import key_of
+from cairn_client.transaction import Body
 
 ROOT = Path(__file__).parents[3]
 RECEIPTS = ROOT / "docs/receipt-vectors"
@@ -84,3 +96,27 @@ def test_a_broken_receipt_is_refused_for_its_field(it):
     with pytest.raises(VerifyError) as caught:
         Trust.read(RECEIPTS / it["genesis"]).verify(it["receipt"].encode())
     assert caught.value.field == it["field"]
+
+
+SEALING = load(ROOT / "clients/sealing-vectors.json")
+
+
+def opened(it):
+    keys = ReaderKeys.from_text(SEALING["readers"][it["reader"]]["secret"])
+    return open_fields(Body(parse(it["transaction"])), keys, [data["grant"] for data in it.get("grants", [])])
+
+
+@pytest.mark.parametrize("it", SEALING["opens"], ids=lambda it: it["name"])
+def test_an_envelope_opens_to_the_value_of_the_vector(it):
+    values = {path: field.value for path, field in opened(it).items() if not field.error}
+    assert values == {path: parse(text) for path, text in it["fields"].items()}
+
+
+@pytest.mark.parametrize("it", SEALING["refused"], ids=lambda it: it["name"])
+def test_a_changed_or_moved_envelope_is_refused(it):
+    with pytest.raises(SealError):
+        _ = opened(it)[it["field"]].value
+
+
+def test_padding_is_that_of_the_vectors():
+    assert [[length, padded(length)] for length, _ in SEALING["padding"]] == SEALING["padding"]

@@ -38,6 +38,11 @@ export class Answer {
     return this.status === 408 || this.status === 429 || this.status >= 500
   }
 
+  /** Whether this validator has dropped the history, which another may have. */
+  get isPruned(): boolean {
+    return this.status === 410
+  }
+
   get isDenied(): boolean {
     return this.status === 401 || this.status === 403
   }
@@ -67,10 +72,11 @@ export class Answer {
     }
   }
 
-  /** The committed transaction in a report. */
+  /** The committed transaction in a report. An erased one is the word of this validator. */
   transaction(): Signed {
     const { id, status } = this.json<Api['Report']>()
     if (status !== 'committed') throw new Rejected(`transaction ${id} is ${status}`, { code: 'NOT_FOUND' })
-    return new Signed(canonical((parseExact(this.text) as Api['Report']).transaction ?? null, 'written'))
+    const { transaction = null } = parseExact(this.text) as Api['Report']
+    return new Signed(canonical(transaction, 'written'), { allowsErased: true })
   }
 }

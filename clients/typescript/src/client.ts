@@ -1,14 +1,19 @@
 import type { Api } from './api.js'
 import { sendAll } from './batches.js'
 import { type Certification, type CertifiedRead, certifiedItems, fetchCertified } from './certified.js'
-import { type ClassDefinition, type Create, prepareCreate } from './create.js'
+import { type ClassDefinition, type Create, creationOf } from './create.js'
 import { type ClassChanges, nextVersion, prepareClass } from './declarations.js'
+import type { SealedField } from './envelope.js'
+import { type Erase, erasureStatus, planErasure } from './erasure.js'
 import { Rejected } from './errors.js'
 import { checkGroup, Group } from './group.js'
 import { Http, parted, route, type Settings } from './http.js'
 import type { PublicKey } from './keys.js'
+import { open } from './opening.js'
 import { prepareTransfer, type Transfer } from './payment.js'
 import type { Prepared } from './prepared.js'
+import type { ReaderKeys } from './reader-keys.js'
+import { readerKey } from './readers.js'
 import { Reads } from './reads.js'
 import { fetchReceipt, type Receipt, type Trust } from './receipts.js'
 import { type Party, review } from './review.js'
@@ -66,8 +71,9 @@ export class Client extends Reads {
   }
 
   /** A new asset without signatures. */
-  prepareCreate(asset: Create, issuers: PublicKey[]): Promise<Prepared> {
-    return prepareCreate(this, asset, issuers)
+  async prepareCreate(asset: Create, issuers: PublicKey[]): Promise<Prepared> {
+    const { clear, protection } = await creationOf(this, asset, issuers)
+    return protection.apply(clear)
   }
 
   /** Chooses outputs of the owners, and reserves nothing: two equal calls can give one transaction. */
@@ -83,6 +89,26 @@ export class Client extends Reads {
   /** Who gives and gets what in a group. */
   review(group: Group): Promise<Party[]> {
     return review(this, group)
+  }
+
+  /** The current reader key of a signing key. */
+  readerKey(reader: PublicKey): Promise<string> {
+    return readerKey(this, reader)
+  }
+
+  /** The sealed fields of a transaction by their paths, opened with these keys and their grants. */
+  open(id: string, keys: ReaderKeys): Promise<Record<string, SealedField>> {
+    return open(this, id, keys)
+  }
+
+  /** The effect that `Wallet.erase` would have with these keys. */
+  planErasure(what: Erase, signers: PublicKey[]): Promise<Api['ErasurePlan']> {
+    return planErasure(this, what, signers)
+  }
+
+  /** Who has carried out an erasure. Two validators must agree on the keys; signatures are verified here. */
+  erasureStatus(id: string): Promise<Api['ErasureStatus']> {
+    return erasureStatus(this, id)
   }
 
   /** Transactions and blocks in their order. It connects when the iteration begins. */

@@ -3,9 +3,9 @@ import type { Api } from './api.js'
 import { allOf, type Condition } from './conditions.js'
 import { hasCode, PaymentError } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
-import { canonical } from './json.js'
-import type { PublicKey } from './keys.js'
+import type { PublicKey, Signer } from './keys.js'
 import { Prepared } from './prepared.js'
+import { Protection, type Seal } from './protection.js'
 import { currentIfAbsent, type Reads } from './reads.js'
 import type { Sent } from './sending.js'
 import { idempotencyKey, type Subject, type Terms, withTerms } from './terms.js'
@@ -18,6 +18,8 @@ export interface WriteOptions {
   /** The deadline, in milliseconds since 1970. */
   until?: number
   files?: Api['AttachedFile'][]
+  /** The fields that only these readers open. The signer is no reader unless it is named. */
+  seal?: Seal
 }
 
 export interface Create extends WriteOptions {
@@ -50,23 +52,39 @@ export interface ClassDefinition {
   metadata_schema?: object | boolean
   unique?: string[]
   reissuable?: boolean
+  salted?: boolean
+  sealed?: { field: string; readers?: PublicKey[] }[]
+  erasure?: { by?: ('issuer' | 'owner' | 'administrator')[]; retention_seconds?: number }
 }
 
-export async function prepareCreate(client: Reads, asset: Create, issuers: PublicKey[]): Promise<Prepared> {
+/** A write in clear and without salt, and the means to finish it. */
+export interface Template {
+  clear: Prepared
+  protection: Protection
+}
+
+export async function creationOf(
+  client: Reads,
+  asset: Create,
+  issuers: PublicKey[],
+  signer?: Signer,
+): Promise<Template> {
   checkOptions(asset, ['data', 'class', 'issue', 'about', 'parents'])
   const { data = null, to = allOf(issuers), amount = 1n, shares = [{ to, amount }], issue, about, parents } = asset
   const terms = { issue, about, parents, class: await classOf(client, asset) }
   const metadata = await metadataOf(client, asset, terms)
   const idempotency = idempotencyKey(issuers[0] ?? '', asset.idempotencyKey)
-  return Prepared.create(data, issuers, { shares, metadata, terms: { idempotency } })
+  const clear = Prepared.create(data, issuers, { shares, metadata, terms: { idempotency } })
+  return { clear, protection: await Protection.of(client, clear.fields, asset.seal, signer) }
 }
 
-export function earlierCreate(client: Reads, { fields }: Prepared): Promise<Sent | undefined> {
+export function earlierCreate(client: Reads, { clear, protection }: Template): Promise<Sent | undefined> {
+  const { fields } = clear
   const wanted = sharesOf(fields)
   return findEarlier(client, fields.metadata, (earlier) => {
     const found = sharesOf(earlier.fields)
     const hasShares = found.length === wanted.length && found.every((it, at) => isSameShare(it, wanted[at]))
-    return hasShares && canonical(earlier.fields.asset) === canonical(fields.asset)
+    return hasShares && earlier.fields.operation === 'CREATE' && protection.matches(earlier)
   })
 }
 
@@ -80,7 +98,7 @@ export async function metadataOf(client: Reads, { metadata, until, files }: Writ
 
 /** A misspelled `idempotencyKey` would pay twice. */
 export function checkOptions(options: Pick<Create, 'to' | 'shares'> & { amount?: unknown }, further: string[]): void {
-  const known = [...further, 'to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files']
+  const known = [...further, 'to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files', 'seal']
   const unknown = Object.keys(options).find((it) => !known.includes(it))
   if (unknown) throw new TypeError(`unknown option ${unknown}: there are ${known.join(', ')}`)
   if (options.shares && (options.to ?? options.amount) !== undefined)

@@ -1,14 +1,13 @@
 // Declares and changes classes, and votes for policies.
-import { Answer } from './answer.js'
 import type { Api } from './api.js'
 import type { Client } from './client.js'
 import { allOf } from './conditions.js'
 import type { ClassDefinition } from './create.js'
-import { InvalidAnswer, PaymentError, Rejected, Transient } from './errors.js'
-import { route } from './http.js'
+import { InvalidAnswer, PaymentError, Rejected } from './errors.js'
 import { canonical } from './json.js'
 import type { PublicKey, Signer } from './keys.js'
 import { Prepared } from './prepared.js'
+import { agreed } from './reads.js'
 import type { Terms } from './terms.js'
 
 /** The fields of a class that change; `null` removes one. */
@@ -67,23 +66,18 @@ export async function voteForPolicy(client: Client, policy: Policy, member: Sign
   return true
 }
 
-async function declaration(client: Client, declares: Terms['declares'], data: object, keys: PublicKey[]) {
+export async function declaration(client: Client, declares: Terms['declares'], data: object, keys: PublicKey[]) {
   const terms = { declares, chain: await client.chainForTerms() }
   return Prepared.create(data, keys, { shares: [{ to: allOf(keys), amount: 1n }], terms })
 }
 
 /** The current version, if two of several validators have it. One alone could invent an issuer. */
-async function confirmedClass(client: Client, name: string): Promise<ClassDefinition> {
-  const query = { min_height: await client.currentHeight() }
-  const { id, fields, terms } = await client.transaction((await client.class(name)).id)
-  const current = fields.asset?.data as ClassDefinition | undefined
-  if (terms.declares !== 'class' || current?.name !== name) throw new InvalidAnswer(`${id} does not declare ${name}`)
-  const { urls } = client.http.state
-  let missing = Math.min(2, urls.length)
-  for (const url of urls) {
-    const answer = await client.http.ask(url, { path: route`classes/${name}`, query })
-    const agrees = answer instanceof Answer && answer.isSuccess && answer.json<Api['ClassVersion']>().id === id
-    if (agrees && --missing === 0) return current
-  }
-  throw new Transient(`no second validator confirms the current version of ${name}`)
+function confirmedClass(client: Client, name: string): Promise<ClassDefinition> {
+  return agreed(client, `the current version of ${name}`, async (at) => {
+    await at.currentHeight()
+    const { id, fields, terms } = await at.transaction((await at.class(name)).id)
+    const current = fields.asset?.data as ClassDefinition | undefined
+    if (terms.declares !== 'class' || current?.name !== name) throw new InvalidAnswer(`${id} does not declare ${name}`)
+    return current
+  })
 }

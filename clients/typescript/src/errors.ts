@@ -37,6 +37,11 @@ export class PaymentError extends CairnError {
   override name = 'PaymentError'
 }
 
+/** A field cannot be sealed or opened, for the reason in `code`. */
+export class SealError extends CairnError {
+  override name = 'SealError'
+}
+
 /** The transaction may be committed, now or later. Send it again, or repeat the call with its idempotency key. */
 export class OutcomeUnknown extends CairnError {
   override name = 'OutcomeUnknown'
@@ -52,6 +57,11 @@ export class OutcomeUnknown extends CairnError {
     this.transaction = transaction
     this.members = members
   }
+}
+
+/** Gives `undefined` in place of the error `PRUNED`. */
+export function unlessPruned<T>(read: Promise<T>): Promise<T | undefined> {
+  return read.catch((error) => (hasCode(error, 'PRUNED') ? undefined : Promise.reject(error)))
 }
 
 export function hasCode(error: unknown, ...codes: ErrorCode[]): boolean {

@@ -67,6 +67,11 @@ export class Http {
     return new Http({ urls: [url], seenHeight: 0 }, { ...this.#settings, decisionTimeoutMs, retries: 0 }, this.signal)
   }
 
+  /** For the opinion of one validator, whose answers change nothing in this state. */
+  alone(url: string): Http {
+    return new Http({ ...this.state, urls: [url] }, this.#settings, this.signal)
+  }
+
   /** The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another. */
   forgetChain(): void {
     this.state.chain = undefined
@@ -110,7 +115,7 @@ export class Http {
     const queue = [...this.state.urls]
     for (const url of queue) {
       const answer = await this.ask(url, request)
-      if (answer instanceof Answer && !answer.isUnavailable) return answer
+      if (answer instanceof Answer && !answer.isUnavailable && !answer.isPruned) return answer
       this.failOver(url)
       if (answer instanceof Transient) {
         failures.push(answer)

@@ -3,7 +3,7 @@ import { uriOf } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { route } from './http.js'
 import { canonical } from './json.js'
-import type { Reads } from './reads.js'
+import { type Reads, transactionIn } from './reads.js'
 import { type Sent, sentOf } from './sending.js'
 import type { Signed } from './signed.js'
 import { type Metadata, repeatable } from './terms.js'
@@ -18,14 +18,16 @@ export async function findEarlier(
 ): Promise<Sent | undefined> {
   if (!metadata?.$cairn?.idempotency) return undefined
   const { payer, key } = metadata.$cairn.idempotency
-  const answer = await client.http.read(route`idempotency-keys/${payer}/${key}`, { min_height })
+  const path = route`idempotency-keys/${payer}/${key}`
+  const answer = await client.http.read(path, { min_height })
   if (answer.status === 404) return undefined
-  const earlier = answer.transaction()
+  const earlier = await transactionIn(client, path, answer)
   const used = earlier.terms.idempotency
-  if (used?.key !== key || used.payer !== payer || !earlier.isSignedBy(payer)) {
+  if (used?.key !== key || used.payer !== payer || !(earlier.erased || earlier.isSignedBy(payer))) {
     throw new InvalidAnswer(`${answer.url} shows a transaction that the payer has not signed with this idempotency key`)
   }
-  if (canonical(repeatable(earlier.fields.metadata)) !== canonical(repeatable(metadata)) || !(await isSame(earlier))) {
+  const [theirs, own] = [earlier.terms, metadata.$cairn].map((it) => canonical(repeatable(it, Boolean(earlier.erased))))
+  if (theirs !== own || !(await isSame(earlier))) {
     const message = `transaction ${earlier.id} has used the idempotency key with another asset, recipient, amount or metadata`
     throw new PaymentError(message, { code: 'IDEMPOTENCY_KEY_USED' })
   }

@@ -23,6 +23,12 @@ export function parseExact(text: string): unknown {
   return parseWith(text, (token) => (canonical(numberOf(token)) === token ? numberOf(token) : new JsonNumber(token)))
 }
 
+/** Throws unless all parsers read the same value from this text. */
+export function checkStrict(text: string): void {
+  const members = (it: string) => it.replace(TOKEN, '').split(':').length
+  if (members(text) !== members(canonical(parseExact(text)))) throw new SyntaxError('an object has a member twice')
+}
+
 /** The canonical text. It leaves out members that are `undefined`, and throws for other values that JSON lacks. */
 export function canonical(value: unknown, spelling: Spelling = 'python'): string {
   if (value === null || typeof value === 'boolean' || typeof value === 'bigint') return String(value)

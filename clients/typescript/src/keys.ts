@@ -1,5 +1,7 @@
 import { ed25519 } from '@noble/curves/ed25519.js'
-import { randomBytes } from '@noble/hashes/utils.js'
+import { hmac } from '@noble/hashes/hmac.js'
+import { sha256 } from '@noble/hashes/sha2.js'
+import { bytesToHex, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import { base58 } from '@scure/base'
 
 /** An Ed25519 public key in Base58. */
@@ -44,6 +46,11 @@ export class SigningKey implements Signer {
 
   sign(message: Uint8Array): Uint8Array {
     return ed25519.sign(message, this.#seed)
+  }
+
+  /** The HMAC-SHA256 of these lines, whose key is the seed. */
+  mac(...lines: string[]): string {
+    return bytesToHex(hmac(sha256, this.#seed, utf8ToBytes(lines.join('\n'))))
   }
 }
 

@@ -1,6 +1,6 @@
 // Ties work in PostgreSQL to a transaction of the ledger. The logic is in the SQL functions of the sink.
 import type { Client } from './client.js'
-import type { Create } from './create.js'
+import { type Create, creationOf } from './create.js'
 import { hasCode, OutcomeUnknown, PaymentError, Rejected, Transient } from './errors.js'
 import { checkGroup } from './group.js'
 import type { Signer } from './keys.js'
@@ -146,10 +146,10 @@ export class Outbox {
     // A payment whose asset was forgotten must not create one.
     if (!['asset', 'data', 'issue'].some((it) => it in write)) throw new TypeError('a write needs asset, data or issue')
     const [client, to] = [this.client, this.#signer.publicKey]
-    const template =
+    const { clear: template, protection } =
       'asset' in write
-        ? (await Payment.of(client, write, [to], false)).template()
-        : await client.prepareCreate(write, [to])
+        ? (await Payment.of(client, write, [to], { signer: this.#signer })).template()
+        : await creationOf(client, write, [to], this.#signer)
     const request = { template: template.toText(), chain: await client.chainForTerms() }
     const claim = await ask({ ...request, height: client.seenHeight }).catch(async (error) => {
       if (hasCode(error, 'CHAIN_MISMATCH')) client.http.forgetChain()
@@ -164,8 +164,8 @@ export class Outbox {
     const prepared =
       'asset' in write
         ? Prepared.transfer(write.asset, spent, contents)
-        : Prepared.create(write.data ?? null, [to], contents)
-    return [claim, [(await prepared.sign(this.#signer)).signed()]]
+        : Prepared.create(template.fields.asset?.data ?? null, [to], contents)
+    return [claim, [(await (await protection.apply(prepared)).sign(this.#signer)).signed()]]
   }
 
   async #call<T>(db: Connection, name: string, argument: object): Promise<T> {

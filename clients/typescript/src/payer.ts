@@ -1,13 +1,19 @@
 // Chooses outputs, signs and sends, until the payment is made once. A payment that chooses has an idempotency key, so
 // signing it again is safe whatever a validator says.
+import type { Template } from './create.js'
 import { hasCode, OutcomeUnknown, PaymentError } from './errors.js'
+import { findEarlier } from './idempotency.js'
+import { canonical } from './json.js'
 import type { Signer } from './keys.js'
 import { type Payment, tooMany } from './payment.js'
 import { Prepared } from './prepared.js'
+import { derived, hasData } from './protection.js'
+import type { Reads } from './reads.js'
 import type { Reservations } from './reservations.js'
-import { change, mergeable } from './selection.js'
+import { mergeable } from './selection.js'
 import { type Sent, Submission } from './sending.js'
 import type { Signed } from './signed.js'
+import { withTerms } from './terms.js'
 import type { Unspent } from './transaction.js'
 import { sleep } from './waiting.js'
 
@@ -17,10 +23,16 @@ const CHOICES_MAX = 1000
 const PENDING_WITHIN_MS = 60_000
 const PAUSE_MS_MAX = 500
 
-export async function pay(payment: Payment, signers: Signer[], reservations: Reservations): Promise<Sent> {
+export async function pay(payment: Payment, signers: [Signer, ...Signer[]], reservations: Reservations): Promise<Sent> {
   const { http } = payment.client
   const spend = async (outputs: Unspent[]) => {
     if (!payment.fits(outputs)) return merge(payment, outputs, signers)
+    if (payment.transfer.spend && payment.transfer.idempotencyKey === undefined)
+      return sendNamed(
+        payment.client,
+        { clear: await payment.inClear(outputs), protection: payment.protection },
+        signers,
+      )
     const signed = (await (await payment.prepare(outputs)).sign(...signers)).signed()
     return payment.transfer.spend ? (await new Submission(http, [signed]).sent())[0] : attempt(payment, signed)
   }
@@ -38,6 +50,22 @@ export async function pay(payment: Payment, signers: Signer[], reservations: Res
     }
   }
   throw new PaymentError(`other payments took the outputs ${CHOICES_MAX} times`, { code: 'CONTENDED' })
+}
+
+/** Sends a transfer of named outputs, so that a repetition finds it in spite of salt and envelopes. */
+export async function sendNamed(client: Reads, { clear, protection }: Template, signers: [Signer, ...Signer[]]) {
+  const once = hasData(clear.fields) ? await derived(clear.fields, signers[0]) : undefined
+  const idempotency = once && protection.readers.size > 0 ? { key: once.key, payer: signers[0].publicKey } : undefined
+  const metadata = withTerms(clear.fields.metadata, { idempotency })
+  const earlier = () => findEarlier(client, metadata, (it) => protection.matches(it))
+  const send = async () => {
+    const prepared = await protection.apply(
+      new Prepared(canonical({ ...clear.fields, metadata }, 'written')),
+      once?.salt,
+    )
+    return (await new Submission(client.http, [(await prepared.sign(...signers)).signed()]).sent())[0] as Sent
+  }
+  return (await earlier()) ?? send().catch((error) => earlierDespite(error, earlier()))
 }
 
 /** Another call with the same idempotency key may have caused the error. */
@@ -76,7 +104,8 @@ async function merge(payment: Payment, outputs: Unspent[], signers: Signer[]): P
   if (!listed) throw tooMany(outputs)
   const spent = await payment.confirm(listed)
   const send = async (metadata?: object | null) => {
-    const prepared = Prepared.transfer(payment.transfer.asset, spent, { shares: change(spent, 0n), metadata })
+    const clear = Prepared.transfer(payment.transfer.asset, spent, { shares: payment.changeOf(spent, 0n), metadata })
+    const prepared = await payment.protection.apply(clear)
     await attempt(payment, (await prepared.sign(...signers)).signed())
   }
   try {

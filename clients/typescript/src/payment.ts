@@ -1,13 +1,14 @@
 // A transfer whose fields agree, the outputs that can pay it, and its transaction.
 import { utf8ToBytes } from '@noble/hashes/utils.js'
 import { allOf, type Condition, canSpend, conditionOf, keysOf, uriOf } from './conditions.js'
-import { checkOptions, metadataOf, type WriteOptions } from './create.js'
-import { InvalidAnswer, PaymentError } from './errors.js'
+import { checkOptions, metadataOf, type Template, type WriteOptions } from './create.js'
+import { InvalidAnswer, PaymentError, unlessPruned } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
-import { canonical } from './json.js'
-import type { PublicKey } from './keys.js'
+import { canonical, parseExact } from './json.js'
+import type { PublicKey, Signer } from './keys.js'
 import { Prepared } from './prepared.js'
-import { madeOutputs, type Reads } from './reads.js'
+import { Protection } from './protection.js'
+import { type Made, madeOutputs, type Reads, unproven } from './reads.js'
 import { change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
@@ -41,6 +42,7 @@ export interface Transfer extends WriteOptions {
 export class Payment {
   /** Its reads see at least this height. */
   height = 0
+  protection!: Protection
   #metadata: Metadata = null
   readonly #shares: Share[]
   readonly #terms: Terms = {}
@@ -73,19 +75,32 @@ export class Payment {
   }
 
   /** With `isDistinct`, a payment that neither a key nor its outputs name gets a random idempotency key. */
-  static async of(client: Reads, transfer: Transfer, keys: PublicKey[], isDistinct: boolean): Promise<Payment> {
+  static async of(
+    client: Reads,
+    transfer: Transfer,
+    keys: PublicKey[],
+    how: { isDistinct?: boolean; signer?: Signer },
+  ): Promise<Payment> {
     const payment = new Payment(client, transfer, keys)
     const { idempotencyKey: text, amount, spend } = transfer
     // A transaction does not show that its amount was everything.
     const request = amount === 'everything' ? [amount, ...(spend ?? []).map(nameOf)].join(' ') : undefined
-    const hasKey = text !== undefined || (isDistinct && !spend)
+    const hasKey = text !== undefined || (how.isDistinct && !spend)
     const idempotency = hasKey ? idempotencyKey(keys[0] ?? '', text, request) : undefined
-    payment.#metadata = withTerms(await metadataOf(client, transfer, payment.#terms), { idempotency })
+    const metadata = withTerms(await metadataOf(client, transfer, payment.#terms), { idempotency })
+    // The copy keeps a field that the caller adds later from being sent in clear.
+    payment.#metadata = parseExact(canonical(metadata, 'written')) as Metadata
+    payment.protection = await Protection.of(
+      client,
+      { asset: { id: transfer.asset }, metadata },
+      transfer.seal,
+      how.signer,
+    )
     return payment
   }
 
   get room(): number {
-    return roomBeside(utf8ToBytes(canonical(this.#metadata)).length, this.#shares)
+    return roomBeside(utf8ToBytes(canonical(this.#metadata)).length + this.protection.addedBytes, this.#shares)
   }
 
   fits(outputs: Unspent[]): boolean {
@@ -94,7 +109,12 @@ export class Payment {
 
   /** The committed transaction of its idempotency key. Throws if that is another payment. */
   earlier(): Promise<Sent | undefined> {
-    return findEarlier(this.client, this.#metadata, (it) => this.#isPaidBy(it), this.height)
+    return findEarlier(
+      this.client,
+      this.#metadata,
+      (it) => this.protection.matches(it) && this.#isPaidBy(it),
+      this.height,
+    )
   }
 
   /** Outputs that cover the amount. It returns none if it has to wait for reserved ones. */
@@ -114,34 +134,46 @@ export class Payment {
   }
 
   /** Compares listed outputs with their transactions, so that no validator can redirect the change. */
-  async confirm(listed: Unspent[]): Promise<Unspent[]> {
-    const made = await madeOutputs(
-      this.client,
-      this.transfer.asset,
-      listed.map((it) => it.output),
-    )
-    const other = made.find((it, at) => !isSameShare(it, listed[at]) || !isFree(it.maker.terms, it.output))
+  async confirm(listed: Unspent[]): Promise<Made[]> {
+    const outputs = listed.map((it) => it.output)
+    const made = await unlessPruned(madeOutputs(this.client, this.transfer.asset, outputs))
+    if (!made) return listed.map((it) => ({ ...it, terms: {}, isUnproven: true }))
+    const other = made.find((it, at) => !isSameShare(it, listed[at]) || !isFree(it.terms, it.output))
     if (other)
       throw new InvalidAnswer(`the validator lists the output ${nameOf(other.output)} otherwise than it was made`)
     return made
   }
 
+  /** A single validator could add a key of its own to the owners of the change. */
+  changeOf(spent: Made[], amount: bigint): Share[] {
+    const rest = change(spent, amount)
+    const shared = rest.filter(({ to }) => keysOf(to).some((it) => !this.keys.includes(it))).map(({ to }) => uriOf(to))
+    const doubtful = spent.find((it) => it.isUnproven && shared.includes(uriOf(it.to)))
+    if (doubtful) throw unproven(doubtful)
+    return rest
+  }
+
   async prepare(chosen: Unspent[]): Promise<Prepared> {
+    return this.protection.apply(await this.inClear(chosen))
+  }
+
+  async inClear(chosen: Unspent[]): Promise<Prepared> {
     const { asset, spend, escrow } = this.transfer
     if (escrow) checkFuture(escrow.until)
-    const spent = spend ? chosen : await this.confirm(chosen)
+    const spent = spend ? (chosen as Made[]) : await this.confirm(chosen)
     const shares = this.#sharesFor(sum(spent))
     return Prepared.transfer(asset, spent, {
-      shares: [...shares, ...change(spent, sum(shares))],
+      shares: [...shares, ...this.changeOf(spent, sum(shares))],
       metadata: this.#metadata,
     })
   }
 
   /** Its transaction without inputs and change, which the outbox chooses. */
-  template(): Prepared {
+  template(): Template {
     if (this.transfer.spend || !this.#amount)
       throw new TypeError('the outbox chooses outputs for an amount: sign this transfer yourself')
-    return Prepared.transfer(this.transfer.asset, [], { shares: this.#shares, metadata: this.#metadata })
+    const clear = Prepared.transfer(this.transfer.asset, [], { shares: this.#shares, metadata: this.#metadata })
+    return { clear, protection: this.protection }
   }
 
   #sharesFor(everything: bigint): Share[] {
@@ -162,8 +194,15 @@ export class Payment {
     for (const public_key of this.keys) {
       for await (const page of this.client.outputs({ ...query, public_key }).pages()) {
         for (const output of page.items) {
+          // A node that has pruned an output lacks the details of a nested condition.
+          if (!output.condition.details) continue
           const to = conditionOf(output.condition.details)
-          if (seen.has(nameOf(output)) || !isFree(output.metadata?.$cairn ?? {}, output) || !canSpend(to, this.keys))
+          if (
+            seen.has(nameOf(output)) ||
+            output.escrow ||
+            !isFree(output.metadata?.$cairn ?? {}, output) ||
+            !canSpend(to, this.keys)
+          )
             continue
           seen.add(nameOf(output))
           const list = keysOf(to).every((it) => this.keys.includes(it)) ? own : shared
@@ -185,18 +224,16 @@ export class Payment {
       if (at < 0) return false
       rest.splice(at, 1)
     }
-    const spent = await madeOutputs(
-      this.client,
-      asset,
-      fields.inputs.flatMap((it) => it.fulfills ?? []),
-    )
+    const spends = fields.inputs.flatMap((it) => it.fulfills ?? [])
+    const spent = await unlessPruned(madeOutputs(this.client, asset, spends))
+    if (!spent) return rest.every(({ to }) => fields.inputs.some((it) => it.owners_before.join() === keysOf(to).join()))
     return rest.every((it) => spent.some((input) => uriOf(input.to) === uriOf(it.to)))
   }
 }
 
 export async function prepareTransfer(client: Reads, transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {
   // Equal payments with one deadline would have one body, which the ledger commits once.
-  const payment = await Payment.of(client, transfer, owners, transfer.until !== undefined)
+  const payment = await Payment.of(client, transfer, owners, { isDistinct: transfer.until !== undefined })
   const earlier = await payment.earlier()
   if (earlier) throw new PaymentError(`the payment is committed as ${earlier.id}`, { code: 'ALREADY_COMMITTED' })
   const chosen = await payment.choose()

@@ -1,9 +1,12 @@
+import type { Answer } from './answer.js'
 import type { Api, Query } from './api.js'
-import { hasCode, InvalidAnswer, PaymentError } from './errors.js'
+import { CairnError, hasCode, InvalidAnswer, PaymentError, Transient } from './errors.js'
 import { type Http, parted, route } from './http.js'
+import { canonical } from './json.js'
 import type { PublicKey } from './keys.js'
 import { Pages } from './pages.js'
 import type { Signed } from './signed.js'
+import type { Terms } from './terms.js'
 import type { OutputReference, Unspent } from './transaction.js'
 
 /** The reads of a `Client`. Each sees the client's earlier writes and reads. An unknown id throws `NOT_FOUND`. */
@@ -87,6 +90,10 @@ export class Reads {
     return new Pages(this.http, 'classes', query)
   }
 
+  erasures(query?: Query<'erasures'>): Pages<Api['ErasureEntry']> {
+    return new Pages(this.http, 'erasures', query)
+  }
+
   /** The amount of an asset that a key owns alone. */
   async balance(key: PublicKey, asset: string): Promise<bigint> {
     const [balance] = await this.balances(key, { asset_id: route`${asset}` }).toArray()
@@ -116,14 +123,62 @@ export class Reads {
     return chain_id
   }
 
-  /** A committed transaction, whose text is checked against its id. */
+  /** A committed transaction, which is checked against its id, or after an erasure with a second validator. */
   async transaction(id: string): Promise<Signed> {
-    const found = await currentIfAbsent(this, async () =>
-      (await this.http.read(route`transactions/${id}`)).transaction(),
-    )
+    const path = route`transactions/${id}`
+    const found = await currentIfAbsent(this, async () => transactionIn(this, path, await this.http.read(path)))
     if (found.id !== id) throw new InvalidAnswer(`the validator shows ${found.id} as transaction ${id}`)
     return found
   }
+}
+
+/** The transaction in the answer of this route. No id proves an erased one, so two validators must have it. */
+export async function transactionIn(client: Reads, path: string, answer: Answer): Promise<Signed> {
+  const found = answer.transaction()
+  if (!found.erased || client.http.state.urls.length === 1) return found
+  // One validator may have erased it, and the other not yet.
+  const erasable = { salt: null, files: null, idempotency: null }
+  const kept = ({ id, asset, fields, terms }: Signed) => [
+    id,
+    asset,
+    fields.operation,
+    fields.inputs,
+    fields.outputs,
+    { ...terms, ...erasable },
+  ]
+  return agreed(
+    client,
+    `the erased transaction ${found.id}`,
+    async (at) => (await at.http.read(path)).transaction(),
+    kept,
+  )
+}
+
+/** The essence of a result that a signature proves, so that it needs no second validator. */
+export const PROVEN = Symbol()
+
+/** A result whose essence two validators give, or the only one. `ask` gets a client of each. */
+export async function agreed<T>(
+  { http }: Reads,
+  what: string,
+  ask: (at: Reads) => Promise<T>,
+  essence = (it: T): unknown => it,
+): Promise<T> {
+  const [seen, errors] = [new Set<string>(), [] as CairnError[]]
+  for (const url of http.state.urls) {
+    try {
+      const found = await ask(new Reads(http.alone(url)))
+      if (essence(found) === PROVEN) return found
+      const text = canonical(essence(found))
+      if (seen.has(text) || http.state.urls.length === 1) return found
+      seen.add(text)
+    } catch (cause) {
+      http.signal?.throwIfAborted()
+      errors.push(cause instanceof CairnError ? cause : new InvalidAnswer(`${url}: ${cause}`, { cause }))
+    }
+  }
+  if (seen.size === 0) throw errors.find((it) => !(it instanceof Transient)) ?? errors[0]
+  throw new Transient([`no second validator confirms ${what}`, ...errors.map((it) => it.message)].join('; '))
 }
 
 /** Repeats a read that a lagging validator may have answered with `NOT_FOUND`. */
@@ -137,15 +192,27 @@ export async function currentIfAbsent<T>(client: Reads, read: () => Promise<T>):
   }
 }
 
-/** Outputs as the transactions that made them have them. No validator can change these, because ids are hashes. */
+/** An output as the transaction that made it has it. */
+export interface Made extends Unspent {
+  terms: Terms
+  /** Whether it is the word of a single validator. Otherwise an id proves it, or two validators agree. */
+  isUnproven: boolean
+}
+
+export function unproven({ output }: Made): PaymentError {
+  const message = `${output.transaction_id} is erased or pruned: name a further node that confirms its outputs`
+  return new PaymentError(message, { code: 'UNPROVEN_OUTPUT' })
+}
+
 export async function madeOutputs(client: Reads, asset: string, outputs: readonly OutputReference[]) {
   const makers = new Map<string, Signed>()
-  const found: (Unspent & { maker: Signed })[] = []
+  const found: Made[] = []
   for (const { transaction_id: id, output_index } of outputs) {
     const maker = makers.get(id) ?? (await client.transaction(id))
     if (maker.asset !== asset) throw new PaymentError(`${id} has no shares of ${asset}`, { code: 'ASSET_MISMATCH' })
     makers.set(id, maker)
-    found.push({ ...maker.output(output_index), maker })
+    const isUnproven = Boolean(maker.erased) && client.http.state.urls.length === 1
+    found.push({ ...maker.output(output_index), terms: maker.terms, isUnproven })
   }
   return found
 }

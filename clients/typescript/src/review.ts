@@ -1,11 +1,11 @@
 // Derives who gives and gets what in a group, from its members and the transactions that they spend.
-import { type Condition, uriOf } from './conditions.js'
+import { type Condition, conditionOf, uriOf } from './conditions.js'
 import { PaymentError } from './errors.js'
 import type { Group } from './group.js'
 import { canonical } from './json.js'
 import type { PublicKey } from './keys.js'
-import { madeOutputs, type Reads } from './reads.js'
-import { sharesOf } from './transaction.js'
+import { madeOutputs, type Reads, unproven } from './reads.js'
+import { sharesOf, sum } from './transaction.js'
 
 /** Amounts by the id of their asset. Change does not count, and neither do assets that the group creates. */
 export interface Side {
@@ -35,6 +35,11 @@ export async function review(client: Reads, group: Group): Promise<Party[]> {
       asset,
       fields.inputs.flatMap((it) => it.fulfills ?? []),
     )
+    // The ledger itself checks the signer and the sum. So with one owner, a false output changes no result.
+    const owners = [...spent.map((it) => it.to), ...fields.inputs.map((it) => conditionOf(it.fulfillment))]
+    const doubtful = spent.find((it) => it.isUnproven)
+    if (doubtful && (new Set(owners.map(uriOf)).size > 1 || sum(spent) !== sum(sharesOf(fields))))
+      throw unproven(doubtful)
     for (const { to, amount } of spent) add(to, asset, -amount)
     const retired = canonical(terms.retire ?? null)
     for (const { to, amount } of sharesOf(fields).filter((_, at) => String(at) !== retired)) add(to, asset, amount)
@@ -51,7 +56,7 @@ export async function checkSwap(client: Reads, group: Group, key: PublicKey, { g
   const noSwap = (why: string) => new PaymentError(`not the expected swap: ${why}`, { code: 'NO_SWAP' })
   for (const { fields, terms } of group.members) {
     // An idempotency key would be used up in the name of the party that accepts.
-    const isPlain = Object.keys(terms).every((it) => ['chain', 'until', 'group'].includes(it))
+    const isPlain = Object.keys(terms).every((it) => ['chain', 'until', 'group', 'salt'].includes(it))
     if (fields.operation !== 'TRANSFER' || !isPlain) throw noSwap('a member is no plain transfer')
   }
   const parties = await review(client, group)

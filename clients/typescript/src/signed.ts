@@ -1,3 +1,4 @@
+import type { Api } from './api.js'
 import { signatureIn } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { parseExact, type Spelling } from './json.js'
@@ -15,14 +16,18 @@ export class Signed {
   readonly asset: string
   readonly fields: Readonly<Transaction<string>>
   readonly terms: Readonly<Terms>
+  /** Present if its data was erased. Its id and its signatures cannot be checked then. */
+  readonly erased?: Pick<Api['Erased'], 'erasure' | 'height' | 'time_ms'>
   readonly #spelling: Spelling
 
   /** Checks that the id is the hash of the text. */
-  constructor(text: string | Uint8Array) {
+  constructor(text: string | Uint8Array, { allowsErased = false } = {}) {
     this.text = typeof text === 'string' ? text : new TextDecoder('utf-8', { fatal: true }).decode(text)
     this.fields = parseExact(this.text) as Transaction<string>
     this.id = this.fields?.id ?? ''
-    const spelling = (['python', 'written'] as const).find((it) => idOf(this.fields, it) === this.id)
+    const hasData = this.fields?.asset?.data || Object.keys(this.fields?.metadata ?? {}).some((it) => it !== '$cairn')
+    if (allowsErased && !hasData) this.erased = Object(this.fields).erased
+    const spelling = (['python', 'written'] as const).find((it) => this.erased || idOf(this.fields, it) === this.id)
     if (!spelling) throw new InvalidAnswer('the id is not the hash of the transaction', { code: 'TX_ID_MISMATCH' })
     this.#spelling = spelling
     this.terms = this.fields.metadata?.$cairn ?? {}

@@ -1,6 +1,6 @@
 // One asset becomes several: a group retires shares of it, and creates assets that name it as their parent.
 import type { Client } from './client.js'
-import { type Create, earlierCreate } from './create.js'
+import { type Create, creationOf, earlierCreate } from './create.js'
 import { PaymentError } from './errors.js'
 import type { Signer } from './keys.js'
 import { earlierDespite } from './payer.js'
@@ -24,11 +24,11 @@ export async function split(client: Client, described: Split, signers: [Signer, 
     throw new RangeError('a split needs retire, and 1 to 15 parts')
   if (parts.some((it) => 'idempotencyKey' in it)) throw new TypeError('the idempotency key belongs to the whole split')
   const [owners, key] = [signers.map((it) => it.publicKey), parent.idempotencyKey]
-  const payment = await Payment.of(client, parent, owners, false)
+  const payment = await Payment.of(client, parent, owners, { signer: signers[0] })
   const creations = await Promise.all(
     parts.map((part, at) => {
       const idempotencyKey = key && `${key}\0part ${at} of ${parts.length} of ${owners[0]}`
-      return client.prepareCreate({ ...part, parents: [parent.asset], idempotencyKey }, [issuer.publicKey])
+      return creationOf(client, { ...part, parents: [parent.asset], idempotencyKey }, [issuer.publicKey], issuer)
     }),
   )
   const earlier = async () => {
@@ -41,7 +41,8 @@ export async function split(client: Client, described: Split, signers: [Signer, 
     })
   }
   const send = async () => {
-    const members = [await client.prepareTransfer(parent, owners), ...creations]
+    const made = await Promise.all(creations.map((it) => it.protection.apply(it.clear)))
+    const members = [await client.prepareTransfer(parent, owners), ...made]
     const group = await client.bind(members, Date.now() + DEADLINE_MS)
     return client.sendGroup((await group.sign(...new Set([...signers, issuer]))).signed())
   }

@@ -9,7 +9,8 @@ export type Subject = Api['Subject']
 export type IdempotencyKey = Api['IdempotencyTerm']
 
 /** Times are in milliseconds since 1970. The hash of a group is null while it is computed. */
-export interface Terms extends Omit<Api['Terms'], 'group'> {
+export interface Terms extends Omit<Api['Terms'], 'group' | 'salt'> {
+  salt?: string
   group?: Omit<Api['GroupTerm'], 'hash'> & { hash: string | null }
 }
 
@@ -28,6 +29,11 @@ export function idempotencyKey(payer: PublicKey, text = bytesToHex(randomBytes(3
   return { payer, key: hash(text), request: request && hash(request) }
 }
 
+/** A value for the term `salt`. */
+export function randomSalt(): string {
+  return bytesToHex(randomBytes(32))
+}
+
 /** Adds terms to metadata. The format has no empty metadata, and no empty terms. */
 export function withTerms(metadata: object | null | undefined, terms: Terms = {}): Metadata {
   if (Object.prototype.toString.call(metadata ?? {}) !== '[object Object]') {
@@ -39,9 +45,8 @@ export function withTerms(metadata: object | null | undefined, terms: Terms = {}
   return Object.values(all).some((it) => it !== undefined) ? all : null
 }
 
-/** The metadata without the terms in which a repeated call can differ. */
-export function repeatable(metadata: Metadata): unknown {
-  const strip = (name: string, value: unknown) =>
-    ['until', 'version', 'chain', 'group'].includes(name) ? undefined : value
-  return { ...metadata, $cairn: JSON.parse(JSON.stringify(metadata?.$cairn ?? {}, strip)) }
+/** The terms without those in which a repeated call can differ, or that an erasure has removed. */
+export function repeatable(terms: Terms, isErased: boolean): unknown {
+  const ignored = ['until', 'version', 'chain', 'group', 'salt', ...(isErased ? ['files', 'request'] : [])]
+  return JSON.parse(JSON.stringify(terms, (name, value) => (ignored.includes(name) ? undefined : value)))
 }

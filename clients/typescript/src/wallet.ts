@@ -1,13 +1,18 @@
 import type { Client } from './client.js'
 import { keysOf } from './conditions.js'
-import { type ClassDefinition, type Create, earlierCreate } from './create.js'
+import { type ClassDefinition, type Create, creationOf, earlierCreate } from './create.js'
 import { type ClassChanges, type Policy, voteForPolicy } from './declarations.js'
+import { type Erase, type Erasures, erase } from './erasure.js'
 import { PaymentError } from './errors.js'
 import { Group } from './group.js'
 import type { PublicKey, Signer } from './keys.js'
-import { earlierDespite, pay } from './payer.js'
+import { type FurtherReader, newGrants } from './opening.js'
+import { earlierDespite, pay, sendNamed } from './payer.js'
 import { checkFuture, Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
+import { Protection, type Seal } from './protection.js'
+import type { ReaderKeys } from './reader-keys.js'
+import { nextPublication } from './readers.js'
 import { Reservations } from './reservations.js'
 import { checkSwap, type Side } from './review.js'
 import type { Sent } from './sending.js'
@@ -21,6 +26,8 @@ export interface Swap extends Side {
   until: number
   /** The metadata of each transfer, by the id of its asset. */
   metadata?: Record<string, object>
+  /** The sealed fields of that metadata, by the id of its asset. */
+  seal?: Record<string, Seal>
 }
 
 /** Writes with some keys. It stores nothing, so any number of processes may use the same keys. */
@@ -49,15 +56,20 @@ export class Wallet {
 
   /** Creates an asset, or issues more of one. Two equal calls are two creations, unless they have an idempotency key. */
   async create(asset: Create): Promise<Sent> {
-    const prepared = await this.client.prepareCreate(asset, this.#keys)
-    const earlier = asset.idempotencyKey === undefined ? undefined : await earlierCreate(this.client, prepared)
-    return earlier ?? this.#send(prepared).catch((error) => earlierDespite(error, earlierCreate(this.client, prepared)))
+    const creation = await creationOf(this.client, asset, this.#keys, this.#signers[0])
+    const earlier = asset.idempotencyKey === undefined ? undefined : await earlierCreate(this.client, creation)
+    if (earlier) return earlier
+    const prepared = await creation.protection.apply(creation.clear)
+    return this.#send(prepared).catch((error) => earlierDespite(error, earlierCreate(this.client, creation)))
   }
 
   /** Pays once, and returns the change. Two equal calls are two payments, unless they have an idempotency key. */
   async transfer(transfer: Transfer): Promise<Sent> {
     const { asset } = transfer
-    const payment = await Payment.of(this.client, { ...transfer }, this.#keys, true)
+    const payment = await Payment.of(this.client, { ...transfer }, this.#keys, {
+      isDistinct: true,
+      signer: this.#signers[0],
+    })
     const reservations = this.#reservations.get(asset) ?? new Reservations()
     this.#reservations.set(asset, reservations)
     reservations.users++
@@ -101,6 +113,24 @@ export class Wallet {
     return this.transfer({ asset: statement, spend: [made.output(0).output], retire: 1n })
   }
 
+  /** Publishes the newest key. Returns `undefined` if it is the current one. `replace` gives up a lost secret. */
+  async publishReaderKey(keys: ReaderKeys, { replace = false } = {}): Promise<Sent | undefined> {
+    const to = this.publicKey
+    const next = await nextPublication(this.client, to, keys, replace)
+    return next && this.#send(Prepared.create(next.data, [to], { shares: [{ to, amount: 1n }], terms: next.terms }))
+  }
+
+  /** Adds a reader to fields that these keys open. Repeating the call adds nothing. */
+  async grant(further: FurtherReader, keys: ReaderKeys): Promise<Sent[]> {
+    const grants = await newGrants(this.client, further, keys, this.publicKey)
+    return Promise.all(grants.map((grant) => this.attest({ key: grant.reader }, { data: { grant } })))
+  }
+
+  /** Erases data for ever. Repeating the call adds nothing. */
+  erase(what: Erase): Promise<Erasures> {
+    return erase(this.client, what, this.#signers)
+  }
+
   /** Takes an escrow as its receiver. It is named by its output, or by the id of its transaction. */
   claim(escrow: string | OutputReference, metadata?: object): Promise<Sent> {
     return this.#endEscrow('receiver', escrow, metadata)
@@ -114,9 +144,13 @@ export class Wallet {
   /** Chooses outputs of both parties, and signs the own side. The offer ends when either spends one of them. */
   async offer(swap: Swap): Promise<Group> {
     checkFuture(swap.until)
+    if (Object.keys(swap.seal ?? {}).some((it) => !swap.metadata?.[it]))
+      throw new TypeError('seal of a swap is by asset, as its metadata is')
     const legs = (amounts: Side['gives'], from: PublicKey, to: PublicKey) =>
       Object.entries(amounts).map(([asset, amount]) =>
-        this.client.prepareTransfer({ asset, to, amount, metadata: swap.metadata?.[asset] }, [from]),
+        this.client.prepareTransfer({ asset, to, amount, metadata: swap.metadata?.[asset], seal: swap.seal?.[asset] }, [
+          from,
+        ]),
       )
     await this.client.currentHeight()
     const members = [...legs(swap.gives, this.publicKey, swap.with), ...legs(swap.gets, swap.with, this.publicKey)]
@@ -151,7 +185,9 @@ export class Wallet {
       .map(({ output, amount }) => ({ output, amount, to }))
     if (spent.length === 0)
       throw new PaymentError(`${to} is the ${role} of no such escrow in ${maker.id}`, { code: 'NO_ESCROW' })
-    return this.#send(Prepared.transfer(maker.asset, spent, { shares: spent, metadata }))
+    const clear = Prepared.transfer(maker.asset, spent, { shares: spent, metadata })
+    const protection = await Protection.of(this.client, clear.fields, {}, this.#signers[0])
+    return sendNamed(this.client, { clear, protection }, this.#signers)
   }
 
   async #send(prepared: Prepared): Promise<Sent> {

@@ -6,20 +6,7 @@ import { createServer } from 'node:https'
 import { test } from 'node:test'
 import { Client, SigningKey, Trust, Wallet } from 'cairn-client'
 import { fetchWithCa } from 'cairn-client/node'
-import { account, client, genesis, newOwner, run, sparePort, until, urls } from './harness.mjs'
-
-const problem = (status, code, headers) => Response.json({ code }, { status, headers })
-
-/** A client whose responses pass through `change`, which returns nothing to keep one. */
-function through(change, roots = urls) {
-  const changed = async (url, init) => {
-    const response = await fetch(url, init)
-    return (await change({ ...init, url, response })) ?? response
-  }
-  const faulty = new Client(roots, { fetch: changed, retries: 100 })
-  faulty.advanceTo(client.seenHeight)
-  return faulty
-}
+import { account, client, genesis, newOwner, problem, run, sparePort, through, until, urls } from './harness.mjs'
 
 test('a false refusal does not make the wallet pay twice', async () => {
   const [{ key, asset }, to] = [await account(10n, 10n), newOwner()]

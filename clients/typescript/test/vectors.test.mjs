@@ -2,7 +2,17 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import { canonical, Group, idempotencyKey, Prepared, parseExact, SigningKey, Trust } from 'cairn-client'
+import {
+  canonical,
+  Group,
+  idempotencyKey,
+  openFields,
+  Prepared,
+  parseExact,
+  ReaderKeys,
+  SigningKey,
+  Trust,
+} from 'cairn-client'
 
 const read = (path) => readFileSync(`${process.env.ROOT}/${path}`, 'utf8')
 const vectors = JSON.parse(read('clients/vectors.json'))
@@ -54,5 +64,23 @@ test('receipts have the verdicts of the vectors', async () => {
   }
   for (const { receipt, genesis, field } of JSON.parse(file('broken.json'))) {
     await assert.rejects(new Trust(file(genesis)).verify(receipt), { field })
+  }
+})
+
+test('the envelopes of the vectors open, and changed or moved ones do not', async () => {
+  const { readers, opens, refused } = JSON.parse(read('clients/sealing-vectors.json'))
+  const opened = ({ transaction, reader, grants = [] }) =>
+    openFields(
+      parseExact(transaction),
+      ReaderKeys.fromText(readers[reader].secret),
+      grants.map((it) => it.grant),
+    )
+  for (const it of opens) {
+    const texts = Object.entries(await opened(it)).flatMap(([path, field]) => (field.error ? [] : [[path, field.text]]))
+    assert.deepEqual(Object.fromEntries(texts), it.fields, it.name)
+  }
+  for (const it of refused) {
+    const fields = await opened(it)
+    assert.throws(() => fields[it.field].value, { name: 'SealError' }, it.name)
   }
 })

@@ -8,7 +8,7 @@ import { account, cairn, client, genesis, newOwner, run, until } from './harness
 const trust = new Trust(genesis)
 
 test('the programs of the documentation run', async () => {
-  assert.match(await run(process.execPath, 'readme.js'), /^25n\n\d+ CREATE\n\d+ TRANSFER\ncommitted\n$/)
+  assert.match(await run(process.execPath, 'readme.js'), /^25n\n\d+ CREATE\n\d+ TRANSFER\ncommitted\n9000\n$/)
   await client.currentHeight()
   const euro = await client.uniqueAsset('deposit', 'name', 'Euro')
   const { issued, retired } = await client.supply(euro)

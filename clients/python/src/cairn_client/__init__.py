@@ -4,6 +4,8 @@ from .certified_reads import CertifiedRead
 from .client import AsyncClient, Client
 from .conditions import Condition, Threshold
 from .creation import Create
+from .envelope import SealedField, open_fields
+from .erasure import Erase, ErasureWarning
 from .errors import (
     CairnError,
     Insufficient,
@@ -11,7 +13,9 @@ from .errors import (
     NotFound,
     OutcomeUnknown,
     PaymentError,
+    Pruned,
     Rejected,
+    SealError,
     Transient,
     VerifyError,
 )
@@ -20,6 +24,7 @@ from .group import Group
 from .keys import Signer, SigningKey
 from .payments import Escrow, Transfer
 from .postgres import AsyncOutbox, Entry, Outbox, Presigned
+from .reader_keys import ReaderKeys
 from .receipts import Receipt
 from .sending import Sent
 from .terms import File, attachment
@@ -35,6 +40,8 @@ __all__ = [
     "Condition",
     "Create",
     "Entry",
+    "Erase",
+    "ErasureWarning",
     "Escrow",
     "Expected",
     "File",
@@ -51,8 +58,12 @@ __all__ = [
     "Presigned",
     "Proven",
     "ProvenRead",
+    "Pruned",
+    "ReaderKeys",
     "Receipt",
     "Rejected",
+    "SealError",
+    "SealedField",
     "Sent",
     "Share",
     "Signer",
@@ -65,4 +76,5 @@ __all__ = [
     "Unspent",
     "VerifyError",
     "attachment",
+    "open_fields",
 ]

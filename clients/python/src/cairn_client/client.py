@@ -5,11 +5,14 @@ from . import (
     certified_reads,
     creation,
     declarations,
+    erasure,
     events,
     exchange,
     payments,
+    readers,
     reads,
     receipts,
+    sealing,
     sending,
     splits,
 )
@@ -43,6 +46,13 @@ class Client(Transport):
     review = blocking(exchange.review)
     accept = blocking(exchange.accept)
     split = blocking(splits.split)
+    reader_key = blocking(readers.reader_key)
+    publish_reader_key = blocking(sealing.publish_reader_key)
+    open = blocking(sealing.open_sealed)
+    grant = blocking(sealing.grant)
+    plan_erasure = blocking(erasure.plan_erasure)
+    erase = blocking(erasure.erase)
+    erasure_status = blocking(erasure.erasure_status)
     receipt = blocking(receipts.receipt)
     certify = blocking(receipts.certify)
     verify = blocking(receipts.verify)
@@ -66,6 +76,7 @@ class Client(Transport):
     balances = blocking_items(reads.balances)
     movements = blocking_items(reads.movements)
     escrows = blocking_items(reads.escrows)
+    erasures = blocking_items(erasure.erasures)
     stream = blocking_items(events.stream)
 
 
@@ -95,6 +106,13 @@ class AsyncClient(AsyncTransport):
     review = awaitable(exchange.review)
     accept = awaitable(exchange.accept)
     split = awaitable(splits.split)
+    reader_key = awaitable(readers.reader_key)
+    publish_reader_key = awaitable(sealing.publish_reader_key)
+    open = awaitable(sealing.open_sealed)
+    grant = awaitable(sealing.grant)
+    plan_erasure = awaitable(erasure.plan_erasure)
+    erase = awaitable(erasure.erase)
+    erasure_status = awaitable(erasure.erasure_status)
     receipt = awaitable(receipts.receipt)
     certify = awaitable(receipts.certify)
     verify = awaitable(receipts.verify)
@@ -118,4 +136,5 @@ class AsyncClient(AsyncTransport):
     balances = async_items(reads.balances)
     movements = async_items(reads.movements)
     escrows = async_items(reads.escrows)
+    erasures = async_items(erasure.erasures)
     stream = async_items(events.stream)

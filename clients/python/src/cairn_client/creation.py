@@ -3,14 +3,17 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Any
+from urllib.parse import quote
 
 from . import reads
-from .canonical import Json, canonical
+from .canonical import Json
 from .conditions import all_of
 from .effects import Flow, call
 from .errors import PaymentError
 from .idempotency import Once, with_key
 from .keys import Signer
+from .protection import Protection, protection_of
+from .response import answer_of
 from .sending import Sent, send
 from .session import Session
 from .terms import Draft, metadata_of, recipients
@@ -34,7 +37,7 @@ class Create(Draft):
 
 def create(session: Session, asset: Create, issuer: Signer) -> Flow[Sent]:
     """Sign and send. Two equal calls make two assets, unless they have an idempotency key."""
-    prepared, once = yield from creation_of(session, with_key(asset), issuer.public)
+    prepared, once = yield from creation_of(session, with_key(asset), issuer.public, issuer)
     return (yield from once.run(sign_and_send(session, prepared, [issuer])))
 
 
@@ -45,9 +48,18 @@ def prepare_create(session: Session, asset: Create, issuer: str) -> Flow[Prepare
     return prepared
 
 
-def template(session: Session, asset: Create, issuer: str) -> Flow[Prepared]:
-    """A creation whose terms the outbox completes."""
-    return (yield from creation_of(session, asset, issuer))[0]
+def template(
+    session: Session, asset: Create, issuer: str, signer: Signer | None
+) -> Flow[tuple[Prepared, Protection]]:
+    """A creation in clear and without salt."""
+    shares = recipients(asset) or [Share(issuer, 1)]
+    terms: Json = {"issue": asset.issue, "parents": list(asset.parents)}
+    terms["class"] = yield from _class_of(session, asset)
+    if asset.about is not None:
+        terms["about"] = {"asset" if len(asset.about) == 64 else "key": asset.about}
+    metadata = yield from metadata_of(session, asset, issuer, terms)
+    prepared = Prepared.create(asset.data, metadata, shares, [issuer])
+    return prepared, (yield from protection_of(session, prepared.body, asset.seal, signer))
 
 
 def declare_class(session: Session, definition: Json, key: Signer, *more: Signer) -> Flow[Sent]:
@@ -63,7 +75,11 @@ def prepare_class(session: Session, definition: Json, signer: str, *more: str) -
     data: Json = {"version": 1, "reissuable": False} | definition
     if data["version"] == 1:
         data = {"administrators": signers, "issuers": signers} | data
-    terms = {"chain": (yield from session.chain_for_terms()), "declares": "class"}
+    return (yield from declaration(session, "class", data, signers))
+
+
+def declaration(session: Session, kind: str, data: Json, signers: list[str]) -> Flow[Prepared]:
+    terms = {"chain": (yield from session.chain_for_terms()), "declares": kind}
     return Prepared.create(data, {TERMS: terms}, [Share(all_of(signers), 1)], signers)
 
 
@@ -72,19 +88,17 @@ def sign_and_send(session: Session, prepared: Prepared, keys: Sequence[Signer]) 
     return (yield from send(session, prepared.signed()))
 
 
-def creation_of(session: Session, asset: Create, issuer: str) -> Flow[tuple[Prepared, Once]]:
-    shares = recipients(asset) or [Share(issuer, 1)]
-    terms: Json = {"issue": asset.issue, "parents": list(asset.parents)}
-    terms["class"] = yield from _class_of(session, asset)
-    if asset.about is not None:
-        terms["about"] = {"asset" if len(asset.about) == 64 else "key": asset.about}
-    metadata = yield from metadata_of(session, asset, issuer, terms)
+def creation_of(
+    session: Session, asset: Create, issuer: str, signer: Signer | None = None
+) -> Flow[tuple[Prepared, Once]]:
+    clear, protection = yield from template(session, asset, issuer, signer)
 
     def is_same(it: Parsed) -> bool:
-        return (it.operation, canonical(it.data), it.outputs) == ("CREATE", canonical(asset.data), shares)
+        return (it.operation, it.outputs) == ("CREATE", clear.outputs)
 
-    prepared = Prepared.create(asset.data, metadata, shares, [issuer])
-    return prepared, Once(session, asset.idempotency_key, metadata, is_same)
+    return protection.apply(clear), Once(
+        session, asset.idempotency_key, clear.body["metadata"], protection, is_same
+    )
 
 
 def _class_of(session: Session, asset: Create) -> Flow[Json | None]:
@@ -96,7 +110,9 @@ def _class_of(session: Session, asset: Create) -> Flow[Json | None]:
         name = origin.terms["class"]["name"]
     if name is None:
         return None
-    current = yield from reads.current_class(session, name)
+    listed = yield from reads.current_if_absent(session, f"classes/{quote(name, '')}")
+    with answer_of(session.url):
+        current = {**listed["definition"], "version": listed["version"]}
     reference = {"name": name, "version": current["version"]}
     if current.get("unique") and asset.issue is None:
         reference["unique"] = sorted(current["unique"])

@@ -1,34 +1,27 @@
 """Changes classes, and votes for policies."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import cast
-from urllib.parse import quote
 
 from . import models, reads
 from .canonical import Json, canonical
-from .creation import declare_class, sign_and_send
-from .effects import Flow, Request
-from .errors import CairnError, PaymentError, Rejected, Transient
+from .creation import declaration, declare_class, sign_and_send
+from .effects import Flow
+from .errors import PaymentError, Rejected
 from .keys import Signer
-from .response import Response, answer_of
+from .response import answer_of
 from .sending import Sent
 from .session import Session
-from .transaction import TERMS, Prepared, Share
 
 
 def class_to_change(session: Session, name: str) -> Flow[Json]:
     """The current definition, if two of several validators have it. One alone could invent an issuer."""
-    yield from session.current_height()
-    declaration = yield from reads.class_declaration(session, name)
-    path, missing = f"classes/{quote(name, '')}?min_height={session.height}", min(2, len(session.urls))
-    for url in [session.url, *session.others(session.url)]:
-        answer: Response = yield Request(url, path, session.request_timeout)
-        with suppress(CairnError):
-            missing -= answer.json().get("id") == declaration.id
-        if not missing:
-            return declaration.data or {}
-    raise Transient(f"no second validator confirms the current version of {name}")
+
+    def current(at: Session) -> Flow[Json]:
+        yield from at.current_height()
+        return (yield from reads.current_class(at, name))
+
+    return (yield from session.agreed(current, f"the current version of {name}"))
 
 
 def change_class(session: Session, name: str, changes: Json, key: Signer, *more: Signer) -> Flow[Sent | None]:
@@ -56,7 +49,7 @@ def vote_for_policy(
 
     With `class_makers=None` anybody makes classes. Repeating the call adds nothing.
     """
-    chain = yield from session.chain_for_terms()
+    yield from session.chain_for_terms()
     makers = None if class_makers is None else sorted(set(class_makers))
 
     def is_wanted(it: models.Policy) -> bool:
@@ -73,9 +66,8 @@ def vote_for_policy(
         data["class_makers"], query["class_makers"] = makers, ",".join(makers)
 
     def declare(kind: str) -> Flow[Sent]:
-        metadata = {TERMS: {"chain": chain, "declares": kind}}
-        prepared = Prepared.create(data, metadata, [Share(member.public, 1)], [member.public])
-        return sign_and_send(session, prepared, [member])
+        prepared = yield from declaration(session, kind, data, [member.public])
+        return (yield from sign_and_send(session, prepared, [member]))
 
     votes = yield from session.read("policy/votes", **query)
     with answer_of(session.url):

@@ -17,6 +17,10 @@ class NotFound(Rejected):
     """The ledger has no such object."""
 
 
+class Pruned(Rejected):
+    """The validators that were asked have dropped this history. The message names who has it."""
+
+
 class Transient(CairnError):
     """No validator could serve the request. It can be repeated."""
 
@@ -31,6 +35,10 @@ class PaymentError(CairnError):
 
 class Insufficient(PaymentError):
     """The keys can spend less than the amount."""
+
+
+class SealError(CairnError):
+    """A field cannot be sealed or opened, for the reason in `code`."""
 
 
 class VerifyError(CairnError):

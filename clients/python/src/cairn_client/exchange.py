@@ -12,24 +12,28 @@ from .errors import PaymentError
 from .group import Group
 from .keys import Signer
 from .payments import Transfer, prepare_transfer
+from .protection import Seal
 from .sending import Sent, send_group
 from .session import Session
 from .terms import Deadline, unix_ms
-from .transaction import Prepared, checked_amount
-from .wallet import Wallet
+from .transaction import Prepared, Unspent, checked_amount
+from .wallet import Wallet, total, unproven
 
 
 @dataclass(frozen=True, kw_only=True)
 class Swap:
-    """The own side of an exchange: amounts, and the metadata of an offer, by asset."""
+    """The own side of an exchange: amounts, and the metadata of an offer with its readers, by asset."""
 
     give: Mapping[str, int]
     get: Mapping[str, int]
     metadata: Mapping[str, Json] = field(default_factory=dict)
+    seal: Mapping[str, Seal] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         if not (self.give and self.get) or self.give.keys() & self.get.keys():
             raise ValueError("a swap gives some assets and gets others")
+        if self.seal.keys() - self.metadata.keys():
+            raise ValueError("`seal` of a swap is by asset, as its metadata is")
         for amount in (*self.give.values(), *self.get.values()):
             checked_amount(amount)
 
@@ -48,7 +52,9 @@ def offer(session: Session, swap: Swap, key: Signer, *, to: str, until: Deadline
     members = []
     for amounts, sender, receiver in ((swap.give, key.public, to), (swap.get, to, key.public)):
         for asset, amount in amounts.items():
-            transfer = Transfer(asset, to={receiver: amount}, metadata=swap.metadata.get(asset))
+            transfer = Transfer(
+                asset, to={receiver: amount}, metadata=swap.metadata.get(asset), seal=swap.seal.get(asset, {})
+            )
             members.append((yield from prepare_transfer(session, transfer, sender)))
     group = yield from bind(session, members, until)
     return (yield from _sign_swap(session, group, swap, key))
@@ -76,7 +82,7 @@ def review(session: Session, group: Group) -> Flow[dict[Condition, dict[str, int
         ):
             raise PaymentError("a member is no well-formed CREATE or TRANSFER")
         if asset := asset or member.terms.get("issue"):
-            for spent in (yield from Wallet(session, asset).named(member.spends)):
+            for spent in (yield from _spent_by(Wallet(session, asset), member)):
                 parties[spent.condition][asset] -= spent.amount
             for at, (owners, amount) in enumerate(member.outputs):
                 if at != member.terms.get("retire"):
@@ -84,9 +90,21 @@ def review(session: Session, group: Group) -> Flow[dict[Condition, dict[str, int
     return {owners: {asset: net for asset, net in it.items() if net} for owners, it in parties.items()}
 
 
+def _spent_by(wallet: Wallet, member: Prepared) -> Flow[list[Unspent]]:
+    spent = yield from wallet.named(member.spends)
+    # The ledger itself checks the signer and the sum. So with one owner, a false output changes no result.
+    owners = {it.condition for it in spent} | set(member.conditions())
+    for it in filter(wallet.is_unproven, spent):
+        if len(owners) > 1 or total(spent) != total(member.outputs):
+            raise unproven(it)
+    return spent
+
+
 def _sign_swap(session: Session, group: Group, swap: Swap, key: Signer) -> Flow[Group]:
     # An idempotency key would be used up in the name of the party that accepts.
-    if not all(it.spends and it.terms.keys() == {"chain", "until", "group"} for it in group.members):
+    if not all(
+        it.spends and it.terms.keys() - {"salt"} == {"chain", "until", "group"} for it in group.members
+    ):
         raise PaymentError("no swap: a member creates an asset, or has further terms")
     parties = yield from review(session, group)
     if len(parties) != 2 or not all(isinstance(it, str) for it in parties):

@@ -6,9 +6,11 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
+from . import reads
 from .canonical import Json, canonical
 from .effects import Flow
 from .errors import CairnError, InvalidAnswer, NotFound, OutcomeUnknown, PaymentError, Rejected, Transient
+from .protection import Protection
 from .response import answer_of
 from .sending import Sent, committed
 from .session import Session
@@ -17,6 +19,9 @@ from .transaction import TERMS, Parsed
 
 D = TypeVar("D", bound=Draft)
 _USED = "IDEMPOTENCY_KEY_USED"
+# Terms that depend on the moment of a call, and terms that an erasure removes.
+_CHANGING = {"until", "version", "chain", "group", "salt"}
+_ERASABLE = {"files", "request"}
 
 
 def with_key(draft: D) -> D:
@@ -28,11 +33,12 @@ def with_key(draft: D) -> D:
 
 @dataclass
 class Once:
-    """One use of an idempotency key. `is_same` compares all but the metadata."""
+    """One use of an idempotency key. `is_same` compares all but data and metadata."""
 
     session: Session
     text: str | None
     metadata: Json
+    protection: Protection
     is_same: Callable[[Parsed], bool]
 
     def run(self, write: Flow[Sent]) -> Flow[Sent]:
@@ -56,24 +62,23 @@ class Once:
             raise PaymentError(f"it is committed already, as {earlier.id}", _USED)
 
     def earlier(self) -> Flow[Sent | None]:
-        if self.text is None:
+        if not (key := self.metadata.get(TERMS, {}).get("idempotency")):
             return None
-        key = self.metadata[TERMS]["idempotency"]
+        path = f"idempotency-keys/{key['payer']}/{key['key']}"
         try:
-            report = yield from self.session.read(f"idempotency-keys/{key['payer']}/{key['key']}")
+            report = yield from self.session.read(path)
         except NotFound:
             return None
         with answer_of(self.session.url):
-            found = Parsed(report["transaction"])
+            found = yield from reads.transaction_in(self.session, path, report)
             used = found.terms["idempotency"]
-            if (used["payer"], used["key"]) != (key["payer"], key["key"]) or key[
-                "payer"
-            ] not in found.signers():
+            is_signed = found.erased or key["payer"] in found.signers()
+            if (used["payer"], used["key"]) != (key["payer"], key["key"]) or not is_signed:
                 raise ValueError(f"the payer has not signed {found.id} with this idempotency key")
             sent = committed(report | {"resubmitted": True}, found)
-        theirs = found.metadata | {TERMS: _repeatable(found.terms)}
-        own = self.metadata | {TERMS: _repeatable(self.metadata[TERMS])}
-        if canonical(theirs) != canonical(own) or not self.is_same(found):
+        ignored = _CHANGING | _ERASABLE if found.erased else _CHANGING
+        theirs, own = (canonical(_without(it, ignored)) for it in (found.terms, self.metadata[TERMS]))
+        if theirs != own or not self.is_same(found) or not self.protection.matches(found):
             raise PaymentError(
                 f"transaction {found.id} has used this idempotency key with another asset, recipient, amount or metadata",
                 _USED,
@@ -81,9 +86,7 @@ class Once:
         return sent
 
 
-def _repeatable(terms: object) -> object:
-    """The terms without those that depend on the moment of a call."""
+def _without(terms: object, names: set[str]) -> object:
     if isinstance(terms, dict):
-        changing = ("until", "version", "chain", "group")
-        return {name: _repeatable(it) for name, it in terms.items() if name not in changing}
-    return [_repeatable(it) for it in terms] if isinstance(terms, list) else terms
+        return {name: _without(it, names) for name, it in terms.items() if name not in names}
+    return [_without(it, names) for it in terms] if isinstance(terms, list) else terms

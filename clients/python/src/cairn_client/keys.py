@@ -1,5 +1,6 @@
 """Signers and key files. A public key is a string in base58."""
 
+import hmac
 import os
 from pathlib import Path
 from typing import Protocol, Self
@@ -55,6 +56,10 @@ class SigningKey:
 
     def sign(self, message: bytes, /) -> bytes:
         return bytes(self._key.sign(message))
+
+    def mac(self, *lines: str) -> str:
+        """The HMAC-SHA256 of these lines, whose key is the seed."""
+        return hmac.digest(self._key.private_bytes_raw(), "\n".join(lines).encode(), "sha256").hex()
 
     def __repr__(self) -> str:
         return f"<SigningKey {self.public}>"

@@ -13,6 +13,14 @@ class Moment(TypedDict):
     time_ms: int
 
 
+class Erased(TypedDict):
+    erasure: str
+    height: int
+    time_ms: int
+    ground: str | None
+    signers: list[str]
+
+
 class Holder(TypedDict):
     transaction_id: str
     output_index: int
@@ -31,6 +39,7 @@ class Asset(_Classified):
     created: Moment
     parents: NotRequired[list[str]]
     files: NotRequired[list[Json]]
+    erased: NotRequired[Erased | None]
 
 
 class AssetNow(Asset):
@@ -47,6 +56,8 @@ class Output(Holder):
     metadata: Json | None
     spent_by: str | None
     retired: NotRequired[bool]
+    pruned: NotRequired[bool]
+    erased: NotRequired[Erased | None]
 
 
 class Step(Moment):
@@ -58,6 +69,7 @@ class Step(Moment):
     action: NotRequired[str]
     asset_id: NotRequired[str]
     files: NotRequired[list[Json]]
+    erased: NotRequired[Erased | None]
 
 
 class Attestation(_Classified):
@@ -68,6 +80,7 @@ class Attestation(_Classified):
     files: list[Json]
     created: Moment
     revoked: Json | None
+    erased: NotRequired[Erased | None]
 
 
 class ClassVersion(TypedDict):
@@ -97,6 +110,7 @@ class Report(TypedDict):
     index: NotRequired[int]
     resubmitted: NotRequired[bool]
     reason: NotRequired[Reason]
+    erased: NotRequired[Erased | None]
 
 
 class Amounts(TypedDict):
@@ -154,3 +168,40 @@ class Supply(TypedDict):
     retired: int
     circulating: int
     holders: int
+
+
+class ErasureEntry(Moment):
+    id: str
+    ground: str
+    signers: list[str]
+    targets: list[Json]
+
+
+class ErasureValidator(TypedDict):
+    name: str
+    consensus_key: str
+    confirmation: Json | None
+    reason: str | None
+
+
+class ErasureStatus(TypedDict):
+    erasure: ErasureEntry
+    complete: bool
+    validators: list[ErasureValidator]
+
+
+class PlanItem(TypedDict):
+    transaction_id: str
+    state: Literal["erasable", "needs_election", "erased", "no_data", "impossible"]
+    ground: str | None
+    reason: str | None
+    erasure: str | None
+    salted: bool
+    fields: list[str]
+    unique: list[str]
+
+
+class ErasurePlan(TypedDict):
+    items: list[PlanItem]
+    declarations: list[Json]
+    refused_transfers: NotRequired[list[str]]

@@ -10,10 +10,11 @@ from . import reads
 from .canonical import Json, canonical, checked_id
 from .conditions import Condition, all_of, can_spend, checked_condition, keys_of
 from .creation import sign_and_send
-from .effects import Flow, Sleep
+from .effects import Flow, Sleep, call
 from .errors import OutcomeUnknown, PaymentError, Rejected, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
+from .protection import Protection, derived, has_data, protection_of
 from .sending import Sent
 from .session import Session
 from .terms import Deadline, Draft, key_of, metadata_of, recipients, unix_ms
@@ -51,7 +52,13 @@ class Transfer(Draft):
 def transfer(session: Session, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[Sent]:
     """Pay once, also while other threads or programs pay with the same keys."""
     keys = [payer, *more]
-    payment = yield from payment_of(session, transfer, [it.public for it in keys])
+    payment = yield from payment_of(session, transfer, [it.public for it in keys], payer)
+    if transfer.spend and transfer.idempotency_key is None:
+        return (
+            yield from _send_named(
+                session, payment.paid_by((yield from payment.choose())), payment.protection, keys
+            )
+        )
     return (yield from payment.once().run(payment.pay(keys)))
 
 
@@ -69,29 +76,25 @@ def prepare_transfer(session: Session, transfer: Transfer, owner: str, *more: st
             and any(can_spend(it.condition, [key]) for it in spent for key in (owner, *more))
         ):
             raise PaymentError("an owner also holds shares alone: name the outputs in `spend`")
-    return payment.paid_by(spent)
+    return payment.protection.apply(payment.paid_by(spent))
 
 
-def template(session: Session, transfer: Transfer, payer: str) -> Flow[Prepared]:
-    """A payment without inputs and change, which the outbox chooses."""
+def template(session: Session, transfer: Transfer, payer: Signer) -> Flow[tuple[Prepared, Protection]]:
+    """A payment in clear, without inputs and change, which the outbox chooses."""
     if transfer.spend or transfer.everything_to:
         raise ValueError("the outbox chooses outputs for an amount: sign this yourself, and pass `Presigned`")
-    payment = yield from payment_of(session, transfer, [payer])
-    return Prepared.transfer(transfer.asset, payment.metadata, [], payment.shares)
+    payment = yield from payment_of(session, transfer, [payer.public], payer)
+    return Prepared.transfer(transfer.asset, payment.metadata, [], payment.shares), payment.protection
 
 
 def claim(session: Session, escrow: str, receiver: Signer, metadata: Json | None = None) -> Flow[Sent]:
     """Take the shares that a transaction has put in escrow for this key."""
-    maker = yield from reads.transaction(session, escrow)
-    return (
-        yield from sign_and_send(session, _release(maker, receiver.public, "receiver", metadata), [receiver])
-    )
+    return _release(session, escrow, (receiver, "receiver"), metadata)
 
 
 def refund(session: Session, escrow: str, sender: Signer, metadata: Json | None = None) -> Flow[Sent]:
     """Take the shares of an escrow back, from its deadline on."""
-    maker = yield from reads.transaction(session, escrow)
-    return (yield from sign_and_send(session, _release(maker, sender.public, "sender", metadata), [sender]))
+    return _release(session, escrow, (sender, "sender"), metadata)
 
 
 def revoke(session: Session, statement: str, issuer: Signer, *more: Signer) -> Flow[Sent]:
@@ -108,9 +111,12 @@ class _Payment:
     wallet: Wallet
     shares: list[Share]
     metadata: Json
+    protection: Protection
 
     def once(self) -> Once:
-        return Once(self.wallet.session, self.transfer.idempotency_key, self.metadata, self._is_same)
+        return Once(
+            self.wallet.session, self.transfer.idempotency_key, self.metadata, self.protection, self._is_same
+        )
 
     def pay(self, keys: Sequence[Signer]) -> Flow[Sent]:
         conflicts = 0
@@ -118,7 +124,8 @@ class _Payment:
             spent = yield from self.choose(shuffle=conflicts > 0)
             try:
                 if self.transfer.spend or self.wallet.fitting(spent) == spent:
-                    return (yield from sign_and_send(self.wallet.session, self.paid_by(spent), keys))
+                    prepared = self.protection.apply(self.paid_by(spent))
+                    return (yield from sign_and_send(self.wallet.session, prepared, keys))
                 yield from self._merge(spent, keys)
             except Rejected as error:
                 if error.code != "DOUBLE_SPEND" or self.transfer.spend:
@@ -139,9 +146,9 @@ class _Payment:
         if self.transfer.idempotency_key and not any(payer in keys_of(it.condition) for it in spent):
             raise PaymentError(f"the payer {payer}, which is the first key, owns none of the inputs")
         shares = self._shares_of(total(spent))
-        return Prepared.transfer(
-            self.wallet.asset, self.metadata, spent, shares + change(spent, total(shares))
-        )
+        rest = change(spent, total(shares))
+        self.wallet.check_change(spent, rest)
+        return Prepared.transfer(self.wallet.asset, self.metadata, spent, shares + rest)
 
     def _shares_of(self, everything: int) -> list[Share]:
         return [Share(to, everything)] if (to := self.transfer.everything_to) else self.shares
@@ -152,11 +159,12 @@ class _Payment:
         spent = self.wallet.fitting([it for it in outputs if it.condition == owners])
         if len(spent) < 2:
             raise PaymentError(f"{len(outputs)} outputs do not fit into one transaction: pay in parts")
+        self.wallet.check_change(spent, change(spent, 0))
         # The class of the asset may ask for metadata in every transaction.
         for metadata in (None, {name: it for name, it in self.metadata.items() if name != TERMS}):
             merge = Prepared.transfer(self.wallet.asset, metadata, spent, change(spent, 0))
             try:
-                yield from sign_and_send(self.wallet.session, merge, keys)
+                yield from sign_and_send(self.wallet.session, self.protection.apply(merge), keys)
                 return
             except OutcomeUnknown as error:
                 raise Transient(f"a merge of outputs before the payment failed: {error}") from error
@@ -175,7 +183,12 @@ class _Payment:
 
 
 def payment_of(
-    session: Session, transfer: Transfer, keys: list[str], is_keyed: bool = True
+    session: Session,
+    transfer: Transfer,
+    keys: list[str],
+    signer: Signer | None = None,
+    *,
+    is_keyed: bool = True,
 ) -> Flow[_Payment]:
     # Named outputs identify a payment by themselves.
     if is_keyed and not transfer.spend:
@@ -201,13 +214,27 @@ def payment_of(
             # A transaction does not show that its amount was everything.
             named = "".join(f" {id}:{index}" for id, index in transfer.spend)
             metadata[TERMS]["idempotency"]["request"] = key_of(f"everything{named}")
+    content = {"asset": {"id": checked_id(transfer.asset)}, "metadata": metadata}
+    protection = yield from protection_of(session, content, transfer.seal, signer)
     taken = len(canonical(metadata)) + OWNER_BYTES * sum(len(keys_of(it)) for it in owners)
-    return _Payment(
-        transfer, Wallet(session, checked_id(transfer.asset), keys, ROOM_BYTES - taken), shares, metadata
-    )
+    wallet = Wallet(session, transfer.asset, keys, ROOM_BYTES - taken - protection.added_bytes())
+    return _Payment(transfer, wallet, shares, protection.content["metadata"], protection)
 
 
-def _release(maker: Parsed, key: str, role: str, metadata: Json | None) -> Prepared:
+def _send_named(
+    session: Session, clear: Prepared, protection: Protection, keys: Sequence[Signer]
+) -> Flow[Sent]:
+    """Send a transfer of named outputs, so that a repetition finds it in spite of salt and envelopes."""
+    salt, key = (yield from call(derived, clear, keys[0])) if has_data(clear) else ("", "")
+    if protection.readers:
+        clear = clear.with_terms(idempotency={"key": key, "payer": keys[0].public})
+    once = Once(session, None, {TERMS: clear.terms}, protection, lambda it: it.spends == clear.spends)
+    return (yield from once.run(sign_and_send(session, protection.apply(clear, salt), keys)))
+
+
+def _release(session: Session, id: str, party: tuple[Signer, str], metadata: Json | None) -> Flow[Sent]:
+    signer, role = party
+    key, maker = signer.public, (yield from reads.transaction(session, id))
     spent = []
     for escrow in maker.terms.get("escrow", []):
         owners, amount = maker.outputs[escrow["output"]]
@@ -215,4 +242,6 @@ def _release(maker: Parsed, key: str, role: str, metadata: Json | None) -> Prepa
             spent.append(Unspent(OutputReference(maker.id, escrow["output"]), key, amount))
     if not spent:
         raise PaymentError(f"{key} is not the {role} of an escrow of {maker.id}")
-    return Prepared.transfer(maker.asset, metadata, spent, change(spent, 0))
+    clear = Prepared.transfer(maker.asset, metadata, spent, change(spent, 0))
+    protection = yield from protection_of(session, clear.body, {}, signer)
+    return (yield from _send_named(session, clear, protection, [signer]))

@@ -152,9 +152,9 @@ class _Call:
             raise ValueError("an outbox without a signer takes only `Presigned`")
         payer = self.signer.public
         if isinstance(write, Create):
-            template = yield from creation.template(session, write, payer)
+            template, protection = yield from creation.template(session, write, payer, self.signer)
         else:
-            template = yield from payments.template(session, write, payer)
+            template, protection = yield from payments.template(session, write, self.signer)
         request |= {"template": template.to_json(), "chain": (yield from session.chain_for_terms())}
         try:
             claim = yield from self.function("claim", request | {"height": session.height})
@@ -176,7 +176,7 @@ class _Call:
             shares = [it for it in (*template.outputs, Share(payer, int(claim["change"]))) if it.amount]
             metadata = template.metadata | {TERMS: claim["terms"]}
             prepared = Prepared.transfer(template.body["asset"]["id"], metadata, spent, shares)
-        return claim, [(yield from call(prepared.sign, self.signer)).signed()]
+        return claim, [(yield from call(protection.apply(prepared).sign, self.signer)).signed()]
 
 
 def _check_idle(db: Connection) -> None:

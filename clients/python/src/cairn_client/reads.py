@@ -36,19 +36,38 @@ def items(session: Session, /, path: str, **query: object) -> Items[Any]:
 
 
 def transaction(session: Session, id: str) -> Flow[Parsed]:
-    """A committed transaction, which is checked against its id."""
+    """A committed transaction, which is checked against its id, or after an erasure with a second validator."""
     path = f"transactions/{checked_id(id)}"
-    report = yield from _current_if_absent(session, path)
+    report = yield from current_if_absent(session, path)
     if report.get("status") != "committed":
         yield from session.current_height()
         report = yield from session.read(path)
     with answer_of(session.url):
         if report["status"] != "committed":
             raise NotFound(f"transaction {id} is {report['status']}", "NOT_FOUND")
-        found = Parsed(report["transaction"])
+        found = yield from transaction_in(session, path, report)
         if found.id != id:
             raise ValueError(f"this is not transaction {id}")
     return found
+
+
+def transaction_in(session: Session, path: str, report: Json) -> Flow[Parsed]:
+    """The transaction in the answer of this route. No id proves an erased one, so two validators must have it."""
+
+    def read(at: Session) -> Flow[Parsed]:
+        return Parsed((yield from at.read(path))["transaction"], allows_erased=True)
+
+    def kept(it: Parsed) -> object:
+        """One validator may have erased it, and the other not yet."""
+        terms = {
+            name: term for name, term in it.terms.items() if name not in ("salt", "files", "idempotency")
+        }
+        return it.id, it.operation, it.asset, it.body["inputs"], it.body["outputs"], terms
+
+    found = Parsed(report["transaction"], allows_erased=True)
+    if not found.erased or len(session.urls) == 1:
+        return found
+    return (yield from session.agreed(read, f"the erased transaction {found.id}", kept))
 
 
 def current_class(session: Session, name: str) -> Flow[Json]:
@@ -57,7 +76,7 @@ def current_class(session: Session, name: str) -> Flow[Json]:
 
 
 def class_declaration(session: Session, name: str) -> Flow[Parsed]:
-    listed = yield from _current_if_absent(session, f"classes/{quote(name, '')}")
+    listed = yield from current_if_absent(session, f"classes/{quote(name, '')}")
     with answer_of(session.url):
         found = yield from transaction(session, listed["id"])
         if found.terms.get("declares") != "class" or not found.data or found.data["name"] != name:
@@ -144,7 +163,7 @@ def _account(owner: str, route: str) -> str:
     return f"accounts/{quote(owner, '')}/{route}"
 
 
-def _current_if_absent(session: Session, path: str) -> Flow[Json]:
+def current_if_absent(session: Session, path: str) -> Flow[Json]:
     try:
         return (yield from session.read(path))
     except NotFound:

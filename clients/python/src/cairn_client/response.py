@@ -5,11 +5,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from .canonical import Json, parse
-from .errors import CairnError, InvalidAnswer, NotFound, Rejected, Transient
+from .errors import CairnError, InvalidAnswer, NotFound, Pruned, Rejected, Transient
 from .transaction import reading
 
 # In place of a status: the request was not sent, or it may have arrived.
 UNREACHABLE, LOST = -1, 0
+PRUNED = 410
+_REJECTIONS: dict[int, type[Rejected]] = {404: NotFound, PRUNED: Pruned}
 
 
 @dataclass
@@ -47,7 +49,7 @@ class Response:
         code = problem.get("code")
         label = code or (self.status if self.status > 0 else "no answer")
         detail = problem.get("detail") or self.body[:200].decode(errors="replace")
-        kind = Transient if self.is_unavailable else NotFound if self.status == 404 else Rejected
+        kind = Transient if self.is_unavailable else _REJECTIONS.get(self.status, Rejected)
         return kind(f"{self.url}: {label}: {detail}", code, problem.get("field"))
 
 

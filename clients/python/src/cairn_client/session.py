@@ -7,10 +7,12 @@ from urllib.parse import parse_qs, urlencode
 
 from .canonical import Json
 from .effects import Flow, Request, Sleep, T, call
-from .errors import CairnError, InvalidAnswer, PaymentError
-from .response import Response, answer_of
+from .errors import CairnError, InvalidAnswer, PaymentError, Transient
+from .response import PRUNED, Response, answer_of
 
 RETRY_AFTER_MAX_S = 10
+# The essence of a result that a signature proves, so that it needs no second validator.
+PROVEN = object()
 
 
 class Session:
@@ -28,6 +30,7 @@ class Session:
         self.retries = retries
         self.request_timeout, self.decision_timeout = request_timeout, decision_timeout
         self.height = 0
+        self.demands: dict[str, dict[str, list[str]]] = {}
         self._chain: str | None = None
         self._lock = Lock()
 
@@ -57,7 +60,7 @@ class Session:
         while failures < len(self.urls):
             answer: Response = yield Request(url, path, timeout, body)
             answers.append(answer)
-            if not answer.is_unavailable:
+            if not answer.is_unavailable and answer.status != PRUNED:
                 break
             url, failures = self.fail_over(url), failures + 1
             if answer.retry_after is not None and retries < self.retries:
@@ -108,6 +111,27 @@ class Session:
         if unreached:
             yield from self._drop_height(seen)
         raise min(errors, key=lambda it: it.code != "TX_NOT_DECIDED")
+
+    def agreed(
+        self, ask: Callable[["Session"], Flow[T]], what: str, essence: Callable[[T], object] = lambda it: it
+    ) -> Flow[T]:
+        """A result whose essence two validators give, or the only one. `ask` gets a session of each."""
+        seen: list[object] = []
+        errors: list[CairnError] = []
+        for url in [self.url, *self.others(self.url)]:
+            alone = Session([url], self.retries, self.request_timeout, self.decision_timeout)
+            alone.height = self.height
+            try:
+                with answer_of(url):
+                    seen.append(essence(found := (yield from ask(alone))))
+            except CairnError as error:
+                errors.append(error)
+                continue
+            if seen[-1] is PROVEN or seen.count(seen[-1]) == min(2, len(self.urls)):
+                return found
+        if not seen:
+            raise min(errors, key=lambda it: isinstance(it, Transient))
+        raise Transient("; ".join([f"no second validator confirms {what}", *map(str, errors)]))
 
     def current_height(self) -> Flow[int]:
         """The height of a quorum. Later reads see all that was committed before."""

@@ -28,11 +28,11 @@ def split(
     if any(it.idempotency_key is not None for it in parts):
         raise ValueError("the idempotency key of a split belongs to its transfer")
     parent, issuer = with_key(parent), issuer or owner
-    creations, uses = [], [(yield from payment_of(session, parent, [owner.public])).once()]
+    creations, uses = [], [(yield from payment_of(session, parent, [owner.public], owner)).once()]
     for at, part in enumerate(parts):
         key = f"{parent.idempotency_key}\0part {at} of {len(parts)} of {owner.public}"
         part = replace(part, parents=[parent.asset], idempotency_key=key)
-        prepared, once = yield from creation_of(session, part, issuer.public)
+        prepared, once = yield from creation_of(session, part, issuer.public, issuer)
         creations.append(prepared)
         uses.append(once)
     if earlier := (yield from _earlier(uses)):

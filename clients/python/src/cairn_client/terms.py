@@ -3,13 +3,14 @@
 import hashlib
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, TypedDict
 
 from .canonical import Json
 from .conditions import Condition, checked_condition
 from .effects import Flow
+from .protection import Seal
 from .session import Session
 from .transaction import TERMS, Share, checked_amount
 
@@ -39,6 +40,7 @@ class Draft:
     idempotency_key: str | None = None
     until: Deadline | None = None
     files: Sequence[File] = ()
+    seal: Seal = field(default_factory=dict)
 
 
 def recipients(draft: Draft) -> list[Share]:

@@ -67,16 +67,19 @@ class Body:
 
 
 class Parsed(Body):
-    """A signed transaction whose id is the hash of its fields."""
+    """A signed transaction whose id is the hash of its fields, unless its data is `erased`."""
 
-    def __init__(self, fields: Json) -> None:
+    def __init__(self, fields: Json, *, allows_erased: bool = False) -> None:
         with reading("a signed transaction"):
             super().__init__(fields)
             self.id: str = fields["id"]
             self.asset: str = (fields["asset"] or {}).get("id") or self.terms.get("issue") or self.id
             self._signatures = [conditions.signatures_in(it["fulfillment"]) for it in fields["inputs"]]
+        self.erased: Json | None = fields.get("erased") if allows_erased else None
+        if self.erased and (self.data is not None or self.metadata):
+            raise ValueError("an erased transaction has data")
         hashed = {**fields, "id": None}
-        self._as_written = digest(hashed) != self.id
+        self._as_written = not self.erased and digest(hashed) != self.id
         if self._as_written and digest(hashed, as_written=True) != self.id:
             raise ValueError("the id is not the hash of the transaction")
 
@@ -89,7 +92,7 @@ class Parsed(Body):
         return digest(self.body, as_written=self._as_written)
 
     def signers(self) -> set[str]:
-        """The keys with a valid signature of an input."""
+        """The keys with a valid signature of an input. After an erasure none can be checked."""
         return {
             key
             for signatures, message in zip(self._signatures, self._messages(self._as_written))
@@ -169,6 +172,10 @@ class Prepared(Body):
         for (_, own), (_, theirs) in pairs:
             own.update(theirs)
         return self
+
+    def conditions(self) -> list[Condition]:
+        """Who signs each input."""
+        return [condition for condition, _ in self._inputs]
 
     def missing(self) -> set[str]:
         """The keys that can add a signature that is still needed."""

@@ -3,6 +3,7 @@
 import random
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import accumulate
 
@@ -10,7 +11,7 @@ from . import reads
 from .canonical import Json
 from .conditions import Condition, can_spend, condition_of, keys_of
 from .effects import Flow
-from .errors import Insufficient, InvalidAnswer, PaymentError
+from .errors import Insufficient, InvalidAnswer, PaymentError, Pruned
 from .response import answer_of
 from .session import Session
 from .transaction import AMOUNT_MAX, TERMS, OutputReference, Parsed, Share, Unspent
@@ -40,7 +41,8 @@ class Wallet:
             held = yield from self._holdings(amount)
         amount = amount or total(held) or 1
         if total(held) < amount:
-            yield from reads.transaction(self.session, self.asset)
+            with suppress(Pruned):
+                yield from reads.transaction(self.session, self.asset)
             raise Insufficient(
                 f"{'+'.join(self.keys)} has only {total(held)} of {self.asset}, and {amount} are needed"
             )
@@ -53,7 +55,10 @@ class Wallet:
             chosen = _covering(sorted(held, key=lambda it: -it.amount), amount)
         # The change goes to the listed condition, which no signature covers.
         for it in chosen:
-            [made] = yield from self.named([it.output])
+            try:
+                [made] = yield from self.named([it.output])
+            except Pruned:
+                continue
             if made != it or not _is_free(self._makers[it.output.transaction_id].terms, it):
                 raise InvalidAnswer(f"{self.session.url}: {it.output} differs from its transaction")
         return chosen
@@ -69,6 +74,17 @@ class Wallet:
                 raise PaymentError(f"{id}:{index} is no output of {self.asset}")
             found.append(Unspent(OutputReference(id, index), *maker.outputs[index]))
         return found
+
+    def is_unproven(self, output: Unspent) -> bool:
+        """Whether the owners and the amount of a chosen output are the word of a single validator."""
+        maker = self._makers.get(output.output.transaction_id)
+        return maker is None or (bool(maker.erased) and len(self.session.urls) == 1)
+
+    def check_change(self, spent: Sequence[Unspent], rest: Sequence[Share]) -> None:
+        """That validator could add a key of its own to the owners of the change."""
+        for it in filter(self.is_unproven, spent):
+            if not self._is_own(it) and any(it.condition == share.condition for share in rest):
+                raise unproven(it)
 
     def fitting(self, outputs: list[Unspent]) -> list[Unspent]:
         """The first outputs that fit into a transaction by size and sum; at least one."""
@@ -90,17 +106,27 @@ class Wallet:
             while True:
                 page = yield from self.session.read("outputs", limit=1000, **query)
                 with answer_of(self.session.url):
-                    for row in page["items"]:
+                    # A node that has pruned an output lacks the details of a nested condition.
+                    for row in (it for it in page["items"] if it["condition"]["details"]):
                         output = OutputReference(row["transaction_id"], row["output_index"])
                         it = Unspent(output, condition_of(row["condition"]["details"]), int(row["amount"]))
                         terms = (row["metadata"] or {}).get(TERMS, {})
-                        if can_spend(it.condition, self.keys) and _is_free(terms, it):
+                        if (
+                            can_spend(it.condition, self.keys)
+                            and not row.get("escrow")
+                            and _is_free(terms, it)
+                        ):
                             held[output] = it
                 oldest = self.fitting(list(filter(self._is_own, held.values())))
                 if (amount and total(oldest) >= amount) or not page.get("next_cursor"):
                     break
                 query["cursor"] = page["next_cursor"]
         return list(held.values())
+
+
+def unproven(it: Unspent) -> PaymentError:
+    message = f"{it.output.transaction_id} is erased or pruned: name a further node that confirms its outputs"
+    return PaymentError(message, "UNPROVEN_OUTPUT")
 
 
 def total(outputs: Sequence[Unspent | Share]) -> int:

@@ -1,0 +1,40 @@
+"""The fields that the class of a write wants sealed."""
+
+from . import reads
+from .canonical import Json
+from .effects import Flow
+from .errors import Pruned
+from .session import Session, with_query
+from .transaction import TERMS
+
+_REMEMBERED_MAX = 10_000
+
+
+def demands_of(session: Session, content: Json) -> Flow[dict[str, list[str]]]:
+    """The readers of each path. An asset keeps the version of its class, so the answer never changes."""
+    terms = (content["metadata"] or {}).get(TERMS, {})
+    asset = content["asset"].get("id") or terms.get("issue")
+    name = asset or repr(terms.get("class"))
+    if (known := session.demands.get(name)) is None:
+        try:
+            terms = (yield from reads.transaction(session, asset)).terms if asset else terms
+        except Pruned:
+            # The class is not known. Admission still rejects a write that lacks an envelope.
+            return {}
+        known = (yield from _of_version(session, terms["class"])) if "class" in terms else {}
+        if len(session.demands) >= _REMEMBERED_MAX:
+            session.demands.clear()
+        session.demands[name] = known
+    return known
+
+
+def _of_version(session: Session, reference: Json) -> Flow[dict[str, list[str]]]:
+    """One validator alone could add a reader, or hide a demand to get the value in clear."""
+    name, version = reference["name"], reference["version"]
+    path = with_query(f"classes/{name}", {"version": version})
+
+    def demands(at: Session) -> Flow[list[Json]]:
+        return list((yield from reads.current_if_absent(at, path))["definition"].get("sealed") or [])
+
+    found = yield from session.agreed(demands, f"version {version} of {name}")
+    return {it["field"]: it.get("readers", []) for it in found}

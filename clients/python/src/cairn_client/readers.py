@@ -1,0 +1,65 @@
+"""Finds the key that a reader has published. No validator can substitute it, or hide a rotation alone."""
+
+from . import base58, reads
+from .canonical import Json, checked_id
+from .effects import Flow
+from .errors import NotFound, Pruned, SealError
+from .session import PROVEN, Session
+from .transaction import Parsed
+
+# A validator could invent publications without end.
+_ROTATIONS_MAX = 1000
+
+
+def reader_key(session: Session, reader: str) -> Flow[str]:
+    """The current reader key of a signing key."""
+    _, key = yield from last_published(session, reader)
+    if key is None:
+        raise SealError(f"{reader} has no reader key on this chain: it must publish one", "NO_READER_KEY")
+    return key
+
+
+def last_published(session: Session, reader: str) -> Flow[tuple[int, str | None]]:
+    """The number and the key of the last publication. An erased one has no key."""
+    base58.decode(reader)
+    chain = yield from session.chain_for_terms()
+    number = yield from session.agreed(lambda at: _count(at, reader), f"the reader key of {reader}")
+    if not number:
+        return 0, None
+
+    def published(at: Session) -> Flow[str | None]:
+        report = yield from reads.current_if_absent(at, _path(reader, number))
+        found = Parsed(report["transaction"], allows_erased=True)
+        if found.erased:
+            return None
+        if found.terms | terms_of(chain, reader, number) != found.terms or found.signers() != {reader}:
+            raise ValueError(f"{found.id} publishes no reader key of {reader}")
+        return checked_id((found.data or {})["reader_key"])
+
+    return number, (
+        yield from session.agreed(published, f"that {reader} has no key", lambda it: it and PROVEN)
+    )
+
+
+def terms_of(chain: str, reader: str, number: int) -> Json:
+    return {"about": {"key": reader}, "chain": chain, "idempotency": {"key": _key(number), "payer": reader}}
+
+
+def _count(session: Session, reader: str) -> Flow[int]:
+    yield from session.current_height()
+    for number in range(_ROTATIONS_MAX):
+        try:
+            yield from session.read(_path(reader, number + 1))
+        except NotFound:
+            return number
+        except Pruned:
+            continue
+    raise ValueError(f"{reader} has {_ROTATIONS_MAX} reader keys or more")
+
+
+def _path(reader: str, number: int) -> str:
+    return f"idempotency-keys/{reader}/{_key(number)}"
+
+
+def _key(number: int) -> str:
+    return (b"cairn/reader-key" + number.to_bytes(16)).hex()

@@ -1,0 +1,41 @@
+// The fields that the class of a write wants sealed.
+import type { ClassDefinition } from './create.js'
+import { unlessPruned } from './errors.js'
+import type { Content } from './fields.js'
+import type { PublicKey } from './keys.js'
+import { agreed, currentIfAbsent, type Reads } from './reads.js'
+
+const REMEMBERED_MAX = 10_000
+
+/** The readers of each path. */
+type Demands = Record<string, PublicKey[]>
+
+/** By the state that the copies of a client share. An asset keeps its version of a class, so they never change. */
+const remembered = new WeakMap<object, Map<string, Demands>>()
+
+export async function demandsOf(client: Reads, { asset, metadata }: Content): Promise<Demands> {
+  const known = remembered.get(client.http.state) ?? new Map<string, Demands>()
+  remembered.set(client.http.state, known)
+  const [id, named] = [asset?.id ?? metadata?.$cairn?.issue, metadata?.$cairn?.class]
+  const name = id ?? `${named?.name} ${named?.version}`
+  if (known.has(name)) return known.get(name) as Demands
+  const origin = id ? await unlessPruned(client.transaction(id)) : undefined
+  // The class is not known. Admission still rejects a write that lacks an envelope.
+  if (id && !origin) return {}
+  const demands = await ofVersion(client, origin ? origin.terms.class : named)
+  if (known.size >= REMEMBERED_MAX) known.clear()
+  known.set(name, demands)
+  return demands
+}
+
+/** One validator alone could add a reader, or hide a demand to get the value in clear. */
+async function ofVersion(client: Reads, reference?: { name: string; version: number }): Promise<Demands> {
+  if (!reference) return {}
+  const { name, version } = reference
+  return agreed(client, `version ${version} of ${name}`, async (at) => {
+    const { definition } = await currentIfAbsent(at, () => at.class(name, { version }))
+    return Object.fromEntries(
+      ((definition as Partial<ClassDefinition>).sealed ?? []).map((it) => [it.field, it.readers ?? []]),
+    )
+  })
+}

@@ -1,0 +1,117 @@
+// Salts a write, and seals the fields that the caller or the class names.
+import { utf8ToBytes } from '@noble/hashes/utils.js'
+import { demandsOf } from './demands.js'
+import { checked, checkOf, padded, READERS_MAX, sealFields } from './envelope.js'
+import { type Content, envelopesOf, fieldsOf, withFields, withoutTerms } from './fields.js'
+import { canonical, parseExact } from './json.js'
+import { type PublicKey, type Signer, SigningKey } from './keys.js'
+import { Prepared } from './prepared.js'
+import type { Reader } from './reader-keys.js'
+import { readerKey } from './readers.js'
+import type { Reads } from './reads.js'
+import type { Signed } from './signed.js'
+import { randomSalt, withTerms } from './terms.js'
+import { bodyOf, hashOf, type Transaction } from './transaction.js'
+
+/** The readers of each field, such as `price` or `metadata.terms.price`. */
+export type Seal = Readonly<Record<string, readonly PublicKey[]>>
+
+/** The greatest size of a slot, and of an envelope without its slots and its value. */
+const SLOT_BYTES = 310
+
+export class Protection {
+  private constructor(
+    private readonly values: Map<string, unknown>,
+    readonly readers: Map<string, Reader[]>,
+    private readonly chain: string,
+    /** Lets a repetition compare sealed values. */
+    private readonly checker?: SigningKey,
+  ) {}
+
+  static async of(client: Reads, { asset, metadata }: Content, seal: Seal = {}, signer?: Signer): Promise<Protection> {
+    const content = parseExact(canonical({ asset, metadata }, 'written')) as Content
+    const [moved] = envelopesOf(content).keys()
+    if (moved) throw new TypeError(`${moved} is an envelope, which opens only in its own transaction: seal its value`)
+    const values = fieldsOf(content)
+    const wanted = pathsOf(seal, values)
+    if (values.size > 0)
+      wanted.push(...Object.entries(await demandsOf(client, content)).filter(([it]) => values.has(it)))
+    const keys = [...new Set(wanted.flatMap(([, it]) => it))]
+    const all = await Promise.all(keys.map(async (reader) => ({ reader, key: await readerKey(client, reader) })))
+    const readers = new Map<string, Reader[]>()
+    for (const [path] of wanted) {
+      const named = all.filter(({ reader }) => wanted.some(([it, keys]) => it === path && keys.includes(reader)))
+      if (named.length < 1 || named.length > READERS_MAX)
+        throw new RangeError(`${path} needs 1 to ${READERS_MAX} readers`)
+      if (wanted.some(([it]) => it.startsWith(`${path}.`)))
+        throw new RangeError(`seal either ${path} or fields within it`)
+      readers.set(path, named)
+    }
+    return new Protection(
+      values,
+      readers,
+      await client.chainForTerms(),
+      signer instanceof SigningKey ? signer : undefined,
+    )
+  }
+
+  get addedBytes(): number {
+    const sizes = [...this.readers].map(
+      ([path, it]) => 2 * padded(this.values.get(path)).length + SLOT_BYTES * (1 + it.length),
+    )
+    return sizes.reduce((total, it) => total + it, 0)
+  }
+
+  /** Envelopes are bound to the rest, so only a deadline and a group can follow. */
+  async apply(prepared: Prepared, salt?: string): Promise<Prepared> {
+    if (!hasData(prepared.fields)) return prepared
+    return new Prepared(canonical(await this.applyToFields(prepared.fields, salt), 'written'))
+  }
+
+  async applyToFields(fields: Transaction, salt = randomSalt()): Promise<Transaction> {
+    if (!hasData(fields)) return fields
+    const chain = this.readers.size > 0 ? this.chain : undefined
+    const salted = { ...fields, metadata: withTerms(fields.metadata, { salt, chain }) }
+    return chain ? sealFields(salted, this.readers, this.checker) : salted
+  }
+
+  /** Whether an earlier transaction has this data and metadata, as far as that can be known. */
+  matches({ fields, erased }: Signed): boolean {
+    if (erased) return true
+    const envelopes = envelopesOf(fields)
+    const names = (readers: Reader[] = []) => String(readers.map((it) => it.reader).sort())
+    for (const [path, it] of envelopes) {
+      const { readers, check, key_hash } = checked(it)
+      if (names(readers) !== names(this.readers.get(path))) return false
+      if (check && this.checker && check !== checkOf(key_hash, this.values.get(path), this.checker)) return false
+    }
+    const opened = fieldsOf(withFields(fields, envelopes.keys(), (path) => this.values.get(path)))
+    const [theirs, own] = [opened, this.values].map((it) => canonical(Object.fromEntries(it)))
+    return envelopes.size === this.readers.size && theirs === own
+  }
+}
+
+export function hasData(content: Content): boolean {
+  return Boolean(content.asset?.data || content.metadata?.$cairn?.files || fieldsOf(content).size)
+}
+
+/** The salt and the idempotency key of a transfer that must be the same each time. */
+export async function derived(transfer: Transaction, signer: Signer): Promise<{ salt: string; key: string }> {
+  // A KMS keeps its seed. The scalar of a signature that is never sent is as secret.
+  const secret =
+    signer instanceof SigningKey ? signer : new SigningKey((await signer.sign(utf8ToBytes('cairn/secret/1'))).slice(32))
+  const request = hashOf(bodyOf(withoutTerms(transfer, 'salt', 'chain', 'until', 'group')))
+  return { salt: secret.mac('cairn/salt/1', request, '0'), key: secret.mac('cairn/once/1', request, '0') }
+}
+
+function pathsOf(seal: Seal, values: Map<string, unknown>): (readonly [string, readonly PublicKey[]])[] {
+  if (Object.prototype.toString.call(seal) !== '[object Object]' || !Object.values(seal).every(Array.isArray))
+    throw new TypeError('seal has a list of readers for each field, such as { price: [publicKey] }')
+  return Object.entries(seal).flatMap(([name, readers]) => {
+    const paths = [name, `data.${name}`, `metadata.${name}`].filter((it) => values.has(it))
+    // A misspelled name would leave the field in clear.
+    if (paths.length === 0)
+      throw new RangeError(`there is no field ${name} to seal: there are ${[...values.keys()].join(', ') || 'none'}`)
+    return paths.map((path) => [path, readers] as const)
+  })
+}

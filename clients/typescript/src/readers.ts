@@ -1,0 +1,74 @@
+// The keys that readers publish. No validator can substitute one, or hide a rotation alone.
+import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
+import { InvalidAnswer, SealError } from './errors.js'
+import { route } from './http.js'
+import { canonical } from './json.js'
+import { keyBytes, type PublicKey } from './keys.js'
+import type { ReaderKeys } from './reader-keys.js'
+import { agreed, currentIfAbsent, PROVEN, type Reads } from './reads.js'
+import { randomSalt } from './terms.js'
+
+/** A validator could invent publications without end. */
+const ROTATIONS_MAX = 1000
+
+export async function readerKey(client: Reads, reader: PublicKey): Promise<string> {
+  const { key } = await lastPublished(client, reader)
+  if (key) return key
+  throw new SealError(`${reader} has no reader key on this chain: it must publish one`, { code: 'NO_READER_KEY' })
+}
+
+/** The statement that publishes the newest key, or `undefined` if that is the current one. */
+export async function nextPublication(client: Reads, reader: PublicKey, keys: ReaderKeys, replace = false) {
+  const { number, key } = await lastPublished(client, reader)
+  if (key === keys.newest) return undefined
+  if (key && !keys.has(key) && !replace) {
+    const message = `these keys lack the published ${key}: use its file, or replace it if it is lost`
+    throw new SealError(message, { code: 'OTHER_READER_KEY' })
+  }
+  const terms = { ...termsOf(await client.chainForTerms(), reader, number + 1), salt: randomSalt() }
+  return { data: { reader_key: keys.newest }, terms }
+}
+
+/** An erased publication has no key. */
+async function lastPublished(client: Reads, reader: PublicKey): Promise<{ number: number; key?: string }> {
+  keyBytes(reader)
+  const chain = await client.chainForTerms()
+  const number = await agreed(client, `the reader key of ${reader}`, (at) => count(at, reader))
+  if (number === 0) return { number }
+  const read = (at: Reads) => published(at, chain, reader, number)
+  return { number, key: await agreed(client, `that ${reader} has no key`, read, (it) => (it ? PROVEN : null)) }
+}
+
+async function published(client: Reads, chain: string, reader: PublicKey, number: number): Promise<string | undefined> {
+  const found = await currentIfAbsent(client, async () =>
+    (await client.http.read(pathOf(reader, number))).transaction(),
+  )
+  if (found.erased) return undefined
+  const key = Object(found.fields.asset?.data).reader_key
+  const hasTerms = canonical({ ...found.terms, ...termsOf(chain, reader, number) }) === canonical(found.terms)
+  const isAlone = found.fields.inputs.every((it) => it.owners_before.join() === reader) && found.isSignedBy(reader)
+  if (hasTerms && isAlone && typeof key === 'string' && /^[0-9a-f]{64}$/.test(key)) return key
+  throw new InvalidAnswer(`${found.id} publishes no reader key of ${reader}`)
+}
+
+async function count(client: Reads, reader: PublicKey): Promise<number> {
+  await client.currentHeight()
+  for (let number = 0; number < ROTATIONS_MAX; number++) {
+    const answer = await client.http.read(pathOf(reader, number + 1))
+    if (answer.status === 404) return number
+    if (!answer.isSuccess && !answer.isPruned) throw answer.error()
+  }
+  throw new InvalidAnswer(`${reader} has ${ROTATIONS_MAX} reader keys or more`)
+}
+
+function termsOf(chain: string, reader: PublicKey, number: number) {
+  return { about: { key: reader }, chain, idempotency: { key: keyOf(number), payer: reader } }
+}
+
+function pathOf(reader: PublicKey, number: number): string {
+  return route`idempotency-keys/${reader}/${keyOf(number)}`
+}
+
+function keyOf(number: number): string {
+  return bytesToHex(utf8ToBytes('cairn/reader-key')) + number.toString(16).padStart(32, '0')
+}
