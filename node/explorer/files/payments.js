@@ -38,7 +38,7 @@ export async function ownOutputs (key, parameters) {
   const outputs = []
   for (;;) {
     const page = await read(`explorer/outputs?${query}`)
-    outputs.push(...page.items.filter(({ condition }) => condition.details.public_key === key.public))
+    outputs.push(...page.items.filter(({ condition }) => condition.details?.public_key === key.public))
     if (!page.next_cursor) return outputs
     query.set('cursor', page.next_cursor)
   }
@@ -63,10 +63,10 @@ function choose (outputs, amount) {
 /**
  * Signs a transaction once, and sends the same bytes until there is a decision. Returns the report of the commit.
  * A failure has the `code` and the `height` of the answer, and the transaction's id as `undecided` if it may still
- * be committed. `progress` has the callbacks `signing(transaction)` and `waiting(id)`.
+ * be committed. `progress` has the callbacks `signing(transaction)` and `waiting(id)`. `content.protect` salts and seals.
  */
 export async function commit (key, content, progress) {
-  const transaction = unsigned(key.public, content)
+  const transaction = await content.protect(unsigned(key.public, content))
   progress.signing(transaction)
   const { id, body } = await signed(transaction, key)
   const headers = { 'content-type': 'application/json', accept: 'application/json' }
@@ -84,7 +84,7 @@ export async function commit (key, content, progress) {
 }
 
 /** Pays once. It chooses other outputs only after a block has spent the chosen ones for another transaction. */
-export async function pay (key, { asset, to, amount, metadata }, progress) {
+export async function pay (key, { asset, to, amount, metadata, protect }, progress) {
   if (amount < 1n) throw new Error('A transfer has at least 1 share.')
   const paid = await output(to, amount)
   for (let height = 0; ;) {
@@ -93,7 +93,7 @@ export async function pay (key, { asset, to, amount, metadata }, progress) {
     const outputs = change > 0n ? [paid, await output(key.public, change)] : [paid]
     const spends = chosen.map(({ transaction_id, output_index }) => ({ transaction_id, output_index }))
     try {
-      return await commit(key, { operation: 'TRANSFER', asset: { id: asset }, spends, outputs, metadata }, progress)
+      return await commit(key, { operation: 'TRANSFER', asset: { id: asset }, spends, outputs, metadata, protect }, progress)
     } catch (error) {
       if (error.code !== 'DOUBLE_SPEND') throw error
       height = error.height ?? height

@@ -117,7 +117,7 @@ export async function output (publicKey, amount) {
 export function unsigned (owner, { operation, asset, spends, outputs, metadata }) {
   const inputs = spends.map((fulfills) => ({ fulfillment: null, fulfills, owners_before: [owner] }))
   const random = (bytes) => hex(crypto.getRandomValues(new Uint8Array(bytes)))
-  const distinct = metadata?.$cairn ? { $cairn: { ...metadata.$cairn, idempotency: { key: random(32), payer: owner } } } : { nonce: random(16) }
+  const distinct = metadata?.$cairn ? { $cairn: { idempotency: { key: random(32), payer: owner }, ...metadata.$cairn } } : { nonce: random(16) }
   return { asset, id: null, inputs, metadata: { ...metadata, ...distinct }, operation, outputs, version: '2.0' }
 }
 

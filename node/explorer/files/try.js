@@ -2,6 +2,7 @@
 
 import { readFields, readObject } from './fields.js'
 import { commit, ownOutputs, pay, request, sum, url } from './payments.js'
+import { grant, offerReaderFile, protection, publish } from './seal.js'
 import { base58, fromBase64url, output } from './signing.js'
 
 const STORED = 'cairn-key'
@@ -9,6 +10,9 @@ const STORED = 'cairn-key'
 const NAMED_MAX = 50
 const at = (id) => document.getElementById(id)
 const link = (path, textContent) => Object.assign(document.createElement('a'), { href: url(path), textContent })
+const hasTerms = 'hasTerms' in at('trial').dataset
+const terms = hasTerms ? { $cairn: { chain: at('trial').dataset.chain } } : {}
+const protectionOf = (inputs) => hasTerms ? protection(inputs) : (transaction) => transaction
 
 async function loadKey () {
   if (!localStorage.getItem(STORED)) {
@@ -34,17 +38,17 @@ async function nameOf (asset) {
   const data = creation?.asset.data
   if (!data) return 'Asset'
   const name = data.name ?? data[creation.metadata?.$cairn?.class?.unique?.[0]] ?? data
-  return `${classOf(creation) ?? 'no class'}: ${(typeof name === 'string' ? name : JSON.stringify(name)).slice(0, 40)}`
+  return `${classOf(creation) ?? 'no class'}: ${(typeof name === 'string' ? name : JSON.stringify(name, (_, it) => it?.ciphertext ? 'sealed' : it)).slice(0, 40)}`
 }
 
 /** The metadata of a new asset, for the definition of its class if it has one. */
 async function creationMetadata (definition, key) {
-  if (!definition) return { created_in_browser: new Date().toISOString() }
+  if (!definition) return { created_in_browser: new Date().toISOString(), ...terms }
   // A later version may have made this key an issuer.
   const { name, version, unique, issuers } = (await request(`api/v2/classes/${definition.name}`)).json?.definition ?? definition
   at('not-issuer').hidden = issuers.includes(key.public)
-  const terms = { chain: at('trial').dataset.chain, class: { name, version, ...unique?.length ? { unique } : {} } }
-  return { ...readFields(at('class-metadata')), $cairn: terms }
+  const reference = { name, version, ...unique?.length ? { unique } : {} }
+  return { ...readFields(at('class-metadata')), $cairn: { ...terms.$cairn, class: reference } }
 }
 
 /** Fills the list of the assets that the key may transfer, newest first, and selects `chosen` if it is among them. */
@@ -60,7 +64,7 @@ async function listAssets (key, height, chosen) {
   at('transfer').elements.output.replaceChildren(...options)
 }
 
-/** Sends a transaction for each submission of a form. `send` returns the report of its commit and its asset. */
+/** Sends a transaction for each submission of a form. `send` returns the report of its commit, and its asset if it has one. */
 function handle (form, key, send) {
   const [button, outcome] = [form.querySelector('button'), form.querySelector('.outcome')]
   const status = (id) => link(`explorer/transactions/${id}`, 'See what becomes of it.')
@@ -78,14 +82,23 @@ function handle (form, key, send) {
       // A second click must not transfer something else.
       if (form.elements.to) form.elements.to.value = ''
       // The list is current when the result is shown. Without it the result is still true.
-      await listAssets(key, report.as_of, asset).catch(() => {})
-      outcome.replaceChildren(`Committed in block ${report.height ?? report.as_of}. `, link(`explorer/assets/${asset}`, 'See the asset.'))
+      if (asset) await listAssets(key, report.as_of, asset).catch(() => {})
+      outcome.replaceChildren(`Committed in block ${report.height ?? report.as_of}. `, asset ? link(`explorer/assets/${asset}`, 'See the asset.') : link(`explorer/transactions/${report.id}`, 'See the statement.'))
     } catch (error) {
       outcome.classList.add('failed')
       outcome.textContent = error instanceof SyntaxError ? `The data is not JSON: ${error.message}` : error.message
       if (error.undecided) outcome.append(' An earlier attempt may have arrived, and sending again makes another transaction. ', status(error.undecided))
     }
     button.disabled = false
+  })
+}
+
+function handleReader (key) {
+  const offer = () => offerReaderFile(at('reader-file'))
+  offer()
+  handle(at('publish'), key, async (_, progress) => [await publish(key, progress).finally(offer)])
+  handle(at('grant'), key, async ({ transaction, to }, progress) => {
+    return [await grant(key, { transaction: transaction.value.trim().toLowerCase(), to: to.value.trim() }, progress)]
   })
 }
 
@@ -109,22 +122,24 @@ async function start () {
   const [choice] = at('choice')?.elements ?? []
   const shown = definition?.name ?? ''
   choice?.addEventListener('change', () => { at('create').hidden = choice.value !== shown })
-  handle(at('create'), key, async ({ data, amount }, progress) => {
+  handle(at('create'), key, async ({ data, amount, sealed, readers }, progress) => {
     const report = await commit(key, {
       operation: 'CREATE',
       asset: { data: data ? readObject(data.value) : readFields(at('class-data')) },
       spends: [null],
       outputs: [await output(key.public, BigInt(amount.value))],
-      metadata: await creationMetadata(definition, key)
+      metadata: await creationMetadata(definition, key),
+      protect: protectionOf({ sealed, readers })
     }, progress)
     return [report, report.id]
   })
-  handle(at('transfer'), key, async ({ output: chosen, to, amount, metadata }, progress) => {
-    const payment = { asset: chosen.value, to: to.value.trim(), amount: BigInt(amount.value) }
+  handle(at('transfer'), key, async ({ output: chosen, to, amount, metadata, sealed, readers }, progress) => {
+    const payment = { asset: chosen.value, to: to.value.trim(), amount: BigInt(amount.value), protect: protectionOf({ sealed, readers }) }
     payment.metadata = readObject(metadata.value.trim() || '{}')
-    if (classOf(await creationOf(payment.asset))) payment.metadata.$cairn = { ...payment.metadata.$cairn, chain: at('trial').dataset.chain }
+    if (hasTerms) payment.metadata.$cairn = { ...payment.metadata.$cairn, ...terms.$cairn }
     return [await pay(key, payment, progress), payment.asset]
   })
+  if (hasTerms) handleReader(key)
   at('trial').hidden = false
   await listAssets(key, 0)
 }

@@ -20,9 +20,9 @@ use cairn_search::{Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, attestations, classes, data, holdings, layout, provenance,
+    Page, attestations, classes, holdings, layout, provenance,
     reader::{self, Reader},
-    respond, skipped, transaction,
+    respond, sealed, skipped, transaction,
 };
 
 /// Transactions of a page.
@@ -62,7 +62,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
             // Later pages continue the provenance.
             @if after.is_none() {
                 div.columns {
-                    section { h2 { "Data" } (data::shown(&asset.data)) (attestations::files(&asset.files)) }
+                    section { h2 { "Data" } (reader.data(&id, &asset.data, asset.erased.as_ref())) (sealed::grants(reader, &id)?) (attestations::files(&asset.files)) }
                     section {
                         h2 { "Owners" }
                         @if supply.is_none() { (reader::not_indexed("Issued and retired amounts")) }

@@ -82,7 +82,7 @@ fn item(reader: &Reader, statement: &Attestation) -> Markup {
     html! {
         li.revoked[revoked.is_some()] {
             p { (reader.keys(issuers)) " stated" @if let Some(class) = class { " as an issuer of " (layout::class(&class.name)) } ":" }
-            (data::shown(data))
+            (reader.data(id, data, statement.erased.as_ref()))
             (files(&statement.files))
             p.muted { (layout::time(created.time_ms)) " " (layout::transaction(id)) @if revoked.is_none() { ", not revoked" } }
             @if let Some(revoked) = revoked {

@@ -54,7 +54,11 @@ async fn page_of_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
 
 /// A table of blocks, from the one at `first` downwards.
 pub(super) fn summaries(query: &Query, first: Height, most: usize) -> Result<Markup, StoreError> {
-    let heights = (1..=first.0).rev().take(most).map(Height);
+    let to = query.pruned_to();
+    if (1..=to.0).contains(&first.0) {
+        return Err(StoreError::Pruned { to });
+    }
+    let heights = (to.0 + 1..=first.0).rev().take(most).map(Height);
     let headers = heights.filter_map(|height| query.header(height).transpose());
     let headers = headers.collect::<Result<Vec<_>, _>>()?;
     Ok(html! {
@@ -75,6 +79,7 @@ pub(super) fn summaries(query: &Query, first: Height, most: usize) -> Result<Mar
                 }
             }
         }
+        @if to.0 > 0 && headers.len() < most { p.notice { "This node has pruned its history up to " (layout::block(to)) "." } }
     })
 }
 
@@ -117,7 +122,7 @@ fn content(reader: &Reader, block: &Block, from: usize) -> Result<Markup, ApiErr
     for (index, (bytes, outcome)) in (0..).zip(body.iter().zip(outcomes)).skip(from).take(ROWS) {
         rows.push(match outcome {
             Outcome::Committed => lines::committed(reader, &mut events, Place { height, index })?,
-            Outcome::Refused(why) => lines::refused(bytes, &why.text),
+            Outcome::Refused(why) => lines::refused(bytes, outcome, &why.text),
         });
     }
     let next = from + rows.len();

@@ -15,7 +15,7 @@ use cairn_search::{Label, Mark, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, data, filters, layout, lines, lists,
+    Page, data, erased, filters, layout, lines, lists,
     reader::{self, Reader},
     respond, schema,
 };
@@ -173,6 +173,17 @@ fn rules(reader: &Reader, class: &Class, signers: &[String]) -> Markup {
             dd { @if unique.is_empty() { "None: two assets can have the same data." } bdi { (data::visible(&unique.join(", "))) } }
             dt { "Supply" }
             dd { @if *reissuable { "Issuers can issue more of an asset." } @else { "It is fixed when an asset is created." } }
+            @if !class.sealed.is_empty() {
+                dt { "Sealed fields" }
+                dd {
+                    @for it in &class.sealed {
+                        div { code { (data::words(&it.field)) } @if !it.readers.is_empty() { ", at least for:" } }
+                        (keys(reader, &it.readers))
+                    }
+                }
+            }
+            @if class.salted { dt { "Salt" } dd { "Every transaction with data needs it." } }
+            dt { "Erasure" } dd { (erased::rule(&class.erasure)) }
         }
     }
 }

@@ -5,6 +5,8 @@ use cairn_base::text::is_disruptive;
 use cairn_ledger::json::{self, Spelling, Strictness, Value};
 use maud::{Markup, html};
 
+use crate::sealed::is_envelope;
+
 /// Longer texts are folded.
 const TEXT_CHARS_MAX: usize = 300;
 
@@ -23,26 +25,31 @@ const TITLE_VALUES: usize = 3;
 /// Fields that name a thing better than others do.
 const NAMES: &[&str] = &["name", "title", "label", "model", "serial", "number", "type", "kind"];
 
+/// Shows the envelope at a path.
+type ShowSealed<'a> = &'a dyn Fn(&str, &Value<'_>) -> Markup;
+
 /// The data, or a remark that there is none.
-pub(super) fn shown(data: &Raw) -> Markup {
+pub(super) fn shown(data: &Raw, sealed: ShowSealed<'_>) -> Markup {
     match data {
         None => html! { p.muted { "none" } },
         Some(raw) => match json::parse(raw.get().as_bytes(), Strictness::Lenient) {
-            Ok(data) => html! { div.data { (value(&data, 0)) } },
+            Ok(data) => html! { div.data { (value(&data, 0, Some(("data", sealed)))) } },
             Err(_) => html! { pre { (visible(raw.get())) } },
         },
     }
 }
 
 /// The metadata without the terms, which pages put into words. `None` if it has nothing else.
-pub(super) fn metadata(metadata: &Raw) -> Option<Markup> {
+pub(super) fn metadata(metadata: &Raw, sealed: ShowSealed<'_>) -> Option<Markup> {
     let Ok(Value::Object(mut members)) =
         json::parse(metadata.as_ref()?.get().as_bytes(), Strictness::Lenient)
     else {
-        return Some(shown(metadata));
+        return Some(shown(metadata, sealed));
     };
     members.retain(|(name, _)| name != "$cairn");
-    (!members.is_empty()).then(|| html! { div.data { (value(&Value::Object(members), 0)) } })
+    (!members.is_empty()).then(
+        || html! { div.data { (value(&Value::Object(members), 0, Some(("metadata", sealed)))) } },
+    )
 }
 
 /// A member of the data that is a text or a number.
@@ -56,7 +63,11 @@ pub(super) fn plain(value: &Value<'_>) -> String {
     value.as_str().map_or_else(|| text(value), str::to_owned)
 }
 
-fn value(data: &Value<'_>, depth: usize) -> Markup {
+/// `field` has the path of the value. Within a list there is none, and nothing is sealed.
+fn value(data: &Value<'_>, depth: usize, field: Option<(&str, ShowSealed<'_>)>) -> Markup {
+    if let Some((path, sealed)) = field.filter(|_| depth > 0 && is_envelope(data)) {
+        return sealed(path, data);
+    }
     match data {
         Value::Null => html! { span.muted { "null" } },
         Value::Bool(it) => html! { (it) },
@@ -68,7 +79,7 @@ fn value(data: &Value<'_>, depth: usize) -> Markup {
             html! { pre { (visible(&text(data))) } }
         }
         Value::Array(items) => {
-            let list = |items: &[Value<'_>]| html! { ul { @for item in items { li { (value(item, depth + 1)) } } } };
+            let list = |items: &[Value<'_>]| html! { ul { @for item in items { li { (value(item, depth + 1, None)) } } } };
             let (first, rest) = items.split_at(items.len().min(ITEMS_MAX));
             html! {
                 (list(first))
@@ -76,7 +87,12 @@ fn value(data: &Value<'_>, depth: usize) -> Markup {
             }
         }
         Value::Object(members) => html! {
-            dl { @for (name, member) in members { dt { bdi { (visible(name)) } } dd { (value(member, depth + 1)) } } }
+            dl {
+                @for (name, member) in members {
+                    @let path = field.map(|(parent, _)| format!("{parent}.{name}"));
+                    dt { bdi { (visible(name)) } } dd { (value(member, depth + 1, path.as_deref().zip(field.map(|it| it.1)))) }
+                }
+            }
         },
     }
 }
@@ -188,7 +204,7 @@ pub(super) fn one_line(text: &str, most: usize) -> Option<String> {
 
 fn collect(data: &Value<'_>, name: &str, found: &mut Vec<(String, String)>) {
     const ENOUGH: usize = 32;
-    if found.len() == ENOUGH {
+    if found.len() == ENOUGH || is_envelope(data) {
         return;
     }
     match data {
@@ -207,6 +223,19 @@ mod tests {
 
     fn raw(text: &str) -> Raw {
         Some(RawValue::from_string(text.to_owned()).unwrap())
+    }
+
+    fn shown(data: &Raw) -> Markup {
+        super::shown(data, &|path, _| html! { "[" (path) "]" })
+    }
+
+    #[test]
+    fn an_envelope_is_shown_by_its_path_and_is_no_title() {
+        let envelope = r#"{"sealed": "cairn/1"}"#;
+        let data = raw(&format!(r#"{{"a": {{"name": {envelope}}}, "b": [{envelope}]}}"#));
+        let page = shown(&data).into_string();
+        assert!(page.contains("[data.a.name]") && page.matches('[').count() == 1, "{page}");
+        assert_eq!(title(&data), None);
     }
 
     #[test]

@@ -15,7 +15,7 @@ use cairn_ledger::{block::Place, transaction::Operation};
 use maud::{Markup, html};
 
 use crate::{
-    data,
+    data, erased,
     layout::{self, PARTIES_MAX},
     reader::Reader,
 };
@@ -93,6 +93,22 @@ impl Effect {
         self.givers.iter().any(|(giver, _)| *giver == party)
     }
 
+    /// The free-form parts of the transaction with their headings. The data of an asset has a page of its own.
+    pub(super) fn contents(&self, reader: &Reader) -> Vec<(&'static str, Markup)> {
+        let Asset { id, data, erased, .. } = &*self.asset;
+        if let Some(it) = &self.step.erased {
+            return vec![("Data", erased::notice(reader, it))];
+        }
+        let data = (!self.has_shares()).then(|| ("Data", reader.data(id, data, erased.as_ref())));
+        data.into_iter()
+            .chain(
+                reader
+                    .metadata(&self.step.id, &self.step.metadata, None)
+                    .map(|it| ("Metadata", it)),
+            )
+            .collect()
+    }
+
     /// Its heading.
     pub(super) fn title(&self) -> &'static str {
         match (self.step.operation, self.asset.kind) {
@@ -106,6 +122,8 @@ impl Effect {
             (_, AssetKind::PolicyVote) => "Vote for a policy",
             (_, AssetKind::Policy) => "Policy put in force",
             (_, AssetKind::Observer) => "Observers changed",
+            (_, AssetKind::Erasure) => "Erasure",
+            (_, AssetKind::ErasureVote) => "Vote for an erasure",
             (Operation::Create, _) if self.step.terms.issue.is_some() => "Issued more",
             (Operation::Create, _) => "Created",
             (Operation::Transfer, _) => match (&self.givers[..], &self.takers[..]) {
@@ -196,6 +214,8 @@ impl Effect {
                 (_, AssetKind::PolicyVote) => { " voted for " (link("a policy")) }
                 (_, AssetKind::Policy) => { " put " (link("an elected policy")) " in force" }
                 (_, AssetKind::Observer) => { " changed " (link("the admission of an observer")) }
+                (_, AssetKind::Erasure) => (erased::predicate(data)),
+                (_, AssetKind::ErasureVote) => { " voted for " (link("an erasure")) }
                 _ => { @if is_new { " proposed " } @else { " voted in " } (link("an election")) }
             }
         })

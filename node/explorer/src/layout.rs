@@ -66,6 +66,7 @@ pub(super) fn failure(api: &Api, failure: &ApiError) -> Markup {
     let needs_key = matches!(failure, ApiError::Unauthorized(_) | ApiError::BadToken(_));
     let title = match failure {
         ApiError::NotFound => "Not found",
+        ApiError::Pruned(_) => "Pruned history",
         _ if needs_key => "Sign in",
         _ => "That did not work",
     };

@@ -1,6 +1,6 @@
 //! `/explorer`: pages with which people look at the ledger in a browser.
 //!
-//! The server makes plain HTML. A script keeps the first page current, and another signs in `trial`.
+//! The server makes plain HTML. Scripts keep the first page current, open sealed fields, and sign in `trial`.
 //!
 //! | modules | job |
 //! |---|---|
@@ -8,7 +8,7 @@
 //! | `verify`, `trial`, `session` | people verify receipts, write, and sign in |
 //! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
 //! | `effect`, `event` | who gave what to whom, in a transaction and in a group |
-//! | `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data` | parts of pages |
+//! | `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
 //! | `layout`, `filters`, `prefix` | the frame, the parameters of forms, relative links |
 //!
 //! What clients wrote into the ledger is only ever text here: in pages, links and file names.
@@ -39,6 +39,7 @@ mod classes;
 mod data;
 mod effect;
 mod elections;
+mod erased;
 mod event;
 mod federation;
 mod filters;
@@ -56,6 +57,7 @@ mod provenance;
 mod reader;
 mod receipt;
 mod schema;
+mod sealed;
 mod session;
 mod transaction;
 mod trial;
@@ -78,6 +80,10 @@ const FILES: &[(&str, &str, &str)] = &[
     ("fields.js", "text/javascript; charset=utf-8", include_str!("../files/fields.js")),
     ("payments.js", "text/javascript; charset=utf-8", include_str!("../files/payments.js")),
     ("signing.js", "text/javascript; charset=utf-8", include_str!("../files/signing.js")),
+    ("ledger.js", "text/javascript; charset=utf-8", include_str!("../files/ledger.js")),
+    ("open.js", "text/javascript; charset=utf-8", include_str!("../files/open.js")),
+    ("seal.js", "text/javascript; charset=utf-8", include_str!("../files/seal.js")),
+    ("library.min.js", "text/javascript; charset=utf-8", include_str!("../files/library.min.js")),
     ("script.js", "text/javascript; charset=utf-8", include_str!("../files/script.js")),
     ("icon.svg", "image/svg+xml", include_str!("../files/icon.svg")),
 ];

@@ -3,9 +3,9 @@
 use cairn_api::{pages::ApiError, reads::stored::StoredTransaction};
 use cairn_ledger::{
     block::Place,
+    erasure::refused_id,
     execution::Outcome,
     ids::{Height, TransactionId},
-    transaction::claimed_id,
 };
 use cairn_query::{Query, StoreError};
 use maud::{Markup, html};
@@ -32,16 +32,32 @@ pub(super) fn committed(
     events: &mut Events,
     place: Place,
 ) -> Result<Markup, ApiError> {
-    let (title, sentences) = match events.next(reader, place)? {
-        Listed::Event(event) => (event.title(), event.sentences(reader, SENTENCES)?),
-        Listed::Unread => {
-            ("Transferred", html! { "It has many inputs. Its page says who gave what to whom." })
+    let (title, sentences) = match described(reader, events, place) {
+        Ok(Some(found)) => found,
+        Ok(None) => return Ok(html! {}),
+        Err(ApiError::Pruned(_)) => {
+            ("Committed", html! { "It refers to blocks that this node has pruned." })
         }
-        Listed::Repeated => return Ok(html! {}),
+        Err(other) => return Err(other),
     };
     let id = StoredTransaction::at(reader.query(), place, None)?.0.id;
     let what = html! { a href={ "/explorer/transactions/" (id) } { (title) } };
     Ok(line(&what, &sentences, reader.query().time_of(place.height)?, &id))
+}
+
+fn described(
+    reader: &Reader,
+    events: &mut Events,
+    place: Place,
+) -> Result<Option<(&'static str, Markup)>, ApiError> {
+    Ok(match events.next(reader, place)? {
+        Listed::Event(event) => Some((event.title(), event.sentences(reader, SENTENCES)?)),
+        Listed::Unread => Some((
+            "Transferred",
+            html! { "It has many inputs. Its page says who gave what to whom." },
+        )),
+        Listed::Repeated => None,
+    })
 }
 
 /// The line of an asset.
@@ -64,7 +80,7 @@ pub(super) fn line(what: &Markup, who: &Markup, time_ms: u64, id: &TransactionId
 /// The latest committed transactions, from at most as many blocks.
 pub(super) fn latest(query: &Query, tip: Height, most: usize) -> Result<Vec<Place>, StoreError> {
     let mut places = Vec::new();
-    for height in (1..=tip.0).rev().take(most).map(Height) {
+    for height in (query.pruned_to().0 + 1..=tip.0).rev().take(most).map(Height) {
         let Some(block) = query.decided(height)? else { break };
         let committed = (0..).zip(&block.outcomes).filter(|(_, it)| **it == Outcome::Committed);
         let committed: Vec<_> = committed.map(|(index, _)| Place { height, index }).collect();
@@ -77,12 +93,12 @@ pub(super) fn latest(query: &Query, tip: Height, most: usize) -> Result<Vec<Plac
 }
 
 /// A refused transaction in the list of a block.
-pub(super) fn refused(body: &[u8], reason: &str) -> Markup {
+pub(super) fn refused(body: &[u8], outcome: &Outcome, reason: &str) -> Markup {
     html! {
         li.refused {
             span.what { "Refused" }
             span.who { (data::visible(reason)) }
-            span.when { @if let Some(id) = claimed_id(body) { (layout::transaction(&id)) } }
+            span.when { @if let Some(id) = refused_id(body, outcome) { (layout::transaction(&id)) } }
         }
     }
 }

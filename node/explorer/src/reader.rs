@@ -12,7 +12,7 @@ use cairn_api::{
     pages::{ApiError, newest},
     reads::{assets, owners::Owners},
 };
-use cairn_api_types::Asset;
+use cairn_api_types::{Asset, Raw, erasures::Erased};
 use cairn_ledger::{
     ids::{Height, TransactionId},
     terms::Subject,
@@ -22,9 +22,10 @@ use cairn_search::Selection;
 use maud::{Markup, html};
 
 use crate::{
-    Page, data,
+    Page, data, erased,
     layout::{self, PARTIES_MAX},
     names::Names,
+    sealed,
 };
 
 /// Reads the ledger at one height. Its calls block.
@@ -36,6 +37,8 @@ pub(super) struct Reader {
     /// The height of the search index, at most `height`; `None` while the index is not available.
     indexed: Option<Height>,
     has_searched: Cell<bool>,
+    /// Whether the page has shown a sealed field so far.
+    pub(super) has_sealed: Cell<bool>,
     pub(super) names: Names,
     assets: RefCell<HashMap<TransactionId, Rc<Asset>>>,
 }
@@ -49,10 +52,12 @@ pub(super) async fn page(
     let indexed = available(newest(api).await)?.map(|indexed| indexed.min(height));
     let api = Arc::clone(api);
     let made = tokio::task::spawn_blocking(move || {
-        let (is_paper, has_searched, names, assets) = Default::default();
-        let mut reader = Reader { api, height, is_paper, indexed, has_searched, names, assets };
+        let (is_paper, has_searched, has_sealed, names, assets) = Default::default();
+        let mut reader =
+            Reader { api, height, is_paper, indexed, has_searched, has_sealed, names, assets };
         let page = make(&mut reader)?;
-        Ok(Page { notice: reader.notice(), ..page })
+        let content = html! { (page.content) @if reader.has_sealed.get() { (sealed::opener()) } };
+        Ok(Page { notice: reader.notice(), content, ..page })
     });
     made.await.map_err(|_| ApiError::Internal("a read was given up".to_owned()))?
 }
@@ -158,6 +163,27 @@ impl Reader {
                 None => span.tag.none { "no class" },
             }
         })
+    }
+
+    /// The data of the CREATE with this id, or its erasure.
+    pub(super) fn data(&self, id: &TransactionId, data: &Raw, erased: Option<&Erased>) -> Markup {
+        match erased {
+            Some(it) => erased::notice(self, it),
+            None => data::shown(data, &|path, it| sealed::field(self, id, path, it)),
+        }
+    }
+
+    /// The metadata of a transaction without its terms, or its erasure. `None` if it has neither.
+    pub(super) fn metadata(
+        &self,
+        id: &TransactionId,
+        metadata: &Raw,
+        erased: Option<&Erased>,
+    ) -> Option<Markup> {
+        match erased {
+            Some(it) => Some(erased::notice(self, it)),
+            None => data::metadata(metadata, &|path, it| sealed::field(self, id, path, it)),
+        }
     }
 
     /// What a statement is about.

@@ -115,9 +115,8 @@ fn content(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
             dd { (reader.asset(&asset.id)?) br; code { (asset.id) } br; "issued by " (reader.keys(&asset.issuers)) }
         }
         @if let Some(Subject::Asset(id)) = effect.asset.about { dt { "About" } dd { code { (id) } } }
-        @if !effect.has_shares() { dt { "Data" } dd { (data::shown(&effect.asset.data)) } }
+        @for (heading, part) in effect.contents(reader) { dt { (heading) } dd { (part) } }
         dt { "Keys in full" } dd { @for key in reader.names.keys() { div { code { (key) } } } }
-        @if let Some(metadata) = data::metadata(&step.metadata) { dt { "Metadata" } dd { (metadata) } }
         @if !step.terms.files.is_empty() { dt { "Attached" } dd { (attestations::files(&step.terms.files)) } }
         @if event.0.len() > 1 {
             dt { "Together with" }

@@ -6,12 +6,13 @@ use axum::{extract::State, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, status_of},
+    reads::stored::StoredTransaction,
 };
 use cairn_api_types::AssetKind;
 use cairn_base::text::bare;
 use cairn_ledger::{
-    block::Place, ids::TransactionId, refusal::RecordedRefusal, terms::Subject,
-    transaction::Operation,
+    block::Place, erasure::mark_of, execution::Outcome, ids::TransactionId,
+    refusal::RecordedRefusal, terms::Subject, transaction::Operation,
 };
 use cairn_query::{At, Decision};
 use maud::{Markup, html};
@@ -19,11 +20,11 @@ use maud::{Markup, html};
 use crate::{
     Page, asset, attestations, data,
     effect::{self, Effect},
-    elections,
+    elections, erased,
     event::Event,
     layout,
     reader::{self, Reader},
-    respond,
+    respond, sealed,
 };
 
 pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
@@ -37,18 +38,23 @@ async fn transaction(api: &Arc<Api>, id: &str) -> Result<Page, ApiError> {
     let page = |title: &str, content| Page::new(title, height, content);
     match found {
         Some(Decision::Committed(place)) => {
-            reader::page(api, height.max(place.height), move |reader| committed(reader, place))
-                .await
+            reader::page(api, height.max(place.height), move |reader| {
+                match committed(reader, place) {
+                    Err(cause @ ApiError::Pruned(_)) => without_history(reader, place, &cause),
+                    page => page,
+                }
+            })
+            .await
         }
         _ if pending => {
             let no_quorum_because = api.status.borrow().no_quorum_because.clone();
             Ok(page("Waiting", waiting(&id, no_quorum_because)))
         }
         Some(Decision::Refused(place, why)) => {
-            let time = api.read(move |query| {
-                Ok(At { height: place.height, found: query.time_of(place.height)? })
-            });
-            Ok(page("Refused", refused(&id, place, time.await?.found, &why)))
+            reader::page(api, height, move |reader| {
+                Ok(Page::new("Refused", height, refused(reader, &id, place, &why)?))
+            })
+            .await
         }
         None => Err(ApiError::NotFound),
     }
@@ -82,8 +88,9 @@ pub(super) fn committed(reader: &Reader, place: Place) -> Result<Page, ApiError>
             }
             @if has_result { (elections::result(reader.query(), &asset.id)) }
         }
-        @if !effect.has_shares() { h2 { "Data" } (data::shown(&asset.data)) }
-        @if let Some(metadata) = data::metadata(&step.metadata) { h2 { "Metadata" } (metadata) }
+        @if asset.kind == AssetKind::Erasure { (erased::targets(&step.id, &asset.data)) }
+        @else { @for (heading, part) in effect.contents(reader) { h2 { (heading) } (part) } }
+        (sealed::grants(reader, &step.id)?)
         @if !step.terms.files.is_empty() {
             h2 { "Attached files" }
             (attestations::files(&step.terms.files))
@@ -94,6 +101,24 @@ pub(super) fn committed(reader: &Reader, place: Place) -> Result<Page, ApiError>
         (receipt(&step.id))
     };
     Ok(Page::new(event.title(), reader.height, content))
+}
+
+/// The page of a transaction whose asset or inputs are in pruned blocks.
+fn without_history(reader: &Reader, place: Place, cause: &ApiError) -> Result<Page, ApiError> {
+    let (StoredTransaction { id, metadata, erased, .. }, _) =
+        StoredTransaction::at(reader.query(), place, None)?;
+    let content = html! {
+        h1 { "Committed" }
+        (layout::copied(&id.to_string()))
+        p.notice { "Its asset or its inputs are in earlier blocks: " (cause.detail()) }
+        dl.facts {
+            dt { "Status" } dd { span.good { "committed" } " in " (layout::block(place.height)) }
+            dt { "Time" } dd { (layout::time(reader.query().time_of(place.height)?)) }
+        }
+        @if let Some(metadata) = reader.metadata(&id, &metadata, erased.as_ref()) { h2 { "Metadata" } (metadata) }
+        (receipt(&id))
+    };
+    Ok(Page::new("Committed", reader.height, content))
 }
 
 /// Names the assets of an event that have no class, and its statements that are revoked by now.
@@ -165,15 +190,23 @@ fn waiting(id: &TransactionId, no_quorum_because: Option<String>) -> Markup {
     }
 }
 
-fn refused(id: &TransactionId, place: Place, time_ms: u64, why: &RecordedRefusal) -> Markup {
-    html! {
+fn refused(
+    reader: &Reader,
+    id: &TransactionId,
+    place: Place,
+    why: &RecordedRefusal,
+) -> Result<Markup, ApiError> {
+    let query = reader.query();
+    let mark = mark_of(&query.body_of(place)?, &Outcome::Refused(why.clone()));
+    Ok(html! {
         h1 { "Refused transaction" }
         (layout::copied(&id.to_string()))
         dl.facts {
             dt { "Status" } dd { span.bad { "refused" } " in " (layout::block(place.height)) }
-            dt { "Time" } dd { (layout::time(time_ms)) }
+            dt { "Time" } dd { (layout::time(query.time_of(place.height)?)) }
             dt { "Reason" } dd { (data::with_links(&why.text)) }
         }
+        @if let Some(mark) = mark { (erased::notice(reader, &query.explain(mark))) }
         (receipt(id))
-    }
+    })
 }

@@ -41,7 +41,7 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
         noscript { p.warning { "Signing needs JavaScript. All other pages work without it." } }
         script type="module" src="/explorer/files/try.js" {}
         p.warning #unsupported role="alert" hidden {}
-        div #trial data-chain=(reader.query().genesis().chain()) hidden {
+        div #trial data-chain=(reader.query().genesis().chain()) data-has-terms[reader.has_terms()] hidden {
             h2 { "Your key" }
             p.whole { code #public-key {} }
             p.pages {
@@ -55,6 +55,7 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
                     (choice(reader, class)?)
                     form #create {
                         (fields(reader, class)?)
+                        @if reader.has_terms() { (sealing()) }
                         label { "Shares" input name="amount" inputmode="numeric" pattern="[0-9]{1,19}" value="1" required; }
                         button { "Sign and send" }
                         p.outcome role="status" {}
@@ -66,16 +67,60 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
                         label { "Asset" select name="output" required {} }
                         label { "To the public key" input name="to" required spellcheck="false" autocomplete="off"; }
                         label { "Metadata as JSON, if its class needs any" input name="metadata" spellcheck="false" autocomplete="off"; }
+                        @if reader.has_terms() { (sealing()) }
                         label { "Shares" input name="amount" inputmode="numeric" pattern="[0-9]{1,19}" value="1" required; }
                         button { "Sign and send" }
                         p.outcome role="status" {}
                     }
                 }
             }
+            @if reader.has_terms() { (reading()) }
             h2 { "What is signed" }
             pre #signed { "The transaction appears here before it is sent." }
         }
     })
+}
+
+fn sealing() -> Markup {
+    html! {
+        details.sealing {
+            summary { "Seal fields" }
+            label { "Fields, separated by commas" input name="sealed" spellcheck="false" autocomplete="off"; }
+            label {
+                "Readers, by their public keys" input name="readers" spellcheck="false" autocomplete="off";
+                small { "Name your own too, to open the fields yourself. A class can add fields and readers." }
+            }
+        }
+    }
+}
+
+/// The forms of a reader.
+fn reading() -> Markup {
+    html! {
+        div.columns {
+            section {
+                h2 { "Become a reader" }
+                form #publish {
+                    p { "Others can seal fields for your key once it has a reader key. The secret stays in this browser, which then opens them." }
+                    button { "Publish a new reader key" }
+                    a #reader-file download="my.reader" hidden { "Save the reader file" }
+                    p.outcome role="status" {}
+                }
+            }
+            section {
+                h2 { "Add a reader" }
+                form #grant {
+                    label { "Id of the transaction" input name="transaction" required spellcheck="false" autocomplete="off"; }
+                    label {
+                        "Public key of the further reader" input name="to" required spellcheck="false" autocomplete="off";
+                        small { "It gets all fields that you can open. This cannot be taken back." }
+                    }
+                    button { "Sign and send" }
+                    p.outcome role="status" {}
+                }
+            }
+        }
+    }
 }
 
 /// Offers the newest classes. The page of any other class has a link to its form.

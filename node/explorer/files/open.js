@@ -1,0 +1,55 @@
+// Opens the sealed fields of a page. A chosen reader file is neither stored nor sent.
+
+import { client, storedReaderKeys } from './ledger.js'
+import { open, ReaderKeys } from './library.min.js'
+
+const FILE_BYTES_MAX = 1 << 20
+
+const closed = () => document.querySelectorAll('.sealed:not(.open)')
+
+/** As the server does, it writes characters that are invisible or reorder text as their code points. */
+const visible = (text) => text.replace(/(?![\n\t]|\u200c|\u200d)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (it) => `⟨U+${it.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}⟩`)
+
+function show (field, text, isOpen) {
+  if (field.classList.contains('open')) return
+  field.classList.toggle('open', isOpen)
+  field.querySelector('button').hidden = isOpen
+  field.querySelector('.clear').replaceChildren(Object.assign(document.createElement('bdi'), { textContent: visible(text) }))
+}
+
+const fail = (field, error) => show(field, `Not opened: ${error.message}.`, false)
+
+async function openAll (keys, isAsked) {
+  const transactions = new Map()
+  for (const field of closed()) {
+    const { transaction, path } = field.dataset
+    if (!transactions.has(transaction)) transactions.set(transaction, open(client, transaction, keys))
+    try {
+      const { value, text } = (await transactions.get(transaction))[path]
+      show(field, typeof value === 'string' ? value : text, true)
+    } catch (error) {
+      if (isAsked || error.code === 'ENVELOPE_INVALID') fail(field, error)
+    }
+  }
+}
+
+const chooser = Object.assign(document.createElement('input'), { type: 'file' })
+chooser.addEventListener('change', async () => {
+  try {
+    await openAll(ReaderKeys.fromText(await chooser.files[0].slice(0, FILE_BYTES_MAX).text()), true)
+  } catch (error) {
+    for (const field of closed()) fail(field, error)
+  }
+  chooser.value = ''
+})
+
+for (const field of closed()) {
+  const button = field.querySelector('button')
+  button.hidden = false
+  button.addEventListener('click', () => globalThis.crypto?.subtle
+    ? chooser.click()
+    : fail(field, new Error('browsers decrypt only on pages with HTTPS, or on this computer itself')))
+}
+
+const stored = storedReaderKeys()
+if (stored) openAll(stored, false)

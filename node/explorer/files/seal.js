@@ -1,0 +1,42 @@
+// The parts of the page "Try it" that need protocol 3: salt, sealed fields, reader keys and grants.
+
+import { addReaderKey, client, storedReaderKeys } from './ledger.js'
+import { newGrants, nextPublication, Protection } from './library.min.js'
+import { commit } from './payments.js'
+import { output } from './signing.js'
+
+const listed = (input, separator) => (input?.value ?? '').split(separator).map((it) => it.trim()).filter(Boolean)
+
+/** Returns a function that salts an unsigned transaction, and seals what the form and the class name. */
+export function protection ({ sealed, readers } = {}) {
+  const [names, keys] = [listed(sealed, ','), listed(readers, /[\s,]/)]
+  if (keys.length > 0 && names.length === 0) throw new Error('Name the fields to seal for these readers.')
+  const seal = Object.fromEntries(names.map((name) => [name, keys]))
+  return async (transaction) => (await Protection.of(client, transaction, seal)).applyToFields(transaction)
+}
+
+async function state (key, { data, terms }, progress) {
+  const outputs = [await output(key.public, 1n)]
+  const metadata = { $cairn: { chain: await client.chainForTerms(), ...terms } }
+  return commit(key, { operation: 'CREATE', asset: { data }, spends: [null], outputs, metadata, protect: protection() }, progress)
+}
+
+/** Each call makes a further secret, which is stored before its key is published. */
+export async function publish (key, progress) {
+  return state(key, await nextPublication(client, key.public, addReaderKey()), progress)
+}
+
+export async function grant (key, further, progress) {
+  const keys = storedReaderKeys()
+  if (!keys) throw new Error('Only a reader can add one, and this browser has no reader key.')
+  const grants = await newGrants(client, further, keys, key.public)
+  if (grants.length === 0) throw new Error('You have added this reader already.')
+  const reports = await Promise.all(grants.map((grant) => state(key, { data: { grant }, terms: { about: { key: further.to } } }, progress)))
+  return reports.at(-1)
+}
+
+export function offerReaderFile (link) {
+  const keys = storedReaderKeys()
+  link.hidden = !keys
+  if (keys) link.href = URL.createObjectURL(new Blob([keys.toText()], { type: 'text/plain' }))
+}
