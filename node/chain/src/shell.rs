@@ -488,7 +488,7 @@ impl Shell {
     /// Stops after the current event. Returns the reason if the chain had ended before.
     pub fn stop(self) -> Result<End, Fatal> {
         self.inbox.put(Event::Stop);
-        self.store.interrupt();
+        self.store.stop_retrying();
         let ended = self.thread.join();
         for task in self.tasks {
             task.abort();

@@ -35,6 +35,12 @@ impl RetryingStore {
         Self { store, interrupted: Mutex::default(), changed: Condvar::new() }
     }
 
+    /// Lets calls fail from now on while the store is unreachable. The store itself goes on, for the next epoch.
+    pub fn stop_retrying(&self) {
+        *self.interrupted.lock() = true;
+        self.changed.notify_all();
+    }
+
     fn wait<T>(
         &self,
         doing: &str,
@@ -133,6 +139,10 @@ impl StoreReader for RetryingStore {
         })
     }
 
+    fn pruned_to(&self) -> Height {
+ self.store.pruned_to()
+}
+
     fn unavailable_because(&self) -> Option<String> {
         self.store.unavailable_because()
     }
@@ -165,12 +175,31 @@ impl Maintenance for RetryingStore {
         // The caller retries repairs itself.
         self.store.repair(block)
     }
+
+    fn distrust(&self, height: Height) {
+self.store.distrust(height);
+}
+
+    fn erase(&self, heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError> {
+self.store.erase(heights, edit)
+}
+
+fn prune(&self, to: Height) -> Result<Height, StoreError> {
+self.store.prune(to)
+}
+
+fn prunable_for(&self, bytes: u64) -> Height {
+self.store.prunable_for(bytes)
+}
+
+fn block_bytes(&self) -> u64 {
+self.store.block_bytes()
+}
 }
 
 impl Store for RetryingStore {
     fn interrupt(&self) {
-        *self.interrupted.lock() = true;
-        self.changed.notify_all();
+        self.stop_retrying();
         self.store.interrupt();
     }
 

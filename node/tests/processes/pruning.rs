@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use cairn_api_types::PruningStatus;
+use cairn_client::api::PruningStatus;
 
 use super::{
     client::{Client, asset_and_transfer, id_of},
@@ -86,7 +86,7 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
 
     restart_pruning(&mut federation.nodes[0]);
     reports(&federation.nodes[0], "relies on two others", has_pruned);
-    names_who_has_the_history(&federation.nodes[0], text(&coin, "id"), &alice);
+    names_who_has_the_history(&federation.nodes[0], text(&coin, "asset_id"), &alice);
 
     run(
         &shell,
@@ -109,7 +109,7 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     restart_pruning(&mut federation.nodes[3]);
     observer.start();
     run(&shell, &format!("asset transfer --asset coin/a --to {bob}:3 --key alice.key"));
-    run(&shell, &format!("escrow claim {} --key bob.key", text(&escrow, "id")));
+    run(&shell, &format!("escrow claim {} --key bob.key", text(&escrow, "transaction_id")));
     run(&shell, r#"asset create --class coin --data {"name":"b"} --key alice.key"#);
     assert_eq!(run(&shell, &format!("asset list --owner {bob}"))["amount"], "5");
     all_vote(&federation.nodes);

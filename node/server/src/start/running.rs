@@ -189,6 +189,7 @@ impl Running {
         for server in servers {
             let _ = tokio::time::timeout(Duration::from_secs(6), server).await;
         }
+        node.store.interrupt();
         let ended = participation.stop().await;
         tokio::task::block_in_place(|| {
             node.certifier.stop();
