@@ -468,3 +468,18 @@ fn rendered_manifests_without_a_uid_have_no_owner() {
     assert!(!text.contains("ownerReferences"), "garbage collection would delete it");
     assert!(text.contains("kind: StatefulSet"));
 }
+
+#[test]
+fn retention_reaches_all_validators_but_the_exceptions() {
+    let mut cluster = cluster("minimal");
+    let text = |cluster: &BlockchainCluster, at: usize| {
+        let checked = Checked::assumed(cluster, None, IMAGE);
+        config(&checked, &checked.spec.validators[at]).value["data"]["cairn.toml"].to_string()
+    };
+    let before = text(&cluster, 0);
+    cluster.spec.retention =
+        serde_json::from_value(json!({ "age": "30d", "except": ["alice"] })).unwrap();
+    assert_eq!(text(&cluster, 0), before);
+    let other = text(&cluster, 1);
+    assert!(other.contains(r#"[retention]\nage = \"30d\"\nbackup_result = "#), "{other}");
+}

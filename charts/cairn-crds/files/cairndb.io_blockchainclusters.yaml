@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: fc655a6b682d73b9940ac3c7889fce55
+    cairndb.io/schema-hash: f5bddeb2e340fdf1e477b2d25a4f3de3
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1831,6 +1831,31 @@ spec:
                             - key
                             - name
                             type: object
+                          readerKeySecret:
+                            description: >-
+                              A Secret with the file of a reader's keys. The tables have the fields that are
+                              sealed for that reader in clear. None by default.
+                            properties:
+                              key:
+                                description: The key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                  rule: self.matches('^[-._a-zA-Z0-9]+$')
+                              name:
+                                description: The name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - key
+                            - name
+                            type: object
                           resolve:
                             default: false
                             description: >-
@@ -2302,6 +2327,40 @@ spec:
                   None by default.
                 maxLength: 64
                 type: string
+              retention:
+                description: >-
+                  Lets the validators drop old blocks that a verified LedgerBackup has, or enough
+                  validators that keep all. They then keep no search index and no index of
+                  accounts; observers keep everything. See docs/guides/pruning.md. None by default.
+                properties:
+                  age:
+                    description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
+                    maxLength: 8
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a period is a number with m, h or d, for example "36h" or "30d"
+                      rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
+                  except:
+                    description: Names of validators that keep all blocks and their indexes. None by default.
+                    items:
+                      maxLength: 20
+                      type: string
+                    maxItems: 31
+                    type: array
+                    x-kubernetes-list-type: set
+                  size:
+                    description: >-
+                      The size of the blocks that are kept, in Mi, Gi or Ti, such as 20Gi. No limit
+                      by default.
+                    maxLength: 8
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a size is a number with Mi, Gi or Ti, for example "20Gi"
+                      rule: self.matches('^[1-9][0-9]{0,5}[MGT]i$')
+                type: object
+                x-kubernetes-validations:
+                - message: set age, size, or both of them
+                  rule: has(self.age) || has(self.size)
               storage:
                 default:
                   data:
@@ -2921,6 +2980,8 @@ spec:
             - fieldPath: .validators
               message: "a backup has no keys: give each validator its earlier member key in memberKeySecret"
               rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
+            - message: each of retention.except must be the name of one of spec.validators
+              rule: "!has(self.retention) || !has(self.retention.except) || self.retention.except.all(e, self.validators.exists(v, v.name == e))"
             - fieldPath: .validators
               message: >-
                 name at least one validator; an object of observers only needs observers.peers

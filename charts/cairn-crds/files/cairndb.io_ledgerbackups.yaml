@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 7e6e0625f78f588ae32db1732aa947dd
+    cairndb.io/schema-hash: 8fabcee74fa1e7f99086b6aa2185c852
   name: ledgerbackups.cairndb.io
 spec:
   group: cairndb.io
@@ -254,6 +254,9 @@ spec:
           status:
             description: The result of a backup.
             properties:
+              blockId:
+                description: The id of that block.
+                type: string
               chainId:
                 description: The chain id.
                 type: string

@@ -416,6 +416,48 @@ groups:
       summary: "{{ $value | humanizePercentage }} of the calls to TiKV by {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fail"
       description: "The validator retries them, which slows commits and reads. TiKV or the network to it has a problem."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvErrors.md"
+- name: cairn.retention
+  rules:
+  - alert: CairnPruningHeldBack
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_pruning_held_blocks{namespace="ledgers",cairndb_io_cluster="demo"}) > 0
+    for: 2h
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} cannot drop its old blocks"
+      description: "Its disk grows beyond what retention allows. Usually no verified backup has these blocks, or a sink is behind. Its status has the reason."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnPruningHeldBack.md"
+  - alert: CairnHistoryAtRisk
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_history_at_risk{namespace="ledgers",cairndb_io_cluster="demo"}) == 1
+    for: 30m
+    labels:
+      severity: critical
+    annotations:
+      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} knows of no safe copy of blocks that it lacks"
+      description: "Neither a verified backup nor enough validators have its pruned blocks, or it cannot fetch blocks that the others have pruned. One more lost disk may lose that history for good."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnHistoryAtRisk.md"
+  - alert: CairnErasurePending
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_erasure_pending_seconds{namespace="ledgers",cairndb_io_cluster="demo"}) > 900
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has not carried out an erasure"
+      description: "Its files may still hold data that a committed erasure covers, and it signs no confirmation. Its status has the reason."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnErasurePending.md"
+  - alert: CairnFalseErasure
+    expr: |-
+      sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (increase(cairn_erasure_false_marks_total{namespace="ledgers",cairndb_io_cluster="demo"}[1h])) > 0
+    for: 0m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} got a block that was erased without authority"
+      description: "A peer or a backup has left out data that no committed erasure covers. The node fetches the block from another peer."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnFalseErasure.md"
 - name: cairn.service
   rules:
   - record: cairn:write_errors:ratio_rate5m

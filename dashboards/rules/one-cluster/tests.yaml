@@ -937,6 +937,58 @@ tests:
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"warning"}
       exp_annotations: {"description":"The validator retries them, which slows commits and reads. TiKV or the network to it has a problem.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvErrors.md","summary":"10% of the calls to TiKV by alice of ledgers/demo fail"}
+- name: "CairnPruningHeldBack: the backup has stopped"
+  interval: 1m
+  input_series:
+  - series: 'cairn_pruning_held_blocks{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '40+0x200'
+  - series: 'cairn_pruning_held_blocks{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '40+0x200'
+  alert_rule_test:
+  - eval_time: 180m
+    alertname: CairnPruningHeldBack
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"Its disk grows beyond what retention allows. Usually no verified backup has these blocks, or a sink is behind. Its status has the reason.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnPruningHeldBack.md","summary":"alice of ledgers/demo cannot drop its old blocks"}
+- name: "CairnHistoryAtRisk: the backup was deleted"
+  interval: 1m
+  input_series:
+  - series: 'cairn_history_at_risk{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '0+0x5 1+0x60'
+  - series: 'cairn_history_at_risk{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '0+0x5 1+0x60'
+  alert_rule_test:
+  - eval_time: 45m
+    alertname: CairnHistoryAtRisk
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"critical"}
+      exp_annotations: {"description":"Neither a verified backup nor enough validators have its pruned blocks, or it cannot fetch blocks that the others have pruned. One more lost disk may lose that history for good.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnHistoryAtRisk.md","summary":"alice of ledgers/demo knows of no safe copy of blocks that it lacks"}
+- name: "CairnErasurePending: its disk is full"
+  interval: 1m
+  input_series:
+  - series: 'cairn_erasure_pending_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1000+0x30'
+  - series: 'cairn_erasure_pending_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1000+0x30'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: CairnErasurePending
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"Its files may still hold data that a committed erasure covers, and it signs no confirmation. Its status has the reason.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnErasurePending.md","summary":"alice of ledgers/demo has not carried out an erasure"}
+- name: "CairnFalseErasure: a peer withholds data"
+  interval: 1m
+  input_series:
+  - series: 'cairn_erasure_false_marks_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '0+0x60 2+0x60'
+  - series: 'cairn_erasure_false_marks_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '0+0x60 2+0x60'
+  alert_rule_test:
+  - eval_time: 70m
+    alertname: CairnFalseErasure
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"A peer or a backup has left out data that no committed erasure covers. The node fetches the block from another peer.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnFalseErasure.md","summary":"alice of ledgers/demo got a block that was erased without authority"}
 - name: "cairn:write_errors:ratio_rate5m is 0.05"
   interval: 1m
   input_series:

@@ -68,7 +68,7 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     all_vote(&federation.nodes);
     let (home, client) = (federation.scratch.0.clone(), Client::new());
     let shell = Shell::at(&home, federation.nodes[0].api);
-    let (alice, bob) = (shell.key("alice"), shell.key("bob"));
+    let (alice, bob) = (shell.key("alice.key"), shell.key("bob.key"));
     run(&shell, "class create coin --unique name --key alice.key");
     let coin =
         run(&shell, r#"asset create --class coin --data {"name":"a"} --amount 9 --key alice.key"#);
