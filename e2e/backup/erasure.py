@@ -5,6 +5,7 @@ Needs what clouds.py needs, and a chain without erasures.
 
 import gzip
 import json
+import subprocess
 import unittest
 from typing import Any
 
@@ -65,14 +66,14 @@ class Erasure(WithStore):
             self.store.objects = dict(before)
             self.stop_after(count)
             self.cairn(CREATE, 1)
-            self.cairn(f"backup restore {PLACE} --to-height {height} --data {count}")
-            if self.result(f"backup list {PLACE}")["height"] == height + 2:
-                restored = (
-                    it for it in self.home.glob(f"{count}/**/*") if it.is_file()
-                )
-                self.assertFalse(
-                    any(NAME.encode() in it.read_bytes() for it in restored)
-                )
+            self.cairn(f"backup verify {PLACE}")
+            # The manifest has the second erasure, and the file still has its data.
+            if count == 2:
+                self.assertEqual(self.holders(), [file])
+                line = f"backup restore {PLACE} --to-height {height} --data data"
+                self.cairn(line)
+                found = subprocess.call(["grep", "-rq", NAME, self.home / "data"])
+                self.assertEqual(found, 1)
             self.assert_erases()
 
         self.store.objects = dict(before)

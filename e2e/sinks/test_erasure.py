@@ -108,3 +108,8 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
         load(url, database, "--rewind")
         check(url, database)
         assert tables_with_the_name(database) == set()
+        chain.validators[0].stop()
+        cairn("export", "--config", chain.configs[0], "--out", exported := tmp_path / "export")
+        assert NAME.encode() not in exported.read_bytes()
+        imported = cairn("import", exported, "--genesis", chain.genesis, "--data", tmp_path / "imported")
+        assert "3 committed, 1 refused" in imported.stdout

@@ -202,6 +202,8 @@ def test_the_check_finds_and_repairs_rows_of_every_table(
         "statements": ("UPDATE {table} SET height = 1000000 " + first, 1, 0, 1),
         "files": ("TRUNCATE {table}", 1, 0, 0),
         "declarations": ("UPDATE {table} SET kind = 'Class' " + first, 0, 1, 0),
+        "erasures": ("INSERT INTO {table} VALUES ('x', 1, now(), 'owner', ARRAY['y'])", 0, 0, 1),
+        "erasure_targets": ("INSERT INTO {table} VALUES ('x', 'y', 1, 'z')", 0, 0, 1),
         "elections": ("INSERT INTO {table} VALUES ('x', 1, now(), 'y', 'z')", 0, 0, 1),
         "validator_sets": ("UPDATE {table} SET power = power + 1", 0, 1, 0),
     }

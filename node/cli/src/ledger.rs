@@ -72,8 +72,10 @@ pub(super) struct Import {
     /// The data directory to create; it must be missing or empty
     #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
     data: PathBuf,
-    #[command(flatten)]
-    unproven: Unproven,
+    // clap does not fill an optional struct that flattens another.
+    /// Accept that data is missing whose erasure would lie after the last block
+    #[arg(long)]
+    accept_unproven_erasures: bool,
 }
 
 pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
@@ -96,7 +98,8 @@ pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
 }
 
 pub(super) fn import(arguments: &Import) -> Result<Printed, Failure> {
-    let trusted = arguments.unproven.apply(read_trusted(&arguments.genesis)?);
+    let mut trusted = read_trusted(&arguments.genesis)?;
+    trusted.accepts_unproven = arguments.accept_unproven_erasures;
     let mut source = open(&arguments.file, &trusted)?;
     let terminal = Terminal::reading("importing", Interrupt::listen()?);
     let watch = Stopwatch::start();
