@@ -1,5 +1,6 @@
 //! Contract tests that every implementation of [`super::Store`] must pass.
 
+mod removal;
 mod terms;
 
 use std::{
@@ -21,7 +22,7 @@ use cairn_ledger::{
     state::{Changes, StateHash},
 };
 
-pub(super) use self::terms::TermsChain;
+pub(super) use self::{removal::erase_in, terms::TermsChain};
 use super::{AssetRange, Located, Spent, Store};
 use crate::testing::{Federation, Signed, create, create_once, key, transfer};
 
@@ -39,6 +40,8 @@ pub(super) fn suite(make: Make<'_>) {
     elections_are_stored_like_assets(make);
     an_idempotency_key_stays_used(make);
     terms::terms_are_enforced_after_reopening_and_a_scrub(make);
+removal::erasing_changes_only_the_data(make);
+removal::a_pruned_store_gives_whole_answers_or_none(make);
     readers_see_complete_blocks(make);
     a_block_that_does_not_follow_panics(make);
 }

@@ -12,21 +12,26 @@
 //!
 //! One record and one fdatasync of the block log commit a block with outcomes, certificate and position
 //! in the ordered log. Everything else is rebuilt from it. [`opening`] and [`replay`] are the start;
-//! [`install`] begins with the state of a peer, and [`backfill`] is the history before it.
+//! [`install`] begins with the state of a peer, and [`backfill`] is the history before it. [`erasing`]
+//! and [`pruning`] remove data.
 //!
-//! A thread that holds several locks takes them in this order: [`Renewal::new_index`],
-//! [`StateFiles::writer`], [`Work`], [`State`], [`QueryIndex::open`], those of [`BlockFiles`].
+//! A thread that holds several locks takes them in this order: [`Embedded::unswept`],
+//! [`Renewal::new_index`], [`StateFiles::writer`], [`BlockFiles::rewriting`], [`Work`], [`State`],
+//! [`QueryIndex::open`], the others of [`BlockFiles`].
 
 mod backfill;
 mod block_files;
 mod chunks;
 mod cores;
 mod damage;
+mod erasing;
 mod index;
 mod indexing;
 mod install;
+mod last_spent;
 mod opening;
 mod outputs;
+mod pruning;
 mod query_index;
 mod reading;
 mod record;
@@ -63,7 +68,7 @@ use tokio::sync::watch;
 
 pub use self::chunks::IdRange;
 use self::{
-    block_files::BlockFiles, chunks::Chunks, index::Index, indexing::Indexer, opening::Opened,
+    block_files::BlockFiles, chunks::Chunks, index::Index, indexing::Indexer, last_spent::LastSpent, opening::Opened,
     query_index::QueryIndex, renewal::Renewal, scrub::Scrub, state::State, state_files::StateFiles,
 };
 use super::{
@@ -112,6 +117,8 @@ pub struct Embedded {
     indexer: Arc<Indexer>,
     chunks: Arc<Chunks>,
     scrub: Arc<Scrub>,
+    /// It is locked while blocks are pruned, or a snapshot is installed.
+    unswept: Mutex<pruning::Unswept>,
     tips: watch::Sender<Height>,
     work: Arc<Monitor<Work>>,
     workers: Workers,
@@ -235,7 +242,9 @@ impl Embedded {
             work: Arc::clone(&work),
             findings: findings.clone(),
         });
-        let chunks = Arc::new(Chunks::new(Arc::clone(&index), options.chunk_bytes));
+let is_pruned = blocks.log().pruned_to() > Height(0);
+let last_spent = LastSpent::open(state_files.directory.join("spent"), is_pruned);
+        let chunks = Arc::new(Chunks::new(Arc::clone(&index), last_spent, options.chunk_bytes));
         let workers = Workers::default();
         Self {
             blocks,
@@ -245,10 +254,20 @@ impl Embedded {
             indexer,
             chunks,
             scrub,
+unswept: Mutex::default(),
             tips,
             work,
             workers,
             directory,
+        }
+    }
+
+    /// Ends long work when the process is about to end.
+    fn check_running(&self) -> Result<(), StoreError> {
+        let work = self.work.lock();
+        match work.stopping || work.interrupted {
+            true => Err(StoreError::Unreachable("the process is about to end".to_owned())),
+            false => Ok(()),
         }
     }
 
@@ -306,6 +325,7 @@ impl Store for Embedded {
     fn stop(&self) {
         self.work.update(|work| work.stopping = true);
         self.workers.join();
+self.chunks.last_spent.save();
     }
 }
 
@@ -327,7 +347,8 @@ impl StoreWriter for Embedded {
         let (rows, appended) =
             pool::join(block.body.len(), || Rows::of(block, changes), || self.blocks.append(block));
         appended?;
-        self.blocks.cache(block);
+self.blocks.cache(block, None);
+self.chunks.last_spent.add(&self.state.read().outputs, changes);
         self.state.write().apply(block, rows, changes);
         self.work.notify();
         self.tips.send_replace(block.header.height);
@@ -347,7 +368,9 @@ impl Maintenance for Embedded {
     fn scrub(&self) -> Result<(), StoreError> {
         self.scrub.run(&Pace::at_once());
         self.scrub.wait_for_repairs();
+self.index.check_replaceable()?;
         if self.blocks.genesis().validators().len() > 1 {
+let _rewriting = self.blocks.rewriting();
             self.damaged().into_iter().try_for_each(|height| self.blocks.log().give_up(height))?;
         }
         Ok(())
@@ -363,12 +386,35 @@ impl Maintenance for Embedded {
     }
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
-        if self.blocks.repair(block, || self.state.read().tip.clone())? {
+let may_be_erased = self.directory.requires(Protocol::V3, self.blocks.genesis());
+        if self.blocks.repair(block, may_be_erased, || self.state.read().tip.clone())? {
             // The index may wait for this block.
             self.work.notify();
         }
         Ok(())
     }
+
+    fn distrust(&self, height: Height) {
+self.blocks.distrust(height);
+}
+
+    fn erase(&self, heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError> {
+self.erase_blocks(heights, edit)
+}
+
+fn prune(&self, to: Height) -> Result<Height, StoreError> {
+self.prune_blocks(to)
+}
+
+fn prunable_for(&self, bytes: u64) -> Height {
+self.height_for(bytes)
+}
+
+fn block_bytes(&self) -> u64 {
+let (log, mut bytes) = (self.blocks.log(), 0);
+log.visit(log.kept(), |_, span| bytes += span.bytes());
+bytes
+}
 }
 
 impl Snapshots for Embedded {

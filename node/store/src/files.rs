@@ -79,6 +79,14 @@ pub fn replace(
     sync_directory(directory)
 }
 
+/// Removes a file, unless it is gone.
+pub(super) fn remove_if_there(path: &Path) -> Result<(), StoreError> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(io_error("removing", path)),
+    }
+}
+
 /// Renames a damaged file, so that it can be examined. Only the last one with the same name is
 /// kept.
 pub(super) fn set_aside(path: &Path) -> Result<PathBuf, StoreError> {
@@ -217,9 +225,27 @@ impl Directory {
 
     /// Raises the format, if the chain was upgraded to this protocol.
     pub(super) fn require(&self, protocol: Protocol, genesis: &Genesis) -> Result<(), StoreError> {
+        if genesis.rules().includes(protocol) {
+            return Ok(());
+        }
+        self.raise_format(protocol, genesis.chain())
+    }
+
+    /// Raises the format before blocks are pruned. Programs that know no pruning would take them for
+    /// lost, and remove the index.
+    pub(super) fn require_pruning(&self, chain: ChainId) -> Result<(), StoreError> {
+        self.raise_format(Protocol::V3, chain)
+    }
+
+    /// Whether programs without this protocol refuse the directory.
+    pub(super) fn requires(&self, protocol: Protocol, genesis: &Genesis) -> bool {
+        genesis.rules().includes(protocol) || *self.format.lock() >= u32::from(protocol.number())
+    }
+
+    fn raise_format(&self, protocol: Protocol, chain: ChainId) -> Result<(), StoreError> {
         let (mut format, required) = (self.format.lock(), u32::from(protocol.number()));
-        if !genesis.rules().includes(protocol) && *format < required {
-            self.write_label(required, genesis.chain())?;
+        if *format < required {
+            self.write_label(required, chain)?;
             *format = required;
         }
         Ok(())

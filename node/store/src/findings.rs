@@ -53,6 +53,8 @@ pub enum Problem {
     IndexWriteFailed,
     /// Writes to the query index failed repeatedly, and have ended.
     IndexStopped,
+    /// The snapshot or the query index of a pruned store is unusable, and has to come from peers.
+    IrreplaceableFile,
     /// TiKV has keys of an earlier volume of this validator.
     KeysOfEarlierVolume,
     /// TiKV lacks the tip that this validator has pinned.

@@ -16,11 +16,13 @@ use cairn_ledger::{
 
 mod certified;
 pub mod embedded;
+mod erased;
 mod files;
 mod findings;
 pub mod memory;
 mod pending;
 pub mod pool;
+mod pruned;
 mod recent;
 pub mod retrying;
 mod rows;
@@ -81,6 +83,12 @@ pub enum StoreError {
     Damaged {
         /// Its height.
         height: Height,
+    },
+    /// The answer needs blocks that this node has dropped. Repeating the call does not help.
+    #[error("this node has pruned the blocks up to height {to}")]
+    Pruned {
+        /// The last pruned block.
+        to: Height,
     },
     /// Another process has locked the directory.
     #[error("{path} is in use by another process")]

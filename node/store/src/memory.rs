@@ -3,7 +3,7 @@
 //! An `Arc<MemoryStore>` that outlives a simulated validator is its disk: after a restart the
 //! validator finds there what it committed.
 
-use std::{collections::HashMap, ops::RangeInclusive, sync::Arc};
+use std::{collections::{BTreeMap, HashMap}, ops::RangeInclusive, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Place, Tip},
@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use super::{
     AssetRange, Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter, owners,
-    rows::Rows, whole_blocks,
+erased::edited, pruned::Horizon, recent::size,     rows::Rows, whole_blocks,
 };
 
 /// Blocks and state in maps.
@@ -31,7 +31,9 @@ pub struct MemoryStore {
 struct Tables {
     tip: Tip,
     state: StateHash,
-    blocks: Vec<Arc<Block>>,
+    /// The blocks that are not pruned.
+    blocks: BTreeMap<Height, Arc<Block>>,
+    horizon: Horizon,
     unspent: HashMap<OutputReference, OutputRow>,
     spent: HashMap<OutputReference, TransactionId>,
     committed: HashMap<TransactionId, Place>,
@@ -49,7 +51,7 @@ impl MemoryStore {
             tables: RwLock::new(Tables {
                 tip,
                 state,
-                blocks: Vec::new(),
+                blocks: BTreeMap::new(), horizon: Horizon(Height(0)),
                 unspent: HashMap::new(),
                 spent: HashMap::new(),
                 committed: HashMap::new(),
@@ -117,9 +119,13 @@ impl StoreReader for MemoryStore {
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         let tables = self.tables.read();
-        let index = height.0.checked_sub(1).and_then(|index| usize::try_from(index).ok());
-        Ok(index.and_then(|index| tables.blocks.get(index)).cloned())
+tables.horizon.check(height)?;
+Ok(tables.blocks.get(&height).cloned())
     }
+
+fn pruned_to(&self) -> Height {
+self.tables.read().horizon.0
+}
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
         let tables = self.tables.read();
@@ -134,11 +140,12 @@ impl StoreReader for MemoryStore {
     ) -> Result<Vec<Place>, StoreError> {
         let tables = self.tables.read();
         let places = tables.assets.get(asset).into_iter().flatten().copied();
-        range.select(places.map(Ok))
+        tables.horizon.along(places.clone().next(), range, range.select(places.map(Ok))?)
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
-        Ok(self.tables.read().assets.get(asset).and_then(|places| places.last().copied()))
+        let tables = self.tables.read();
+tables.horizon.last(tables.assets.get(asset).and_then(|places| places.last().copied()))
     }
 
     fn outputs_of(
@@ -148,6 +155,7 @@ impl StoreReader for MemoryStore {
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
         let tables = self.tables.read();
+tables.horizon.spent(spent)?;
         let wanted = |at: &&OutputReference| match spent {
             Spent::Either => true,
             Spent::Yes => tables.spent.contains_key(*at),
@@ -168,7 +176,8 @@ impl StoreReader for MemoryStore {
         let outputs = tables.owners.get(owner).into_iter().flatten();
         let outputs = outputs.map(|at| (tables.committed[&at.transaction].height, *at));
         let within = outputs.filter(|(height, _)| heights.contains(height)).map(Ok);
-        if newest_first { whole_blocks(within.rev(), least) } else { whole_blocks(within, least) }
+        let found = if newest_first { whole_blocks(within.rev(), least) } else { whole_blocks(within, least) };
+tables.horizon.between(&heights, newest_first, least, found?)
     }
 }
 
@@ -185,14 +194,45 @@ impl StoreWriter for MemoryStore {
         );
         tables.tip = Tip::after(&block.header, changes.state.root());
         tables.state = changes.state.clone();
-        tables.blocks.push(Arc::clone(block));
+        tables.blocks.insert(block.header.height, Arc::clone(block));
         drop(tables);
         self.tips.send_replace(block.header.height);
         Ok(())
     }
 }
 
-impl Maintenance for MemoryStore {}
+impl Maintenance for MemoryStore {
+    fn erase(&self, heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError> {
+for height in heights {
+let Some(stored) = self.tables.read().blocks.get(height).cloned() else { continue };
+if let Some(block) = edited(&stored, edit)? {
+self.tables.write().blocks.entry(*height).and_modify(|it| *it = Arc::new(block));
+}
+}
+Ok(())
+}
+
+fn prune(&self, to: Height) -> Result<Height, StoreError> {
+let mut tables = self.tables.write();
+let to = to.min(Height(tables.tip.height.0.saturating_sub(1))).max(tables.horizon.0);
+tables.blocks.retain(|height, _| *height > to);
+tables.horizon = Horizon(to);
+Ok(to)
+}
+
+fn prunable_for(&self, bytes: u64) -> Height {
+let (tables, mut sum) = (self.tables.read(), 0);
+let too_much = tables.blocks.values().rfind(|block| {
+sum += size(block) as u64;
+sum > bytes
+});
+too_much.map_or(tables.horizon.0, |block| block.header.height)
+}
+
+fn block_bytes(&self) -> u64 {
+self.tables.read().blocks.values().map(|block| size(block) as u64).sum()
+}
+}
 
 impl Store for MemoryStore {
     fn stop(&self) {}

@@ -25,6 +25,12 @@ impl Recent {
         Some(block)
     }
 
+    /// Removes the selected blocks.
+    pub(super) fn remove_if(&mut self, is_selected: impl Fn(Height) -> bool) {
+        self.blocks.retain(|block| !is_selected(block.header.height));
+        self.bytes = self.blocks.iter().map(|block| size(block)).sum();
+    }
+
     /// Returns the blocks that have left the cache.
     pub(super) fn put(&mut self, block: Arc<Block>) -> Vec<Arc<Block>> {
         let mut evicted = Vec::new();
@@ -42,6 +48,7 @@ impl Recent {
     }
 }
 
-fn size(block: &Block) -> usize {
+/// The approximate size of a block in memory.
+pub(super) fn size(block: &Block) -> usize {
     block.body.iter().map(|bytes| bytes.len() + 64).sum()
 }

@@ -9,9 +9,9 @@ use std::{ops::Range, sync::Arc};
 use cairn_ledger::{
     block::{Block, Place},
     encoding::{DecodeError, Reader, Writer},
+erasure,
     execution::{self, Outcome},
     ids::{Height, OutputReference, TransactionId},
-    json::Strictness,
     rules::OutputRow,
     state::Changes,
     transaction,
@@ -100,7 +100,7 @@ impl Rows {
             if *outcome != Outcome::Committed {
                 continue;
             }
-            let parsed = transaction::parse(Arc::clone(bytes), Strictness::Lenient)
+            let parsed = transaction::parse_stored(Arc::clone(bytes))
                 .map_err(|_| "has a committed transaction that cannot be read")?;
             let (id, asset) = (parsed.id(), parsed.asset());
             rows.committed.push(Committed { id, index, asset });
@@ -152,7 +152,7 @@ pub(super) fn take_place(reader: &mut Reader<'_>) -> Result<Place, DecodeError> 
 }
 
 /// The end of each transaction in the body of the block.
-fn ends(block: &Block) -> Vec<u32> {
+pub(super) fn ends(block: &Block) -> Vec<u32> {
     let lengths = block.body.iter().map(|bytes| {
         4 + u32::try_from(bytes.len()).expect("limits keep transactions far below 4 GiB")
     });
@@ -169,8 +169,15 @@ pub(super) fn refused(block: &Block) -> Vec<(TransactionId, u32)> {
     (0..)
         .zip(block.body.iter().zip(&block.outcomes))
         .filter(|(_, (_, outcome))| matches!(outcome, Outcome::Refused(_)))
-        .filter_map(|(index, (bytes, _))| Some((claimed_id(bytes)?, index)))
+        .filter_map(|(index, (bytes, outcome))| Some((refused_id(bytes, outcome)?, index)))
         .collect()
+}
+
+fn refused_id(bytes: &[u8], outcome: &Outcome) -> Option<TransactionId> {
+    match erasure::mark_of(bytes, outcome) {
+        Some(_) => erasure::refused_id(bytes, outcome),
+        None => claimed_id(bytes),
+    }
 }
 
 /// The id in the JSON of a transaction, if it is readable.

@@ -1,5 +1,6 @@
 //! What a store can do, by who needs it: [`StoreReader`] for queries, [`StoreWriter`] for the chain,
-//! [`Maintenance`] for scrub and repair, [`Snapshots`] for validators that join. [`Store`] is the whole.
+//! [`Maintenance`] for scrub, repair, erasing and pruning, [`Snapshots`] for validators that join.
+//! [`Store`] is the whole.
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
@@ -104,6 +105,13 @@ pub trait StoreReader: Send + Sync + 'static {
         least: usize,
     ) -> Result<Vec<(Height, OutputReference)>, StoreError>;
 
+    /// The last pruned block; 0 if there is none. Blocks, headers and transactions up to it, and lists
+    /// that may lack rows of them, fail with [`StoreError::Pruned`]. The state, outcomes and the
+    /// unspent outputs of an owner stay whole.
+    fn pruned_to(&self) -> Height {
+        Height(0)
+    }
+
     /// Why the store is unavailable, if it is.
     fn unavailable_because(&self) -> Option<String> {
         None
@@ -140,7 +148,8 @@ pub trait StoreWriter {
     }
 }
 
-/// Finds and repairs damage. The defaults are those of a store that cannot be damaged.
+/// Finds and repairs damage, and removes data. The defaults are those of a store that cannot be damaged,
+/// and keeps everything.
 pub trait Maintenance {
     /// Counters of damage and repairs since the start.
     fn damage_counts(&self) -> DamageCounts {
@@ -183,6 +192,46 @@ pub trait Maintenance {
     /// was stored at its height.
     fn repair(&self, _block: &Block) -> Result<(), StoreError> {
         Ok(())
+    }
+
+    /// Treats an intact block as damaged, until it is repaired or the store is opened again. Its
+    /// header can still be read.
+    fn distrust(&self, _height: Height) {}
+
+    /// Passes the stored blocks at these heights to `edit`, which erases transactions in them, and
+    /// stores those that change. Afterwards no file of the store has their earlier form, or a pruned
+    /// block. After a crash each block has one of its two forms. One call for many blocks costs much
+    /// less than a call for each.
+    ///
+    /// # Errors
+    /// [`StoreError::Damaged`] when a block has to be repaired first, and the others are done;
+    /// [`StoreError::Foreign`] when `edit` changes a hash. The call may be repeated after any error.
+    fn erase(
+        &self,
+        _heights: &[Height],
+        _edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<(), StoreError> {
+        Err(StoreError::Foreign("this store cannot erase".to_owned()))
+    }
+
+    /// Drops the blocks up to a height, but never the last one. Returns [`StoreReader::pruned_to`].
+    /// A node that prunes calls it regularly from its start on, also with an unchanged height. A store
+    /// that began with a snapshot drops all blocks before that or none, and then needs none fetched.
+    ///
+    /// # Errors
+    /// When what must outlive the blocks cannot be written now. The call may be repeated.
+    fn prune(&self, _to: Height) -> Result<Height, StoreError> {
+        Err(StoreError::Foreign("this store cannot prune".to_owned()))
+    }
+
+    /// The least height up to which blocks must be pruned so that the others take at most `bytes`.
+    fn prunable_for(&self, _bytes: u64) -> Height {
+        Height(0)
+    }
+
+    /// The size of the blocks that are not pruned.
+    fn block_bytes(&self) -> u64 {
+        0
     }
 }
 

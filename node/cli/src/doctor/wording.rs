@@ -82,6 +82,8 @@ impl<'a> Wording<'a> {
                 self.says("the query index is opened again").cause("error"),
             Store::IndexStopped =>
                 self.says("the index takes no more blocks").cause("error"),
+            Store::IrreplaceableFile =>
+                self.says("a pruned store cannot rebuild this: it has to come from peers or a backup").path("path").cause("why"),
             Store::KeysOfEarlierVolume =>
                 self.says("keys of a volume that this validator had before: they may be removed").path("prefix"),
             Store::RolledBack { expected, found } =>

@@ -4,11 +4,11 @@
 use std::{
     ops::Range,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::{AtomicU64, Ordering}},
 };
 
 use cairn_ledger::{
-    block::{self, Block, Header, Tip},
+    block::{Block, Header, Place, Tip},
     genesis::Genesis,
     ids::{BlockId, ChainId, Height},
 };
@@ -18,11 +18,11 @@ use super::{
     backfill::Backfill,
     damage::Damage,
     replay::{Blocks, Decode},
-    segments::Log,
+    segments::{Log, pruned, with_ends},
 };
 use crate::{
     Findings, Problem, StoreError, certified,
-    files::{corrupt, damaged_path},
+    files::damaged_path,
     pool,
     recent::Recent,
 };
@@ -35,6 +35,9 @@ pub(super) struct BlockFiles {
     directory: PathBuf,
     log: Log,
     recent: Mutex<Recent>,
+    /// How often stored blocks have changed. It rises under the lock of `recent`.
+    revision: AtomicU64,
+    rewriting: Mutex<()>,
     damage: Mutex<Damage>,
     findings: Findings,
 }
@@ -42,7 +45,8 @@ pub(super) struct BlockFiles {
 impl BlockFiles {
     pub(super) fn new(genesis: Arc<Genesis>, log: Log, damage: Damage, findings: Findings) -> Self {
         let (directory, damage) = (log.directory().to_owned(), Mutex::new(damage));
-        Self { genesis, directory, log, recent: Mutex::default(), damage, findings }
+let (recent, revision, rewriting) = Default::default();
+Self { genesis, directory, log, recent, revision, rewriting, damage, findings }
     }
 
     pub(super) fn genesis(&self) -> &Genesis {
@@ -81,8 +85,64 @@ impl BlockFiles {
         block.with_slices(validators, |payload| self.log.append(block.header.height, payload))
     }
 
-    pub(super) fn cache(&self, block: &Arc<Block>) {
-        let evicted = self.recent.lock().put(Arc::clone(block));
+    /// Held while records are replaced, moved or dropped. Commits and reads do not need it.
+    pub(super) fn rewriting(&self) -> MutexGuard<'_, ()> {
+        self.rewriting.lock()
+    }
+
+    /// Records the last pruned block. Those that were pruned before and are above it become absent.
+    pub(super) fn set_pruned(&self, to: Height) -> Result<(), StoreError> {
+        let _rewriting = self.rewriting();
+        pruned::write(&self.directory, to)?;
+        let mut damage = self.damage();
+        damage.absent.extend((to.next().0..=self.log.pruned_to().0).map(Height));
+        self.log.set_pruned(to);
+        damage.forget_to(to);
+        self.uncache(|height| height <= to);
+        Ok(())
+    }
+
+    /// Writes the file `pruned` again if it is not as it was written. Returns its path then.
+    pub(super) fn restore_pruned(&self) -> Result<Option<PathBuf>, StoreError> {
+        let _rewriting = self.rewriting();
+        pruned::write(&self.directory, self.log.pruned_to())
+    }
+
+    pub(super) fn distrust(&self, height: Height) {
+        let mut damage = self.damage();
+        if self.log.kept().contains(&height) && !damage.absent.contains(&height) {
+            damage.add(height);
+            damage.distrusted.insert(height);
+            self.uncache(|it| it == height);
+        }
+    }
+
+    fn check_trusted(&self, height: Height) -> Result<(), StoreError> {
+        match self.damage().distrusted.contains(&height) {
+            true => Err(StoreError::Damaged { height }),
+            false => Ok(()),
+        }
+    }
+
+    /// Removes blocks from the cache after their records have changed.
+    pub(super) fn uncache(&self, is_changed: impl Fn(Height) -> bool) {
+        let mut recent = self.recent.lock();
+        self.revision.fetch_add(1, Ordering::SeqCst);
+        recent.remove_if(is_changed);
+    }
+
+    pub(super) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::SeqCst)
+    }
+
+    /// Caches a new block, or one that was read at a revision and cannot have been erased since.
+    pub(super) fn cache(&self, block: &Arc<Block>, read_at: Option<u64>) {
+        let mut recent = self.recent.lock();
+        if read_at.is_some_and(|revision| revision != self.revision()) {
+            return;
+        }
+        let evicted = recent.put(Arc::clone(block));
+        drop(recent);
         pool::free(evicted.iter().map(|block| block.body.len()).sum(), evicted);
     }
 
@@ -99,33 +159,26 @@ impl BlockFiles {
         if let Some(block) = self.cached(height) {
             return Ok(Some(block));
         }
+self.check_trusted(height)?;
         let block = self.of_block(height, || self.reader().read(height, decode))?;
         Ok(block.map(Arc::new))
     }
 
     pub(super) fn read_header(&self, height: Height) -> Result<Option<Header>, StoreError> {
-        self.of_block(height, || {
-            let front = self.log.read_part(height, 0..Block::HEAD_BYTES)?;
-            let header = front.map(|front| block::front(&front)).transpose();
-            header.map_err(|error| corrupt(&self.directory, height.0, error.to_string()))
-        })
+self.of_block(height, || self.log.record(height)?.map(|it| it.header()).transpose())
     }
 
-    /// Reads a range of a block's body, and only the sectors that contain it.
-    pub(super) fn read_body(
+    /// Reads a transaction, and only the sectors that contain it. `indexed` is its range in the body
+    /// according to the query index; `None` is returned if that is wrong.
+    pub(super) fn read_transaction(
         &self,
-        height: Height,
-        within: Range<usize>,
+        Place { height, index }: Place,
+        indexed: Range<usize>,
     ) -> Result<Option<Arc<[u8]>>, StoreError> {
+        self.check_trusted(height)?;
         self.of_block(height, || {
-            let Some(head) = self.log.read_part(height, 0..Block::HEAD_BYTES)? else {
-                return Ok(None);
-            };
-            let start = Block::body_at(&head).ok_or_else(|| {
-                corrupt(&self.directory, 0, format!("block {height} does not begin as one"))
-            })?;
-            let part = start + within.start..start + within.end;
-            Ok(self.log.read_part(height, part)?.map(Arc::from))
+            let Some(record) = self.log.record(height)? else { return Ok(None) };
+            Ok(record.transaction(index, indexed)?.map(Arc::from))
         })
     }
 
@@ -155,7 +208,7 @@ impl BlockFiles {
 
     pub(super) fn found_damaged(&self, height: Height, error: &StoreError) {
         let mut damage = self.damage.lock();
-        if !damage.add(height) {
+        if height <= self.log.pruned_to() || !damage.add(height) {
             return;
         }
         let path = damaged_path(error, &self.directory);
@@ -169,10 +222,12 @@ impl BlockFiles {
     }
 
     /// Stores the copy of a peer in place of a damaged or absent block. Returns whether it was
-    /// needed. `tip` reads the tip of the store.
+    /// needed. `tip` reads the tip of the store. Without `may_be_erased`, the record has the form that
+    /// earlier programs read.
     pub(super) fn repair(
         &self,
         block: &Block,
+may_be_erased: bool,
         tip: impl FnOnce() -> Tip,
     ) -> Result<bool, StoreError> {
         let height = block.header.height;
@@ -195,7 +250,14 @@ impl BlockFiles {
             return Err(StoreError::Foreign(format!("block {height}: {alarm}")));
         }
         let bytes = block.encode(self.genesis.validators().len());
+let is_erasable = may_be_erased && block.header.federation.is_some();
+let bytes = if is_erasable { with_ends(block, &bytes) } else { bytes };
+let _rewriting = self.rewriting();
+if !self.lacks(height) {
+return Ok(false);
+}
         self.log.write_again(height, &bytes)?;
+self.uncache(|it| it == height);
         self.damage.lock().remove(height);
         Ok(true)
     }

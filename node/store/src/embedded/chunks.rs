@@ -17,7 +17,6 @@ use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     execution::row_of,
     ids::{Height, OutputReference, TransactionId},
-    json::Strictness,
     registry, transaction,
 };
 use parking_lot::{Mutex, RwLock};
@@ -25,6 +24,7 @@ use parking_lot::{Mutex, RwLock};
 use super::{
     block_files::BlockFiles,
     index::{Index, RuleRows},
+last_spent::LastSpent,
     outputs::{self, Outputs},
     query_index::QueryIndex,
     state::State,
@@ -104,6 +104,7 @@ struct SpentSince {
 pub(super) struct Chunks {
     /// One entry for each height that peers are fetching, the last requested first.
     spent_since: Mutex<Vec<SpentSince>>,
+pub(super) last_spent: LastSpent,
     /// The maximum size of a chunk.
     bytes_max: usize,
     index: Arc<QueryIndex>,
@@ -112,9 +113,9 @@ pub(super) struct Chunks {
 }
 
 impl Chunks {
-    pub(super) fn new(index: Arc<QueryIndex>, bytes_max: usize) -> Self {
+    pub(super) fn new(index: Arc<QueryIndex>, last_spent: LastSpent, bytes_max: usize) -> Self {
         let (state, blocks) = (Arc::clone(&index.state), Arc::clone(&index.blocks));
-        Self { spent_since: Mutex::default(), bytes_max, index, state, blocks }
+        Self { spent_since: Mutex::default(), last_spent, bytes_max, index, state, blocks }
     }
 
     /// The approximate number of outputs, spent or not: a measure of the work to execute all blocks.
@@ -168,20 +169,22 @@ impl Chunks {
         committed: &[(TransactionId, TransactionStatus)],
     ) -> Result<Vec<u8>, StoreError> {
         let mut restored = Outputs::new([0; 2]);
-        let spent: Vec<_> = spent.iter().copied().filter(|at| !registry::is_key(at)).collect();
+let is_wanted = |at: &&OutputReference| !registry::is_key(at) && status_of(committed, &at.transaction).is_some();
+let mut spent: Vec<_> = spent.iter().filter(is_wanted).copied().collect();
+let remembered = self.last_spent.restore(&mut spent);
         for outputs in spent.chunk_by(|a, b| a.transaction == b.transaction) {
             let id = outputs[0].transaction;
             let Some(status) = status_of(committed, &id) else { continue };
             let lost =
                 || corrupt(self.blocks.directory(), 0, format!("outputs of {id} are not there"));
             let bytes = store.transaction(status.place())?.ok_or_else(lost)?;
-            let made = transaction::parse(bytes, Strictness::Lenient).map_err(|_| lost())?;
+            let made = transaction::parse_stored(bytes).map_err(|_| lost())?;
             for at in outputs {
                 let output = made.outputs().get(at.index as usize).ok_or_else(lost)?;
                 let _ = restored.insert(*at, row_of(made.asset(), output));
             }
         }
-        Ok(restored.take_steps())
+        Ok([remembered, restored.take_steps()].concat())
     }
 
     /// The committed transactions of a range and their spent outputs, from the index and the blocks
@@ -278,6 +281,7 @@ impl Chunks {
     pub(super) fn forget_unused(&self) {
         if let Some(mut all) = self.spent_since.try_lock() {
             all.retain(|since| since.used.elapsed() < UNUSED_AFTER);
+self.last_spent.trim(!all.is_empty());
         }
     }
 }

@@ -14,6 +14,8 @@ pub(super) struct Damage {
     /// Blocks before the snapshot that the store began with, which were not fetched yet. They are not
     /// counted as damaged.
     pub(super) absent: BTreeSet<Height>,
+    /// Those of `heights` whose records are intact, but must not be served.
+    pub(super) distrusted: BTreeSet<Height>,
     pub(super) found: u64,
     pub(super) repaired: u64,
     /// Blocks that were read to find damage.
@@ -47,7 +49,16 @@ impl Damage {
     /// Records that a damaged or absent block is stored.
     pub(super) fn remove(&mut self, height: Height) {
         self.absent.remove(&height);
+self.distrusted.remove(&height);
         self.repaired += u64::from(self.heights.remove(&height));
+    }
+
+    /// Forgets pruned blocks. A damaged one counts as repaired, because nothing is left to do.
+    pub(super) fn forget_to(&mut self, to: Height) {
+        self.repaired += self.heights.range(..=to).count() as u64;
+        for heights in [&mut self.heights, &mut self.absent, &mut self.distrusted] {
+            *heights = heights.split_off(&to.next());
+        }
     }
 
     pub(super) fn counts(&self) -> DamageCounts {

@@ -5,12 +5,13 @@
 //! together as sorted files, so there is no journal to replay: after a crash, the blocks since then
 //! are read again. There is one module for each family of keys. Families are written one after the
 //! other, and each records the height up to which it is complete. An index that is missing,
-//! damaged, ahead of the blocks or of another chain is rebuilt from the blocks.
+//! damaged, ahead of the blocks or of another chain is rebuilt from the blocks, unless they are pruned.
 
 mod assets;
 mod bodies;
 mod owners;
 mod partial;
+mod pruned;
 mod spenders;
 mod transactions;
 
@@ -31,8 +32,10 @@ use fjall::{
     Database, Keyspace, KeyspaceCreateOptions, PersistMode, UserKey, UserValue,
     config::PinningPolicy,
 };
+use parking_lot::Mutex;
 
-pub(super) use self::partial::RuleRows;
+pub(super) use self::{partial::RuleRows, pruned::{History, OwnerRows}};
+use super::pruning::irreplaceable;
 use crate::{
     AssetRange, Findings, Problem, StoreError,
     files::{corrupt, io_error, is_damage},
@@ -48,6 +51,19 @@ const CACHE_BYTES: u64 = 8 * 1024 * 1024;
 const LAYOUT: u8 = 4;
 /// The same for a partial index, so that programs which know none rebuild it.
 const LAYOUT_PARTIAL: u8 = 128 + LAYOUT;
+/// The same for the index of a pruned store. It cannot be rebuilt, so a new layout must convert it.
+const LAYOUT_PRUNED: u8 = 64 + LAYOUT;
+
+/// The blocks of which an index lacks rows. Where families differ, the greatest value counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Coverage {
+    #[default]
+    Whole,
+    /// See [`Index::partial_to`].
+    Partial(Height),
+    /// See [`Index::pruned_to`].
+    Pruned(Height),
+}
 
 /// The query index. Its height is the lowest height of its families.
 pub(super) struct Index {
@@ -57,7 +73,7 @@ pub(super) struct Index {
     assets: Keyspace,
     owners: Keyspace,
     spenders: Keyspace,
-    partial_to: Option<Height>,
+    coverage: Mutex<Coverage>,
     /// The files that only opening the tree changes.
     fixed: Vec<FixedFile>,
     /// Set when something could not be read or had an unexpected value.
@@ -77,16 +93,19 @@ impl std::fmt::Debug for Index {
 pub(super) struct IndexedBlock {
     pub(super) height: Height,
     pub(super) block: BlockId,
-    /// See [`Index::partial_to`].
-    partial_to: Option<Height>,
+coverage: Coverage,
 }
 
 impl IndexedBlock {
     fn encode(&self, chain: &ChainId) -> Vec<u8> {
         let mut writer = Writer::default();
-        let layout = if self.partial_to.is_some() { LAYOUT_PARTIAL } else { LAYOUT };
+        let (layout, to) = match self.coverage {
+Coverage::Whole => (LAYOUT, None),
+Coverage::Partial(to) => (LAYOUT_PARTIAL, Some(to)),
+Coverage::Pruned(to) => (LAYOUT_PRUNED, Some(to)),
+};
         writer.u8(layout).raw(&chain.0).u64(self.height.0).raw(&self.block.0);
-        if let Some(to) = self.partial_to {
+        if let Some(to) = to {
             writer.u64(to.0);
         }
         writer.finish()
@@ -95,14 +114,18 @@ impl IndexedBlock {
     fn decode(bytes: &[u8], chain: &ChainId) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("mark of the index", bytes);
         let layout = reader.u8()?;
-        if ![LAYOUT, LAYOUT_PARTIAL].contains(&layout) || reader.array()? != chain.0 {
+        if reader.array()? != chain.0 {
             return Err(reader.malformed());
         }
         let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
-        let partial_to =
-            (layout == LAYOUT_PARTIAL).then(|| reader.u64().map(Height)).transpose()?;
+let coverage = match layout {
+LAYOUT => Coverage::Whole,
+LAYOUT_PARTIAL => Coverage::Partial(Height(reader.u64()?)),
+LAYOUT_PRUNED => Coverage::Pruned(Height(reader.u64()?)),
+_ => return Err(reader.malformed()),
+};
         reader.finish()?;
-        Ok(Self { height, block, partial_to })
+        Ok(Self { height, block, coverage })
     }
 }
 
@@ -113,23 +136,31 @@ impl Index {
     /// Opens the index, or creates an empty one if there is none or it is unusable.
     ///
     /// # Errors
-    /// When the disk is full, or an empty index cannot be created.
+    /// When the disk is full, or an empty index cannot be created. If blocks are pruned, an index that
+    /// does not reach past them is left as it is, and the error is [`StoreError::Corrupt`].
     pub(super) fn open(
         path: &Path,
         chain: &ChainId,
+pruned_to: Height,
         findings: &Findings,
     ) -> Result<(Self, Option<IndexedBlock>), StoreError> {
+let is_pruned = pruned_to > Height(0);
+let is_enough = |last: IndexedBlock| last.height > pruned_to && !matches!(last.coverage, Coverage::Partial(_));
         let why = if Self::damage_note(path).exists() {
             "it could not be read".to_owned()
         } else {
             // The tree is a library, which may panic on damaged files.
             match catch_unwind(AssertUnwindSafe(|| Self::try_open(path, chain))) {
+Ok(Ok((_, last))) if is_pruned && !last.is_some_and(is_enough) => "it is missing or too old".to_owned(),
                 Ok(Ok(opened)) => return Ok(opened),
                 Ok(Err(full @ StoreError::Full { .. })) => return Err(full),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "it cannot be read".to_owned(),
             }
         };
+if is_pruned {
+return Err(irreplaceable(path, &why));
+}
         tracing::warn!(target: "cairn_node::store::embedded::index", path = %path.display(), why, "rebuilds the query index from the blocks");
         findings.add(Problem::UnusableIndex, path, why);
         Ok((Self::reset(path, chain)?, None))
@@ -153,7 +184,8 @@ impl Index {
         Ok(())
     }
 
-    fn damage_note(path: &Path) -> PathBuf {
+    /// The file that marks an index as damaged.
+    pub(super) fn damage_note(path: &Path) -> PathBuf {
         path.with_extension("damaged")
     }
 
@@ -172,7 +204,7 @@ impl Index {
         };
         let mut index = Self {
             path: path.to_owned(),
-            partial_to: None,
+            coverage: Mutex::default(),
             fixed: Vec::new(),
             bodies: family("bodies")?,
             transactions: family("transactions")?,
@@ -183,7 +215,7 @@ impl Index {
             database,
         };
         let indexed_block = index.indexed_block(chain)?;
-        index.partial_to = indexed_block.and_then(|it| it.partial_to);
+        *index.coverage.get_mut() = indexed_block.map(|it| it.coverage).unwrap_or_default();
         index.fixed = fixed_files(path);
         Ok((index, indexed_block))
     }
@@ -203,7 +235,9 @@ impl Index {
         if !marks.is_empty() && marks.len() < self.families().len() {
             return Err(self.malformed(Reader::new("mark of a family", &[]).malformed()));
         }
-        Ok(marks.into_iter().min_by_key(|indexed_block| indexed_block.height))
+        let coverage = marks.iter().map(|mark| mark.coverage).max().unwrap_or_default();
+let lowest = marks.into_iter().min_by_key(|mark| mark.height);
+Ok(lowest.map(|mark| IndexedBlock { coverage, ..mark }))
     }
 
     /// All files, with their checksums.
@@ -226,29 +260,32 @@ impl Index {
     /// again.
     pub(super) fn write(&self, chain: &ChainId, blocks: &[Stored]) -> Result<(), StoreError> {
         let Some((block, last)) = blocks.last() else { return Ok(()) };
-        let (height, partial_to) = (last.height, self.partial_to);
-        let indexed_block = IndexedBlock { height, block: *block, partial_to }.encode(chain);
+let (height, coverage) = (last.height, *self.coverage.lock());
+self.write_marked(blocks, &IndexedBlock { height, block: *block, coverage }.encode(chain))
+}
+
+fn write_marked(&self, blocks: &[Stored], indexed_block: &[u8]) -> Result<(), StoreError> {
         let all = || blocks.iter().map(|(_, rows)| &**rows);
         let statuses = self.statuses(all())?;
         let statuses = statuses.into_iter().map(|(id, status)| (id.0, status.encode()));
-        self.take_in(&self.transactions, statuses, &indexed_block)?;
+        self.take_in(&self.transactions, statuses, indexed_block)?;
         let bodies = all().map(|rows| (bodies::key(rows.height), bodies::encode(&rows.ends)));
-        self.take_in(&self.bodies, bodies, &indexed_block)?;
+        self.take_in(&self.bodies, bodies, indexed_block)?;
         let transfers = all().flat_map(|rows| {
             let transfers = rows.committed.iter().filter(|it| it.id != it.asset);
             transfers.map(|it| (assets::key(&it.asset, rows.place(it.index)), []))
         });
-        self.take_in(&self.assets, transfers, &indexed_block)?;
+        self.take_in(&self.assets, transfers, indexed_block)?;
         let created =
             all().flat_map(|rows| rows.created.iter().map(|it| (rows.place(it.index), it)));
         let outputs = created.flat_map(|(place, it)| {
             let key = move |owner| owners::key(owner, place, it.at.index);
             owners_of(&it.row).map(move |owner| (key(owner), it.at.transaction.0))
         });
-        self.take_in(&self.owners, outputs, &indexed_block)?;
+        self.take_in(&self.owners, outputs, indexed_block)?;
         let spent = all().flat_map(|rows| rows.spenders());
         let spent = spent.map(|(at, spender)| (spenders::key(at), spender.0));
-        self.take_in(&self.spenders, spent, &indexed_block)
+        self.take_in(&self.spenders, spent, indexed_block)
     }
 
     /// The statuses of the transactions of some blocks, sorted by id. Committed has precedence, in

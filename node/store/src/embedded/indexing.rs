@@ -157,10 +157,11 @@ impl Indexer {
         }
     }
 
-    fn write_rows(&self, blocks: &[Stored]) -> Result<bool, StoreError> {
+    /// Writes the rows of the first pending blocks. The caller holds [`Renewal::new_index`].
+    pub(super) fn write_rows(&self, blocks: &[Stored]) -> Result<bool, StoreError> {
         let is_sound = {
             let index = self.index.current();
-            let index = index.as_ref().expect("only this thread closes the index");
+            let index = index.as_ref().expect("it is closed only under that lock");
             index.write(&self.blocks.chain(), blocks)?;
             index.is_sound()
         };

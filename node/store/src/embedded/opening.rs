@@ -4,9 +4,12 @@
 //! blocks. Damaged blocks are fetched from peers ([`DamagedBlocks::Fetch`]): one at a time if the
 //! state after them is known; otherwise the log ends before the first damaged one, and the chain
 //! fetches the rest.
+//!
+//! A pruned store cannot rebuild its snapshot or its index. Without one of them it opens like a store
+//! that has lost its first blocks, at height 0, or not at all if it has no peers.
 
 use std::{
-    fs, mem, panic,
+    fs, io, mem, panic,
     path::{Path, PathBuf},
     sync::Arc,
     thread,
@@ -23,16 +26,16 @@ use super::{
     damage::Damage,
     index::{Index, IndexedBlock},
     indexing::lower_priority,
-    install, query_index,
+    install, pruning::irreplaceable, query_index,
     record::Framing,
     renewal,
     replay::{Blocks, Replay, Replayed},
     scan::Scan,
-    segments::{self, Known, Log},
+    segments::{self, Known, Log, pruned},
     snapshot::{self, SavedState, SnapshotWriter},
     state::State,
 };
-use crate::{DamagedBlocks, Findings, Problem, StoreError, files::Directory, pending::Pending};
+use crate::{DamagedBlocks, Findings, Problem, StoreError, files::{Directory, damaged_path, io_error, is_damage, remove_if_there}, pending::Pending};
 
 /// The files of a store, and the state after its last block.
 pub(super) struct Opened {
@@ -80,10 +83,66 @@ impl Opened {
         for name in [renewal::DIRECTORY, install::DIRECTORY] {
             let _ = fs::remove_dir_all(directory.join(name));
         }
-        let (blocks, snapshots) = (directory.join("blocks"), directory.join(snapshot::DIRECTORY));
-        let index_path = directory.join(query_index::DIRECTORY);
-        let (saved, (index, indexed_block)) =
-            read_derived(&snapshots, &index_path, &chain, findings)?;
+let read = |pruned_to: &mut Height| {
+Parts::read(&directory, Arc::clone(&genesis), (damaged, options), pruned_to, findings)
+};
+let mut pruned_to = pruned::read(&directory.join("blocks"));
+let parts = match read(&mut pruned_to) {
+Err(error @ StoreError::Corrupt { .. }) if pruned_to > Height(0) && damaged == DamagedBlocks::Fetch => {
+forget_state(&directory, &error, findings)?;
+read(&mut Height(0))
+}
+parts => parts,
+};
+let Parts { blocks, index, state, writer } = parts?;
+Ok(Self { blocks, index, state, writer, directory })
+}
+}
+
+/// Removes the snapshot and the index of a pruned store. Its blocks stay.
+fn forget_state(directory: &Directory, error: &StoreError, findings: &Findings) -> Result<(), StoreError> {
+    tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
+    findings.add(Problem::IrreplaceableFile, damaged_path(error, directory.path()), error);
+    Index::remove(&directory.join(query_index::DIRECTORY))?;
+    let snapshots = directory.join(snapshot::DIRECTORY);
+    if snapshots.exists() {
+        fs::remove_dir_all(&snapshots).map_err(io_error("removing", &snapshots))?;
+    }
+    pruned::write(&directory.join("blocks"), Height(0)).map(drop)
+}
+
+/// What is read from a locked directory.
+struct Parts {
+    blocks: BlockFiles,
+    index: Option<Index>,
+    state: State,
+    writer: SnapshotWriter,
+}
+
+impl Parts {
+/// Raises `pruned_to` if the index knows of more pruned blocks.
+fn read(directory: &Directory, genesis: Arc<Genesis>, (damaged, options): (DamagedBlocks, Options), pruned_to: &mut Height, findings: &Findings) -> Result<Self, StoreError> {
+let chain = genesis.chain();
+let (blocks, snapshots) = (directory.join("blocks"), directory.join(snapshot::DIRECTORY));
+let index_path = directory.join(query_index::DIRECTORY);
+if *pruned_to > Height(0) && damaged == DamagedBlocks::Refuse {
+// The index is the only one that there is, and its files may have been put back.
+remove_if_there(&Index::damage_note(&index_path))?;
+}
+let (saved, opened) = read_derived(&snapshots, &chain, || Index::open(&index_path, &chain, *pruned_to, findings));
+let (index, indexed_block) = opened?;
+*pruned_to = index.pruned_to().max(*pruned_to);
+let pruned_to = *pruned_to;
+let saved = match saved {
+Ok(saved) if pruned_to == Height(0) || saved.end.height > pruned_to => saved,
+Ok(_) => return Err(irreplaceable(&snapshots, &"it is missing or too old")),
+Err(error) if pruned_to == Height(0) => {
+snapshot::discard(&snapshots, &error.to_string(), findings);
+SavedState::nothing(&chain, seed())
+}
+Err(error) if is_damage(&error) => return Err(irreplaceable(&snapshots, &error)),
+Err(error) => return Err(io_error("reading", &snapshots)(error)),
+};
         let index = Some(index);
         let mut opening = Opening {
             genesis,
@@ -94,44 +153,41 @@ impl Opened {
             saved,
             index,
             indexed_block,
+is_pruned: pruned_to > Height(0),
             findings: findings.clone(),
         };
         let committed = indexed_block
             .map_or(Height(0), |indexed_block| indexed_block.height)
             .max(opening.saved.end.height);
-        let absent_to = Height(opening.partial_to().map_or(0, |last| last.0 - 1));
+        let absent_to = Height(opening.partial_to().map_or(0, |last| last.0 - 1)).max(pruned_to);
         let known = Known { spans: mem::take(&mut opening.saved.spans), committed, absent_to };
         let (log, missing) =
             Log::open(&blocks, &chain, options.segment_bytes, known, damaged, findings)?;
         let (replayed, writer) = opening.replay(&blocks, &log)?;
         findings.mark_repaired(Problem::UnusableSnapshot);
         let Replayed { tip, header, state: hash, outputs, pending, damaged } = replayed;
-        let missing = missing.into_iter().filter(|height| *height <= tip.height);
+        let missing = missing.into_iter().filter(|it| (pruned_to.next()..=tip.height).contains(it));
         let partial_to = opening.partial_to();
         let (absent, damaged) =
             damaged.into_iter().chain(missing).partition(|height| Some(*height) < partial_to);
         let Opening { genesis, index, .. } = opening;
         let blocks = BlockFiles::new(genesis, log, Damage::of(damaged, absent), findings.clone());
-        let state = State { tip, header, hash, outputs, pending };
-        Ok(Self { blocks, index, state, writer, directory })
+blocks.set_pruned(pruned_to)?;
+let state = State { tip, header, hash, outputs, pending };
+        Ok(Self { blocks, index, state, writer })
     }
 }
 
 /// Reads the snapshot and opens the index in parallel, because both may take long.
-fn read_derived(
-    snapshots: &Path,
-    index: &Path,
-    chain: &ChainId,
-    findings: &Findings,
-) -> Result<(SavedState, (Index, Option<IndexedBlock>)), StoreError> {
+fn read_derived<I: Send>(snapshots: &Path, chain: &ChainId, open_index: impl FnOnce() -> I + Send) -> (io::Result<SavedState>, I) {
     let (saved, opened) = thread::scope(|scope| {
         let index = scope.spawn(|| {
             lower_priority();
-            Index::open(index, chain, findings)
+            open_index()
         });
-        (snapshot::read(snapshots, chain, seed(), findings), index.join())
+        (snapshot::read(snapshots, chain, seed()), index.join())
     });
-    Ok((saved, opened.unwrap_or_else(|panic| panic::resume_unwind(panic))?))
+    (saved, opened.unwrap_or_else(|panic| panic::resume_unwind(panic)))
 }
 
 /// The hash seed for the table of unspent outputs.
@@ -149,6 +205,7 @@ struct Opening {
     saved: SavedState,
     index: Option<Index>,
     indexed_block: Option<IndexedBlock>,
+is_pruned: bool,
     findings: Findings,
 }
 
@@ -174,13 +231,14 @@ impl Opening {
         }
         let end = &self.saved.end;
         if end.height > Height(0) && !blocks.has(end.height, end.block)? {
+self.check_replaceable(&self.snapshots)?;
             self.saved = SavedState::nothing(&chain, seed());
         }
         let has_snapshot = self.saved.end.height > Height(0);
         let saved = mem::replace(&mut self.saved, SavedState::nothing(&chain, seed()));
         match self.replay_from(saved, blocks) {
             Err(StoreError::Corrupt { what, .. })
-                if has_snapshot && self.damaged == DamagedBlocks::Fetch =>
+                if has_snapshot && !self.is_pruned && self.damaged == DamagedBlocks::Fetch =>
             {
                 snapshot::discard(&self.snapshots, &what, &self.findings);
                 self.replay_from(SavedState::nothing(&chain, seed()), blocks)
@@ -217,8 +275,16 @@ impl Opening {
         Ok((replayed, writer))
     }
 
+fn check_replaceable(&self, path: &Path) -> Result<(), StoreError> {
+match self.is_pruned {
+true => Err(irreplaceable(path, &"it does not match the stored blocks")),
+false => Ok(()),
+}
+}
+
     /// Replaces the index by an empty one.
     fn reset_index(&mut self) -> Result<(), StoreError> {
+self.check_replaceable(&self.index_path)?;
         // The index is closed before its files are removed.
         (self.indexed_block, self.index) = (None, None);
         self.index = Some(Index::reset(&self.index_path, &self.genesis.chain())?);

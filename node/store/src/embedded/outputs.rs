@@ -342,6 +342,18 @@ impl Outputs {
         writer.finish()
     }
 
+    /// The same for those of some outputs that are unspent.
+    pub(super) fn encode_these<'a>(&self, wanted: impl Iterator<Item = &'a OutputReference>) -> Vec<u8> {
+        let mut writer = Writer::default();
+        for at in wanted {
+            let shard = &self.shards[shard_of(at)];
+            if let Some(number) = shard.find(self.seed, at) {
+                shard.encode(&shard.rows[number as usize], &mut writer);
+            }
+        }
+        writer.finish()
+    }
+
     /// Rebuilds a shard from its rows in a snapshot and the steps since. It reserves memory for the
     /// expected number of outputs, so that rows are not moved.
     pub(super) fn decode_shard(

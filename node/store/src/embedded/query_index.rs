@@ -11,7 +11,7 @@ use std::{
 use cairn_ledger::ids::Height;
 use parking_lot::{RwLock, RwLockReadGuard};
 
-use super::{Work, backfill::Backfill, block_files::BlockFiles, index::Index, state::State};
+use super::{Work, backfill::Backfill, block_files::BlockFiles, index::Index, pruning::irreplaceable, state::State};
 use crate::{
     Findings, StoreError,
     files::{io_error, sync_directory},
@@ -66,7 +66,26 @@ impl QueryIndex {
             }
         }
         self.work.notify();
+self.check_replaceable()?;
         Err(StoreError::Unreachable("the query index is being rebuilt".to_owned()))
+    }
+
+    /// Marks the files as damaged for the next opening. Until then they answer what they can.
+    pub(super) fn write_damage_note(&self) {
+        // Without the note, the damage is found again.
+        let _ = fs::write(Index::damage_note(&self.path), b"");
+    }
+
+    pub(super) fn has_damage_note(&self) -> bool {
+        Index::damage_note(&self.path).exists()
+    }
+
+    /// Fails if the index is damaged, and cannot be rebuilt.
+    pub(super) fn check_replaceable(&self) -> Result<(), StoreError> {
+        match self.blocks.log().pruned_to() > Height(0) && self.has_damage_note() {
+            true => Err(irreplaceable(&self.path, &"a part of it cannot be read")),
+            false => Ok(()),
+        }
     }
 
     /// Reads rows that a partial index lacks.
@@ -107,7 +126,12 @@ impl QueryIndex {
     pub(super) fn reopen(&self) -> Result<(), StoreError> {
         // All readers have finished, and the tree is closed, before it is opened again.
         *self.open.write() = None;
-        let (index, indexed_block) = Index::open(&self.path, &self.blocks.chain(), &self.findings)?;
+        let (chain, pruned_to) = (self.blocks.chain(), self.blocks.log().pruned_to());
+let opened = Index::open(&self.path, &chain, pruned_to, &self.findings);
+if matches!(opened, Err(StoreError::Corrupt { .. })) {
+self.write_damage_note();
+}
+let (index, indexed_block) = opened?;
         let indexed = indexed_block.map_or(Height(0), |indexed_block| indexed_block.height);
         let mut state = self.state.write();
         if state.pending.indexed() != indexed {

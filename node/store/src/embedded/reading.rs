@@ -16,6 +16,7 @@ use crate::{
     AssetRange, Located, Spent, StoreError, StoreReader,
     pending::TransactionStatus,
     pool::{self, AllCores},
+pruned::Horizon,
     whole_blocks,
 };
 
@@ -55,8 +56,9 @@ impl StoreReader for Embedded {
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+let revision = self.blocks.revision();
         let block = self.committed_block(height, Block::decode)?;
-        Ok(block.inspect(|block| self.blocks.cache(block)))
+        Ok(block.inspect(|block| self.blocks.cache(block, Some(revision))))
     }
 
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
@@ -88,14 +90,17 @@ impl StoreReader for Embedded {
                 Some(rows) => rows.body(place.index),
                 None => index.body(place)?,
             };
+Horizon(index.pruned_to()).check(place.height)?;
             Ok((within, index.partial_to()))
         })?;
-        if partial_to >= Some(place.height) {
-            let block = self.block_to_index(place.height)?;
-            return Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()));
-        }
-        let Some(within) = within else { return Ok(None) };
-        self.blocks.read_body(place.height, within)
+if partial_to < Some(place.height) {
+let Some(within) = within else { return Ok(None) };
+if let Some(bytes) = self.blocks.read_transaction(place, within)? {
+return Ok(Some(bytes));
+}
+}
+let block = self.block_to_index(place.height)?;
+Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()))
     }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
@@ -109,11 +114,12 @@ impl StoreReader for Embedded {
         range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
         self.index.read_whole(|state, index| {
-            let made = state.creation(index, asset)?.map(Ok);
+            let made = state.creation(index, asset)?;
             let indexed = state.pending.indexed().min(range.to);
             let transfers = index.transfers_along(asset, indexed, range);
             let pending = state.pending.transfers(asset).map(Ok);
-            range.select(made.into_iter().chain(transfers).chain(pending))
+            let found = range.select(made.map(Ok).into_iter().chain(transfers).chain(pending))?;
+Horizon(index.pruned_to()).along(made, range, found)
         })
     }
 
@@ -122,10 +128,11 @@ impl StoreReader for Embedded {
             if let Some(place) = state.pending.transfers(asset).next_back() {
                 return Ok(Some(place));
             }
-            match index.transfers(asset, state.pending.indexed()).next_back() {
+            let found = match index.transfers(asset, state.pending.indexed()).next_back() {
                 Some(place) => place.map(Some),
                 None => state.creation(index, asset),
-            }
+            }?;
+Horizon(index.pruned_to()).last(found)
         })
     }
 
@@ -146,7 +153,8 @@ impl StoreReader for Embedded {
                 (Spent::Yes, Ok(at)) => !state.outputs.contains(at),
                 (Spent::No, Ok(at)) => state.outputs.contains(at),
             };
-            all.filter(wanted).take(most).collect()
+            let found = all.filter(wanted).take(most).collect();
+Horizon(index.pruned_to()).spent(spent).and(found)
         })
     }
 
@@ -162,16 +170,23 @@ impl StoreReader for Embedded {
             let indexed = index.outputs(owner, &indexed);
             let pending = state.pending.outputs(owner);
             let pending = pending.filter(|(height, _)| heights.contains(height)).map(Ok);
-            if newest_first {
+let found =             if newest_first {
                 whole_blocks(pending.rev().chain(indexed.rev()), least)
             } else {
                 whole_blocks(indexed.chain(pending), least)
-            }
+            }?;
+Horizon(index.pruned_to()).between(&heights, newest_first, least, found)
         })
     }
 
+fn pruned_to(&self) -> Height {
+self.blocks.log().pruned_to()
+}
+
     fn unavailable_because(&self) -> Option<String> {
-        self.state.read().unindexed().map(|error| error.to_string())
+let is_closed = self.index.current().is_none();
+let lost = is_closed.then(|| self.index.check_replaceable().err()).flatten();
+lost.or_else(|| self.state.read().unindexed()).map(|error| error.to_string())
     }
 
     fn incomplete_because(&self) -> Option<String> {

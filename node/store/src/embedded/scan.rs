@@ -15,7 +15,7 @@ use cairn_ledger::ids::Height;
 
 use super::{
     record::{Framing, Head, SECTOR, Sector},
-    segments::{Known, Span, read_back, read_padded, segment_path},
+    segments::{Known, Span, is_packed, lengths, read_back, read_padded, segment_path},
 };
 use crate::{
     StoreError,
@@ -71,7 +71,7 @@ struct SegmentEnd {
 
 impl Scan<'_> {
     pub(super) fn run(&self, known: Known) -> Result<Found, StoreError> {
-        let lengths = self.lengths()?;
+        let lengths = lengths(self.directory)?;
         let Known { spans, committed, absent_to } = known;
         let (first, from) = spans.last().map_or((0, 0), |last| (last.segment, last.end()));
         let last_used = self.last_used(&lengths)?.unwrap_or(first).max(first);
@@ -121,25 +121,6 @@ impl Scan<'_> {
         })
     }
 
-    /// The length of each segment file by its number; 0 for missing files.
-    fn lengths(&self) -> Result<Vec<u64>, StoreError> {
-        let listing = || io_error("listing", self.directory);
-        let mut lengths = Vec::new();
-        for entry in fs::read_dir(self.directory).map_err(listing())? {
-            let entry = entry.map_err(listing())?;
-            let name = entry.file_name();
-            let number = name.to_str().and_then(|name| name.strip_suffix(".seg")?.parse().ok());
-            let Some(number) = number.and_then(|number: u32| usize::try_from(number).ok()) else {
-                continue;
-            };
-            if lengths.len() <= number {
-                lengths.resize(number + 1, 0);
-            }
-            lengths[number] = entry.metadata().map_err(listing())?.len();
-        }
-        Ok(lengths)
-    }
-
     /// The last segment with data; the one after it was created in advance.
     fn last_used(&self, lengths: &[u64]) -> Result<Option<u32>, StoreError> {
         for number in (0..lengths.len()).rev().filter(|number| lengths[*number] > 0) {
@@ -147,7 +128,7 @@ impl Scan<'_> {
             let path = segment_path(self.directory, number);
             let file = File::open(&path).map_err(io_error("opening", &path))?;
             let first = read_padded(&file, 0, SECTOR).map_err(io_error("reading", &path))?;
-            if first.iter().any(|byte| *byte != 0) {
+            if is_packed(lengths[number as usize]) || first.iter().any(|byte| *byte != 0) {
                 return Ok(Some(number));
             }
         }
@@ -174,14 +155,21 @@ impl Scan<'_> {
             let at = u64::from(sector) * SECTOR as u64;
             read_padded(&file, at, length).map_err(io_error("reading", &path))
         };
+let length = file.metadata().map_err(io_error("looking at", &path))?.len();
+// Erased transactions may be longer, so a packed segment may be larger than others.
+let end = if is_packed(length) { length - length % SECTOR as u64 } else { self.segment_bytes.max(length) };
+let record = |progress: &Progress, sector, first: &[u8]| {
+let fits = |span: &Span| u64::from(span.end()) * SECTOR as u64 <= end.max(self.segment_bytes);
+self.record(progress, segment, sector, first).filter(|(_, span)| fits(span))
+};
         let mut sector = from;
         loop {
-            let left = self.segment_bytes.saturating_sub(u64::from(sector) * SECTOR as u64);
-            if left == 0 {
+            let left = end.saturating_sub(u64::from(sector) * SECTOR as u64);
+            if left < SECTOR as u64 {
                 return Ok(SegmentEnd { segment, sector, bytes: Vec::new() });
             }
             let first = read(sector, SECTOR)?;
-            if let Some((height, span)) = self.record(progress, segment, sector, &first) {
+            if let Some((height, span)) = record(progress, sector, &first) {
                 // A second record of a block counts only if it is intact, because an earlier one
                 // may be.
                 let index = usize::try_from(height.0 - 1).expect("spans fit memory");
@@ -198,7 +186,7 @@ impl Scan<'_> {
             let next = (sector..)
                 .zip(rest.chunks_exact(SECTOR))
                 .skip(1)
-                .find(|(sector, bytes)| self.record(progress, segment, *sector, bytes).is_some());
+                .find(|(sector, bytes)| record(progress, *sector, bytes).is_some());
             let Some((next, _)) = next else {
                 return Ok(SegmentEnd { segment, sector, bytes: rest });
             };
@@ -218,7 +206,7 @@ impl Scan<'_> {
         let head = self.framing.head(first)?;
         let sectors = u32::try_from(head.sectors()).ok()?;
         let span = Span { segment, sector, sectors };
-        let fits = u64::from(sector.checked_add(sectors)?) * SECTOR as u64 <= self.segment_bytes;
+        let fits = sector.checked_add(sectors).is_some();
         let is_possible = (1..=progress.height_max).contains(&head.height.0);
         (fits && is_possible).then_some((head.height, span))
     }
@@ -250,6 +238,7 @@ impl Scan<'_> {
                 damage = Some(damaged(Span { segment, sector, sectors: 0 }, next))
             }
         }
+let is_closed = |segment: u32| lengths.get(segment as usize).is_some_and(|it| is_packed(*it));
         if let Some((height, last)) = last {
             match self.state_of_last(height, last)? {
                 Sector::Whole => {}
@@ -268,7 +257,9 @@ impl Scan<'_> {
             // Damaged data is not overwritten, because it may still be useful.
             (segment, sector) = (self.empty_after(end.segment, lengths)?, 0);
             torn.clear();
-        }
+        } else if is_closed(segment) {
+(segment, sector) = (self.empty_after(end.segment, lengths)?, 0);
+}
         let committed = usize::try_from(committed.0).expect("spans fit memory");
         let nowhere = Span { segment: end.segment, sector: end.sector, sectors: 0 };
         spans.resize(spans.len().max(committed), nowhere);

@@ -3,7 +3,7 @@
 //!
 //! * A damaged block is fetched from a peer ([`BlockFiles::repair`]).
 //! * A snapshot with a damaged or missing file is replaced by one of the state in memory.
-//! * A query index with one is replaced by a new one ([`super::renewal`]).
+//! * A query index with one is replaced by a new one ([`super::renewal`]), unless blocks are pruned.
 //! * Small files are written again.
 
 use std::{path::Path, sync::Arc, thread, time::Duration};
@@ -17,7 +17,7 @@ use cairn_ledger::ids::Height;
 use parking_lot::RwLock;
 
 use super::{
-    Work, block_files::BlockFiles, index::Index, indexing::lower_priority, query_index::QueryIndex,
+    Work, block_files::BlockFiles, index::Index, indexing::lower_priority, pruning::irreplaceable, query_index::QueryIndex,
     segments::segment_path, snapshot::Part, state::State, state_files::StateFiles,
 };
 use crate::{
@@ -100,7 +100,7 @@ impl Scrub {
         while waits() {
             thread::sleep(Duration::from_millis(10));
         }
-        if self.is_index_whole() {
+        if self.is_index_whole() && self.index.check_replaceable().is_ok() {
             let solved =
                 [Problem::UnusableIndex, Problem::DamagedIndexFile, Problem::IndexWriteFailed];
             solved.into_iter().for_each(|problem| self.findings.mark_repaired(problem));
@@ -138,6 +138,7 @@ impl Scrub {
         for restored in [
             self.blocks.log().leave_lost_segment(),
             self.blocks.log().restore_moved(),
+self.blocks.restore_pruned(),
             label,
             header,
         ] {
@@ -154,7 +155,7 @@ impl Scrub {
 
     fn scrub_blocks(&self, pace: &Pace<'_>) {
         let mut segment = None;
-        for height in (1..).map(Height) {
+        for height in (self.blocks.log().pruned_to().next().0..).map(Height) {
             let Some(span) = self.blocks.log().span(height) else { return };
             if segment.replace(span.segment) != Some(span.segment) {
                 // So that its blocks are read from the disk. A missing file is found below.
@@ -169,6 +170,7 @@ impl Scrub {
                     self.blocks.found_damaged(height, &error);
                     0
                 }
+Err(StoreError::Pruned { .. }) => continue,
                 Err(error) => return self.not_repaired(&error),
             };
             self.blocks.damage().scrubbed += 1;
@@ -211,7 +213,13 @@ impl Scrub {
             }),
         };
         let Some((path, why)) = damaged.filter(|(_, why)| is_damage(why)) else { return };
-        if self.work.lock().renewal.is_none() {
+if self.blocks.log().pruned_to() > Height(0) {
+let error = irreplaceable(&path, &why);
+tracing::error!(target: "cairn_node::store::embedded::scrub", %error, "the query index of a pruned store is damaged");
+self.findings.add(Problem::IrreplaceableFile, path, why);
+self.blocks.damage().found += u64::from(!self.index.has_damage_note());
+self.index.write_damage_note();
+} else         if self.work.lock().renewal.is_none() {
             self.replaces(Problem::DamagedIndexFile, &path, &why);
             self.work.lock().renewal = Some(Height(1));
             self.work.notify();

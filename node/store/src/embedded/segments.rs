@@ -5,16 +5,20 @@
 //! become full in between. The next segment is allocated in the background.
 //!
 //! Nothing is overwritten. A damaged block is written again at the end of the log, and the file
-//! `moved` has its new position, because a snapshot may still refer to the old one.
+//! `moved` has its new position, because a snapshot may still refer to the old one. Erasing and
+//! pruning replace or remove whole segments ([`packing`]).
+
+mod packing;
+pub(super) mod pruned;
+mod reading;
 
 use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, Write},
-    ops::Range,
     os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicU64},
     thread::{self, JoinHandle},
 };
 
@@ -26,13 +30,14 @@ use cairn_ledger::{
 };
 use parking_lot::{Mutex, RwLock};
 
+pub(super) use self::{packing::is_packed, reading::with_ends};
 use super::{
     record::{Framing, Payload, SECTOR},
     scan::{Found, Scan},
 };
 use crate::{
     DamagedBlocks, Findings, Problem, StoreError,
-    files::{corrupt, damaged_path, io_error, is_damage, replace, sync_directory},
+    files::{corrupt, damaged_path, io_error, is_damage, remove_if_there, replace, sync_directory},
 };
 
 /// The size of a segment. Larger segments make the first start slower, smaller ones need more
@@ -58,6 +63,16 @@ impl Span {
     /// The first sector after the record.
     pub(super) fn end(&self) -> u32 {
         self.sector + self.sectors
+    }
+
+    /// The offset of the record in its file.
+    fn offset(&self) -> u64 {
+        u64::from(self.sector) * SECTOR as u64
+    }
+
+    /// The size of the record.
+    pub(super) fn bytes(&self) -> u64 {
+        u64::from(self.sectors) * SECTOR as u64
     }
 
     fn encode(&self, height: Height) -> [u8; MOVED_BYTES] {
@@ -92,7 +107,7 @@ pub(super) struct Known {
     pub(super) spans: Vec<Span>,
     /// Blocks up to this height were committed.
     pub(super) committed: Height,
-    /// Blocks up to this height may be absent, because the store began with a snapshot.
+    /// Blocks up to this height may be absent, because the store began with a snapshot or prunes.
     pub(super) absent_to: Height,
 }
 
@@ -106,7 +121,13 @@ pub(super) struct Log {
     spans: RwLock<Vec<Span>>,
     /// The content of the file `moved`.
     moved: Mutex<Moved>,
+    /// A new record is in `spans` before this lock is released.
     tail: Mutex<Tail>,
+    /// Readers hold it from the look at a place until its file is open. Commits do not need it.
+    names: RwLock<()>,
+    pruned_to: AtomicU64,
+    /// For segments that were searched for leftovers, the offset from which there were none.
+    zeros_from: Mutex<BTreeMap<u32, u64>>,
 }
 
 #[derive(Debug)]
@@ -121,6 +142,17 @@ struct Tail {
     poisoned: bool,
     /// The buffer of the last write, which is reused because allocating a new one is slower.
     buffer: Vec<[u8; SECTOR]>,
+}
+
+impl Tail {
+    /// Fails if nothing more may be written.
+    fn check(&self, directory: &Path) -> Result<(), StoreError> {
+        if self.poisoned {
+            let source = io::Error::other("an earlier write or sync failed; start the node again");
+            return Err(io_error("committing", &segment_path(directory, self.segment))(source));
+        }
+        Ok(())
+    }
 }
 
 impl Log {
@@ -147,18 +179,21 @@ impl Log {
                 *first = *span;
             }
         }
+packing::relocate(directory, &framing, &mut known.spans)?;
+let absent_to = known.absent_to;
         let scan = Scan { directory, framing: &framing, segment_bytes };
         let Found { spans, segment, sector, torn, missing, damage } = scan.run(known)?;
         match damage {
             Some(damage) if damaged == DamagedBlocks::Refuse => return Err(damage),
             Some(damage) => {
-                let missing = missing.len();
+                let missing = missing.iter().filter(|height| **height > absent_to).count();
                 tracing::warn!(target: "cairn_node::store::embedded", error = %damage, blocks = missing, "the block log is damaged: what is missing is fetched from peers");
                 let path = damaged_path(&damage, directory);
                 findings.add(Problem::DamagedBlockLog { missing }, path, &damage);
             }
             None => {}
         }
+remove_if_there(&directory.join(packing::DRAFT))?;
         for span in torn {
             let problem = Problem::TornBlock { sector: span.sector, sectors: span.sectors };
             findings.add(problem, segment_path(directory, span.segment), "");
@@ -173,6 +208,7 @@ impl Log {
             segment_bytes,
             spans: RwLock::new(spans),
             moved: Mutex::new(moved),
+names: RwLock::default(), pruned_to: AtomicU64::default(), zeros_from: Mutex::default(),
             tail: Mutex::new(Tail {
                 segment,
                 file: Arc::new(file),
@@ -205,23 +241,30 @@ impl Log {
     /// them again, unless other blocks were appended at these heights.
     pub(super) fn truncate(&self, height: Height) {
         self.spans.write().truncate(usize::try_from(height.0).expect("spans fit memory"));
+let forgotten = self.moved().split_off(&height.next());
+if !forgotten.is_empty() {
+self.forget_moved(&forgotten);
+}
     }
 
     /// Writes and syncs the record of a block above the last one. Blocks in between are missing.
     /// After an error nothing more is written, because the kernel marks pages clean that could not
     /// be synced, so that a later sync would succeed.
     pub(super) fn append(&self, height: Height, payload: &[&[u8]]) -> Result<(), StoreError> {
-        let span = self.write(height, payload)?;
+        let mut tail = self.tail.lock();
+let span = self.write(&mut tail, height, payload)?;
         let mut spans = self.spans.write();
-        let before = usize::try_from(height.0 - 1).expect("spans fit memory");
-        spans.resize(before, Span { sectors: 0, ..span });
+        spans.resize(index_of(height), Span { sectors: 0, ..span });
         spans.push(span);
         Ok(())
     }
 
     /// Writes and syncs the record of a damaged or missing block.
     pub(super) fn write_again(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
-        let span = self.write(height, &[payload])?;
+        let mut tail = self.tail.lock();
+let span = self.write(&mut tail, height, &[payload])?;
+self.spans.write()[index_of(height)] = span;
+drop(tail);
         self.change_place(height, span)
     }
 
@@ -234,8 +277,8 @@ impl Log {
     }
 
     fn change_place(&self, height: Height, span: Span) -> Result<(), StoreError> {
-        let index = usize::try_from(height.0 - 1).expect("spans fit memory");
-        self.spans.write()[index] = span;
+self.spans.write()[index_of(height)] = span;
+self.zeros_from.lock().clear();
         let path = moved_path(&self.directory);
         let mut moved = self.moved.lock();
         moved.insert(height, span);
@@ -250,7 +293,8 @@ impl Log {
 
     /// The size of all segments in use.
     pub(super) fn bytes(&self) -> u64 {
-        (u64::from(self.tail.lock().segment) + 1) * self.segment_bytes
+let last = self.last_segment() as usize;
+lengths(&self.directory).unwrap_or_default().iter().take(last + 1).sum()
     }
 
     /// Continues in the next segment if the file of the last one was removed or replaced, because
@@ -290,6 +334,15 @@ impl Log {
         let _ = self.write_moved(&moved);
     }
 
+    /// Syncs that file, before the earlier records of its blocks are removed.
+    fn sync_moved(&self) -> Result<(), StoreError> {
+        let path = moved_path(&self.directory);
+        match File::open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            file => file.and_then(|file| file.sync_all()).map_err(io_error("syncing", &path)),
+        }
+    }
+
     fn write_moved(&self, moved: &Moved) -> Result<PathBuf, StoreError> {
         let path = moved_path(&self.directory);
         let entries = moved.iter().flat_map(|(height, span)| span.encode(*height));
@@ -297,22 +350,17 @@ impl Log {
         replace(&path, |file| file.write_all(&entries)).map(|()| path)
     }
 
-    fn write(&self, height: Height, payload: &[&[u8]]) -> Result<Span, StoreError> {
-        let mut tail = self.tail.lock();
+    fn write(&self, tail: &mut Tail, height: Height, payload: &[&[u8]]) -> Result<Span, StoreError> {
+        tail.check(&self.directory)?;
         let payload = Payload::new(height, payload);
-        let path = segment_path(&self.directory, tail.segment);
-        if tail.poisoned {
-            let source = io::Error::other("an earlier write or sync failed; start the node again");
-            return Err(io_error("committing", &path)(source));
-        }
         let sectors = u32::try_from(payload.sectors()).expect("a record fits a segment");
         let capacity = self.segment_bytes / SECTOR as u64;
         if u64::from(tail.sector) + u64::from(sectors) > capacity {
-            self.roll(&mut tail)?;
+            self.roll(tail)?;
         }
         let path = segment_path(&self.directory, tail.segment);
         tail.poisoned = true;
-        self.write_sectors(&mut tail, &payload).map_err(io_error("writing a block", &path))?;
+        self.write_sectors(tail, &payload).map_err(io_error("writing a block", &path))?;
         tail.file.sync_data().map_err(io_error("FSYNC_FAILED: syncing a block", &path))?;
         tail.poisoned = false;
         let span = Span { segment: tail.segment, sector: tail.sector, sectors };
@@ -330,41 +378,6 @@ impl Log {
             tail.file.write_all_at(sectors.as_flattened(), at)?;
         }
         Ok(())
-    }
-
-    /// Reads a record.
-    pub(super) fn read(&self, height: Height) -> Result<Option<Vec<u8>>, StoreError> {
-        let Some(span) = self.span(height) else { return Ok(None) };
-        let path = segment_path(&self.directory, span.segment);
-        let at = u64::from(span.sector) * SECTOR as u64;
-        let record = read_back(&path, at, span.sectors as usize * SECTOR)?;
-        let payload = self.framing.payload(height, &record).map_err(|number| {
-            let at = at + (number * SECTOR) as u64;
-            corrupt(&path, at, format!("this is not what was written of block {height}"))
-        })?;
-        Ok(Some(payload))
-    }
-
-    /// Reads a part of a record, and only the sectors that contain it.
-    pub(super) fn read_part(
-        &self,
-        height: Height,
-        part: Range<usize>,
-    ) -> Result<Option<Vec<u8>>, StoreError> {
-        let Some(span) = self.span(height) else { return Ok(None) };
-        let numbers = Framing::sectors_of(&part);
-        let path = segment_path(&self.directory, span.segment);
-        let start = u64::from(span.sector) * SECTOR as u64;
-        let damaged = |number: usize| {
-            let at = start + (number * SECTOR) as u64;
-            corrupt(&path, at, format!("this is not what was written of block {height}"))
-        };
-        if numbers.end > span.sectors as usize {
-            return Err(damaged(span.sectors as usize));
-        }
-        let at = start + (numbers.start * SECTOR) as u64;
-        let sectors = read_back(&path, at, numbers.len() * SECTOR)?;
-        self.framing.part(height, &part, &sectors).map(Some).map_err(damaged)
     }
 
     /// The place of a record.
@@ -445,6 +458,34 @@ impl Drop for Log {
 
 pub(super) fn segment_path(directory: &Path, segment: u32) -> PathBuf {
     directory.join(format!("{segment:08}.seg"))
+}
+
+/// The index of a block among the places.
+fn index_of(height: Height) -> usize {
+    usize::try_from(height.0 - 1).expect("spans fit memory")
+}
+
+/// The length of each segment file by its number; 0 for missing files.
+pub(super) fn lengths(directory: &Path) -> Result<Vec<u64>, StoreError> {
+    let listing = || io_error("listing", directory);
+    let mut lengths = Vec::new();
+    for entry in fs::read_dir(directory).map_err(listing())? {
+        let entry = entry.map_err(listing())?;
+        let name = entry.file_name();
+        let number = name.to_str().and_then(|name| name.strip_suffix(".seg")?.parse().ok());
+        let Some(number) = number.and_then(|number: u32| usize::try_from(number).ok()) else {
+            continue;
+        };
+        if lengths.len() <= number {
+            lengths.resize(number + 1, 0);
+        }
+        lengths[number] = match entry.metadata() {
+            // Another thread has removed it.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
+            file => file.map_err(listing())?.len(),
+        };
+    }
+    Ok(lengths)
 }
 
 /// Creates a segment of zeros, if it does not exist.
@@ -544,11 +585,14 @@ fn read_moved(directory: &Path) -> Moved {
 
 /// Reads bytes of a record. Missing files and unreadable sectors count as damage.
 pub(super) fn read_back(path: &Path, at: u64, length: usize) -> Result<Vec<u8>, StoreError> {
-    let read = File::open(path).and_then(|file| read_padded(&file, at, length));
-    read.map_err(|error| match is_damage(&error) {
+    File::open(path).and_then(|file| read_padded(&file, at, length)).map_err(unreadable(path, at))
+}
+
+fn unreadable(path: &Path, at: u64) -> impl Fn(io::Error) -> StoreError {
+    move |error| match is_damage(&error) {
         true => corrupt(path, at, error.to_string()),
         false => io_error("reading", path)(error),
-    })
+    }
 }
 
 /// Reads bytes. Those after the end of the file are zero.

@@ -170,22 +170,10 @@ fn tip_path(directory: &Path) -> PathBuf {
 }
 
 /// Reads the state at the last height for which the files are consistent.
-pub(super) fn read(
-    directory: &Path,
-    chain: &ChainId,
-    seed: [u64; 2],
-    findings: &Findings,
-) -> SavedState {
-    match read_all(directory, chain, seed) {
-        Ok(mut saved) => {
-            saved.end.header = read_header(directory, saved.end.block);
-            saved
-        }
-        Err(error) => {
-            discard(directory, &error.to_string(), findings);
-            SavedState::nothing(chain, seed)
-        }
-    }
+pub(super) fn read(directory: &Path, chain: &ChainId, seed: [u64; 2]) -> io::Result<SavedState> {
+    let mut saved = read_all(directory, chain, seed)?;
+    saved.end.header = read_header(directory, saved.end.block);
+    Ok(saved)
 }
 
 /// The header of a block, if it is one of the last two.
@@ -368,6 +356,8 @@ pub(super) struct SnapshotWriter {
     /// The header of that block.
     header: Option<Header>,
     deltas: Deltas,
+    /// The height of the last snapshot that it has written.
+    snapshot: Height,
     /// The files with the state. The last delta is being written.
     parts: Vec<Part>,
     /// The size of the deltas since the snapshot.
@@ -386,7 +376,7 @@ impl SnapshotWriter {
         let (height, header) = (saved.end.height, saved.end.header.clone());
         let (directory, delta_bytes) = (directory.to_owned(), saved.delta_bytes);
         let (deltas, parts) = (Deltas::Unbegun, saved.parts.clone());
-        Self { directory, chain: *chain, height, header, deltas, parts, delta_bytes, findings }
+        Self { directory, chain: *chain, height, header, deltas, snapshot: Height(0), parts, delta_bytes, findings }
     }
 
     /// Continues after a state that is not on the disk. The caller writes a snapshot next.
@@ -399,6 +389,11 @@ impl SnapshotWriter {
     /// The height up to which it has received the changes.
     pub(super) fn height(&self) -> Height {
         self.height
+    }
+
+    /// Whether it has written a snapshot after a later block, whose files are still there.
+    pub(super) fn has_snapshot_above(&self, height: Height) -> bool {
+        self.snapshot > height && self.parts.iter().all(|part| part.path.exists())
     }
 
     /// Whether a snapshot is worthwhile: reading the deltas would take a quarter of the time for
@@ -512,6 +507,7 @@ impl SnapshotWriter {
         })?;
         self.parts.retain(|part| part.path >= first && part.path != snapshot.path);
         self.parts.insert(0, snapshot);
+self.snapshot = self.height;
         let remove = || {
             let paths = delta_paths(&self.directory)?;
             paths.iter().filter(|path| **path < first).try_for_each(fs::remove_file)

@@ -16,7 +16,7 @@ use super::{
     snapshot::{Copy, SnapshotWriter},
     state::State,
 };
-use crate::{Findings, Problem, threads::Monitor};
+use crate::{Findings, Problem, StoreError, threads::Monitor};
 
 /// The saved state. Changes are taken out of the state only under the lock of `writer`, so that the
 /// files get each change once and in order.
@@ -96,6 +96,15 @@ impl StateFiles {
             }
         }
         written.is_ok()
+    }
+
+    /// Makes sure that a synced snapshot has the state after a later block than this one.
+    pub(super) fn save_above(&self, height: Height) -> Result<(), StoreError> {
+        let mut writer = self.writer.lock();
+        match writer.has_snapshot_above(height) || self.write_snapshot(&mut writer) {
+            true => Ok(()),
+            false => Err(StoreError::Unreachable("a snapshot cannot be written".to_owned())),
+        }
     }
 
     /// The height up to which the state is on the disk.

@@ -1,6 +1,8 @@
 mod damage;
+mod erasing;
 mod findings;
 mod joining;
+mod pruning;
 
 use std::{
     fs, io,
@@ -216,7 +218,7 @@ fn the_state_is_correct_after_many_restarts() {
     }
     store.stop();
     let chain = federation.genesis.chain();
-    let kept = snapshot::read(&scratch.0.join("snapshot"), &chain, [1, 2], &Findings::ignored());
+    let kept = snapshot::read(&scratch.0.join("snapshot"), &chain, [1, 2]).unwrap();
     assert_eq!(kept.end.height, Height(80), "after a regular stop, nothing is replayed");
     let names = files(&scratch.0.join("snapshot"));
     assert!(names.iter().any(|name| name.ends_with("outputs.snapshot")), "{names:?}");
@@ -373,7 +375,7 @@ fn an_index_with_families_of_different_heights_is_completed() {
         fs::remove_dir_all(&put_back).unwrap();
         copy_all(&families(&kept[0].0).join(&name), &put_back);
         let (index, indexed_block) =
-            Index::open(&copy.0.join("index"), &genesis.chain(), &Findings::ignored()).unwrap();
+            Index::open(&copy.0.join("index"), &genesis.chain(), Height(0), &Findings::ignored()).unwrap();
         drop(index);
         // The first one contains the names of the others.
         let behind = if name == "0" { Height(4) } else { Height(2) };

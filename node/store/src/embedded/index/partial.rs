@@ -13,7 +13,7 @@ use cairn_ledger::{
 };
 use fjall::Keyspace;
 
-use super::{Index, IndexedBlock, MARK, spenders};
+use super::{Coverage, Index, IndexedBlock, MARK, spenders};
 use crate::{StoreError, pending::TransactionStatus, sorted::failed};
 
 /// Transactions with their statuses, and spent outputs with their spenders, each sorted.
@@ -22,9 +22,12 @@ pub(in crate::embedded) type RuleRows =
 
 impl Index {
     /// The height up to which it has only committed transactions and spenders; `None` if it has all
-    /// rows of all of its blocks.
+    /// rows of the blocks that are not pruned.
     pub(in crate::embedded) fn partial_to(&self) -> Option<Height> {
-        self.partial_to
+match *self.coverage.lock() {
+Coverage::Partial(to) => Some(to),
+Coverage::Whole | Coverage::Pruned(_) => None,
+}
     }
 
     /// The approximate number of spent outputs.
@@ -102,7 +105,7 @@ impl Index {
         }
         statuses.finish().and_then(|()| spent.finish()).map_err(writing)?;
         let (height, block) = (last.height, last.id());
-        let mark = IndexedBlock { height, block, partial_to: Some(height) }.encode(&last.chain);
+        let mark = IndexedBlock { height, block, coverage: Coverage::Partial(height) }.encode(&last.chain);
         let no_rows = iter::empty::<([u8; 0], [u8; 0])>;
         self.families().into_iter().try_for_each(|family| self.take_in(family, no_rows(), &mark))
     }

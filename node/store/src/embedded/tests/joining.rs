@@ -13,12 +13,12 @@ fn chunks_of(store: &Embedded, height: u64, range: IdRange) -> Vec<Vec<u8>> {
     }
 }
 
-fn snapshot_of(store: &Embedded, height: u64) -> Shards {
+pub(super) fn snapshot_of(store: &Embedded, height: u64) -> Shards {
     (0..=u8::MAX).map(|shard| chunks_of(store, height, IdRange::of_shard(shard))).collect()
 }
 
 /// A store that has installed the snapshot after a block of the scenario.
-fn joined(scenario: &Scenario, source: &Embedded, height: usize) -> (Scratch, Arc<Embedded>) {
+pub(super) fn joined(scenario: &Scenario, source: &Embedded, height: usize) -> (Scratch, Arc<Embedded>) {
     let scratch = Scratch::new();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     let (last, root) = (&scenario.blocks[height - 1], scenario.blocks[height].header.state_root);
@@ -27,7 +27,7 @@ fn joined(scenario: &Scenario, source: &Embedded, height: usize) -> (Scratch, Ar
 }
 
 /// Does what a validator does with the blocks of its peers, and checks all reads.
-fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
+pub(super) fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
     while let Some(height) = store.first_absent().or(store.damaged().first().copied()) {
         store.repair(&scenario.blocks[usize::try_from(height.0 - 1).unwrap()]).unwrap();
     }

@@ -1,0 +1,94 @@
+//! Replaces blocks by their erased form, one segment at a time. Only the block log has free-form
+//! data: snapshot and query index have ids, keys, amounts and the text of declarations.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    thread,
+    time::Duration,
+};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{block::Block, ids::Height};
+
+use super::{Embedded, segments::with_ends};
+use crate::{StoreError, erased::edited, files::sync_directory};
+
+/// The most that is packed in a second while blocks are being committed.
+const BYTES_PER_SECOND: f64 = 32.0 * 1024.0 * 1024.0;
+
+impl Embedded {
+    /// See [`crate::Maintenance::erase`].
+    pub(super) fn erase_blocks(
+        &self,
+        heights: &[Height],
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<(), StoreError> {
+        let (log, tip) = (self.blocks.log(), self.state.read().tip.height);
+        let mut by_segment = BTreeMap::<u32, BTreeSet<Height>>::new();
+        for &height in heights.iter().filter(|height| **height <= tip) {
+            if let Some(span) = log.span(height) {
+                by_segment.entry(span.segment).or_default().insert(height);
+            }
+        }
+        let (open, usage) = (log.last_segment(), log.usage()?);
+        let segments: BTreeSet<_> = usage.keys().chain(by_segment.keys()).copied().collect();
+        let mut unfinished = None;
+        for segment in segments {
+            self.check_running()?;
+            let (watch, before, usage) = (Stopwatch::start(), log.height(), usage.get(&segment));
+            let rewriting = self.blocks.rewriting();
+            let (mut payloads, mut has_pruned) = (BTreeMap::new(), false);
+            for height in by_segment.remove(&segment).unwrap_or_default() {
+                match self.erased_payload(height, segment, edit) {
+                    Ok(payload) => payloads.extend(payload.map(|payload| (height, payload))),
+                    Err(StoreError::Pruned { .. }) => has_pruned = true,
+                    // It says that all other blocks are done, so it must not hide another error.
+Err(error @ StoreError::Damaged { .. }) => unfinished = unfinished.or(Some(error)),
+Err(error) => unfinished = Some(error),
+                }
+            }
+            // Blocks may have been pruned since the usage was taken.
+            let now = if has_pruned && usage.is_some() { Some(log.usage()?) } else { None };
+            let usage = now.as_ref().map_or(usage, |now| now.get(&segment));
+            if payloads.is_empty() && !usage.is_some_and(|it| log.has_leftovers(segment, it)) {
+                continue;
+            }
+            let packed = log.pack(segment, usage.filter(|_| segment < open), &payloads);
+            self.blocks.uncache(|height| payloads.contains_key(&height));
+            packed?;
+            drop((rewriting, payloads));
+            if log.height() > before {
+                let due = usage.map_or(0, |it| it.bytes) as f64 / BYTES_PER_SECOND;
+                thread::sleep(Duration::from_secs_f64(due).saturating_sub(watch.elapsed()));
+            }
+        }
+        // An earlier process may have ended between a rename and its sync.
+        sync_directory(self.blocks.directory())?;
+        unfinished.map_or(Ok(()), Err)
+    }
+
+    /// The new payload of a block in a segment; `None` if it needs none.
+    fn erased_payload(
+        &self,
+        height: Height,
+        segment: u32,
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<Option<Vec<u8>>, StoreError> {
+        let Some(span) = self.blocks.log().span(height) else { return Ok(None) };
+        if span.segment != segment {
+            return Err(StoreError::Unreachable(format!("block {height} was repaired meanwhile")));
+        }
+        if span.sectors == 0 && self.blocks.damage().absent.contains(&height) {
+            return Ok(None);
+        }
+        let read = || self.blocks.reader().read(height, Block::decode_own);
+        let Some(stored) = self.blocks.of_block(height, read)? else { return Ok(None) };
+        let Some(block) = edited(&stored, edit)? else { return Ok(None) };
+        let validators = self.blocks.genesis().validators().len();
+        let encoded = block.encode(validators);
+        Block::decode_own(&encoded, validators).map_err(|error| {
+            StoreError::Foreign(format!("erasing would make block {height} unreadable: {error}"))
+        })?;
+        Ok(Some(with_ends(&block, &encoded)))
+    }
+}

@@ -1,0 +1,62 @@
+//! The file `pruned` has the last block that was dropped on purpose: height (u64) ‖ CRC-32. The query
+//! index has that height too, so that the loss of either is noticed.
+
+use std::{
+    fs,
+    io::Write,
+    ops::RangeInclusive,
+    path::{Path, PathBuf},
+    sync::atomic::Ordering,
+};
+
+use cairn_ledger::ids::Height;
+
+use super::{Log, index_of};
+use crate::{StoreError, files::replace};
+
+const NAME: &str = "pruned";
+
+/// Reads the file; 0 if it is missing or damaged.
+pub(in crate::embedded) fn read(directory: &Path) -> Height {
+    let bytes = fs::read(directory.join(NAME)).unwrap_or_default();
+    let height = bytes.first_chunk().map(|height| Height(u64::from_be_bytes(*height)));
+    height.filter(|height| encode(*height) == bytes).unwrap_or_default()
+}
+
+/// Writes the file, unless it has this height. Returns its path then.
+pub(in crate::embedded) fn write(
+    directory: &Path,
+    to: Height,
+) -> Result<Option<PathBuf>, StoreError> {
+    if read(directory) == to {
+        return Ok(None);
+    }
+    let path = directory.join(NAME);
+    replace(&path, |file| file.write_all(&encode(to))).map(|()| Some(path))
+}
+
+fn encode(to: Height) -> Vec<u8> {
+    let height = to.0.to_be_bytes();
+    [&height[..], &crc32fast::hash(&height).to_be_bytes()].concat()
+}
+
+impl Log {
+    /// The last pruned block; 0 if there is none.
+    pub(in crate::embedded) fn pruned_to(&self) -> Height {
+        Height(self.pruned_to.load(Ordering::SeqCst))
+    }
+
+    /// The heights that are not pruned.
+    pub(in crate::embedded) fn kept(&self) -> RangeInclusive<Height> {
+        self.pruned_to().next()..=self.height()
+    }
+
+    /// Forgets the records up to a height. Their bytes stay until their segments are packed.
+    pub(in crate::embedded) fn set_pruned(&self, to: Height) {
+        let _names = self.names.write();
+        let before = Height(self.pruned_to.swap(to.0, Ordering::SeqCst));
+        let mut spans = self.spans.write();
+        let dropped = spans.iter_mut().take(index_of(to.next())).skip(index_of(before.next()));
+        dropped.for_each(|span| span.sectors = 0);
+    }
+}
