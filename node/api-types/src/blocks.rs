@@ -60,6 +60,9 @@ pub struct DecidedTransaction {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<schema::Hex>, nullable = false)]
     pub bytes: Option<String>,
+    /// The erasure that has removed its data and metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<crate::erasures::Erased>,
 }
 
 /// All fields of a header.

@@ -30,6 +30,8 @@ pub enum AssetKind {
     PolicyVote,
     Policy,
     Observer,
+    Erasure,
+    ErasureVote,
     /// A kind of a later version.
     #[serde(other)]
     Other,
@@ -43,6 +45,8 @@ impl AssetKind {
             Some(Declares::PolicyVote) => Self::PolicyVote,
             Some(Declares::Policy) => Self::Policy,
             Some(Declares::Observer) => Self::Observer,
+            Some(Declares::Erasure) => Self::Erasure,
+            Some(Declares::ErasureVote) => Self::ErasureVote,
             None if terms.about.is_some() => Self::Statement,
             None => Self::Asset,
         }
@@ -67,7 +71,7 @@ pub enum Action {
     Escrow,
     /// It makes a statement.
     Attest,
-    /// It declares a class, a policy, a vote for a policy, or a change of observers.
+    /// It declares a class, a policy, an erasure, a vote for one of these two, or a change of observers.
     Declare,
     /// An action of a later version.
     #[serde(other)]
@@ -277,6 +281,9 @@ pub struct Attestation {
     pub created: DecisionTime,
     /// Its revocation at or before `as_of`.
     pub revoked: Option<Revocation>,
+    /// The erasure that has removed its data and metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<crate::erasures::Erased>,
 }
 
 /// The transaction that revoked a statement.

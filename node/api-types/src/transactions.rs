@@ -95,13 +95,26 @@ pub struct Report {
     /// The height at which this is valid.
     #[schema(value_type = u64)]
     pub as_of: Height,
+    /// The erasure that has removed its data and metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<crate::erasures::Erased>,
 }
 
 impl Report {
     /// A report without a block and without a reason.
     pub fn new(id: Option<TransactionId>, status: TransactionStatus, as_of: Height) -> Self {
         let (height, index, reason, transaction) = (None, None, None, None);
-        Self { id, status, height, index, resubmitted: false, reason, transaction, as_of }
+        Self {
+            id,
+            status,
+            height,
+            index,
+            resubmitted: false,
+            reason,
+            transaction,
+            as_of,
+            erased: None,
+        }
     }
 
     /// The report on a transaction that a block committed.

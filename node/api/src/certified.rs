@@ -50,6 +50,7 @@ const ROUTES: &[&str] = &[
     "/api/v2/transactions/{id}",
     "/api/v2/transactions/{id}/group",
     "/api/v2/unique-values",
+    "/api/v2/validators",
 ];
 
 const MEDIA_TYPE: &str = "application/vnd.cairn.certified+json";

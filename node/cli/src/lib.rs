@@ -1,14 +1,8 @@
 //! The `cairn` command: one module for each subcommand. Each returns its result or a [`Failure`];
 //! this module prints it and sets the exit code.
 
-/// Prints a message to stderr and ignores errors. `eprintln!` panics if stderr is closed, and the result of the
-/// command would be lost.
-macro_rules! note {
-    ($($part:tt)*) => {{
-        use std::io::Write as _;
-        let _ = writeln!(std::io::stderr(), $($part)*);
-    }};
-}
+#[macro_use]
+extern crate cairn_console;
 
 mod accounts;
 mod admin_port;
@@ -23,29 +17,25 @@ mod class;
 mod client;
 mod dates;
 mod deadline;
-mod dev;
 mod doctor;
+mod erase;
+mod erasure;
 mod escrow;
 mod federation;
-mod genesis;
 mod group;
-mod interrupt;
 mod key;
 mod ledger;
-mod logs;
 mod manual;
 mod names;
 mod node;
-mod number;
 mod observer;
 mod openapi;
 mod pages;
-mod pasted;
 mod policy;
-mod print;
 mod profile;
-mod progress;
 mod query;
+mod reader;
+mod seals;
 mod sink;
 mod status;
 mod support;
@@ -59,6 +49,8 @@ mod watch;
 
 use std::{io::Write, path::PathBuf};
 
+use cairn_console::{Output, interrupt, number, pasted, print, progress};
+use cairn_dev::{self as dev, genesis, logs};
 use cairn_tables::json;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use rustix::process::Signal;
@@ -113,25 +105,6 @@ enum Format {
     Csv,
 }
 
-/// The formats that every command has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Output {
-    /// For people.
-    Table,
-    /// For programs: one JSON value on stdout; for lists, one value a line.
-    Json,
-}
-
-impl Output {
-    /// The value of `--output`.
-    fn word(self) -> &'static str {
-        match self {
-            Self::Table => "table",
-            Self::Json => "json",
-        }
-    }
-}
-
 /// Settings that apply to every command.
 struct Context {
     output: Output,
@@ -166,6 +139,16 @@ enum Command {
     /// Make, revoke and list statements about assets and keys
     #[command(subcommand)]
     Attest(attest::Command),
+    /// Publish and rotate the key that opens sealed fields, and add readers
+    #[command(subcommand)]
+    Reader(reader::Command),
+    /// Show the sealed fields of a transaction in clear
+    Open(reader::Open),
+    /// Remove the data of transactions from all validators, for ever
+    Erase(erase::Arguments),
+    /// List erasures, and verify that the validators have carried them out
+    #[command(subcommand)]
+    Erasure(erasure::Command),
     /// Commit several transactions together, all or none
     #[command(subcommand)]
     Group(group::Command),
@@ -338,6 +321,8 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         Command::Node(arguments) => node::run(&arguments),
         Command::Dev(arguments) => dev::run(&arguments, context.output),
         Command::Key(command) => key::run(command),
+        Command::Reader(command) => reader::run(&command, context),
+        Command::Open(arguments) => reader::open(&arguments, context),
         Command::Genesis(command) => genesis::run(command),
         Command::Federation(command) => federation::run(command, context),
         Command::Asset(command) => asset::run(command, context),
@@ -368,6 +353,8 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         }
         Command::Backup(command) => backup::run(&command, context),
         Command::Observer(command) => observer::run(&command, context),
+        Command::Erase(arguments) => erase::run(&arguments, context),
+        Command::Erasure(command) => erasure::run(&command, context),
         Command::Policy(command) => policy::run(&command, context),
         Command::Trust(command) => trust::run(&command, context),
         Command::Verify(command) => verify::run(&command, context),

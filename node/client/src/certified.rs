@@ -96,8 +96,10 @@ impl Client {
     }
 }
 
-/// A status is about one validator, and a receipt is a proof.
+/// A status is about one validator, a receipt is a proof, and the confirmations of erasures are signed.
 fn needs_proof(target: &str) -> bool {
     let path = target.split('?').next().unwrap_or_default();
-    path != STATUS && !(path.starts_with("/api/v2/transactions/") && path.ends_with("/receipt"))
+    path != STATUS
+        && !path.starts_with("/api/v2/erasures")
+        && !(path.starts_with("/api/v2/transactions/") && path.ends_with("/receipt"))
 }

@@ -1,6 +1,7 @@
 //! Why a call failed, by what the caller can do next.
 
 mod payment;
+mod sealing;
 mod terms;
 
 use std::{fmt, io, path::PathBuf};
@@ -10,6 +11,7 @@ use cairn_verifier::VerifyError;
 
 pub use self::{
     payment::{Difference, PaymentError},
+    sealing::SealingError,
     terms::TermsError,
 };
 use crate::{ErrorCode, OutputReference, TransactionId};
@@ -54,6 +56,9 @@ pub enum Error {
     /// A class, a name, an escrow, a statement or a group cannot be used as it was described.
     #[error(transparent)]
     Terms(Box<TermsError>),
+    /// A field cannot be sealed, opened or granted.
+    #[error(transparent)]
+    Sealing(Box<SealingError>),
     /// A setting of the client is invalid.
     #[error(transparent)]
     Settings(#[from] SettingsError),
@@ -64,6 +69,7 @@ impl Error {
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Transient(_) | Self::NotFound(NotFound::Pending(_)) => true,
+            Self::Sealing(error) => matches!(**error, SealingError::KeyUnconfirmed(_)),
             // The outcome of a merge does not change who owns what.
             Self::Payment(error) => match &**error {
                 PaymentError::MergeFailed(Self::OutcomeUnknown { .. })
@@ -235,6 +241,14 @@ pub enum Fault {
     /// This transaction is not the class or the asset that was asked for by its name.
     #[error("returned {0}, which has another name")]
     OtherName(TransactionId),
+    /// Only one validator shows this erased transaction, whose id and signatures cannot be checked.
+    #[error(
+        "says that the data of {0} was erased, and no second validator confirms the rest: add the URL of another"
+    )]
+    UnconfirmedErasure(TransactionId),
+    /// A plan or a status is not that of the erasure that was asked for.
+    #[error("returned another erasure than was asked for; nothing was signed")]
+    OtherErasure,
     /// A group is called committed, and a member is not shown with its signatures.
     #[error("says that the group is committed, and does not show its signed members")]
     UnprovenGroup,

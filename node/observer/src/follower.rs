@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_chain::{
-    executor::{Executor, Stored},
+    executor::{CommitError, Executor, Stored},
     shell::{Fatal, decode_blocks},
 };
 use cairn_ledger::{block::Block, execution::Outcome, recovery::is_recovery};
@@ -47,9 +47,19 @@ impl Follower {
     /// When the store fails, or a certified block contradicts the state or the trust file.
     pub async fn follow_epoch(&mut self) -> Result<(), Fatal> {
         loop {
-            for block in self.fetch().await {
-                if block_in_place(|| self.commit(&block))? {
-                    return Ok(());
+            let (address, blocks) = self.fetch().await;
+            for block in blocks {
+                self.upstream.ledger.query.history().check_trusted(&block.header)?;
+                match block_in_place(|| self.commit(&block)) {
+                    Ok(true) => return Ok(()),
+                    Ok(false) => {}
+                    Err(lie @ CommitError::FalseErasure { .. }) => {
+                        if let Some(source) = self.upstream.sources.lock().all.get_mut(&address) {
+                            source.lied(lie.to_string(), self.upstream.now());
+                        }
+                        break;
+                    }
+                    Err(error) => return Err(error.into()),
                 }
                 // The task can be aborted between two blocks.
                 yield_now().await;
@@ -57,8 +67,8 @@ impl Follower {
         }
     }
 
-    /// The next blocks, with verified certificates.
-    async fn fetch(&mut self) -> Vec<Block> {
+    /// A source, and its next blocks with verified certificates.
+    async fn fetch(&mut self) -> (String, Vec<Block>) {
         let upstream = &*Arc::clone(&self.upstream);
         let most = Turns::blocks_per_turn(&upstream.sources.lock());
         let request = &Request::Blocks { from: upstream.ledger.query.height().next(), most };
@@ -90,7 +100,7 @@ impl Follower {
             match blocks {
                 Ok(blocks) => {
                     self.turns.delivered(sources, (&address, blocks.len() as u64), now);
-                    return blocks;
+                    return (address, blocks);
                 }
                 Err(why) => self.turns.failed(sources, (&address, why), now),
             }
@@ -129,10 +139,9 @@ impl Follower {
     }
 
     /// Returns whether the block begins an epoch.
-    fn commit(&mut self, block: &Block) -> Result<bool, Fatal> {
+    fn commit(&mut self, block: &Block) -> Result<bool, CommitError> {
         let LocalLedger { query, mempool, .. } = &self.upstream.ledger;
         let history = query.history();
-        history.check_trusted(&block.header)?;
         let has_pending = mempool.waiting() > 0;
         let known = |bytes: &[u8]| has_pending.then(|| mempool.admitted(bytes)).flatten();
         let Stored { block, tip, ids, federation } =

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cairn_chain::shell::decode_blocks;
+use cairn_chain::shell::{StoreRepaired, decode_blocks};
 use cairn_ledger::ids::Height;
 use tokio::{task::block_in_place, time::sleep};
 
@@ -16,7 +16,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 const BLOCKS: u16 = 256;
 
 /// Runs until the future is dropped.
-pub async fn repair(upstream: Arc<Upstream>) {
+pub async fn repair(upstream: Arc<Upstream>, write: StoreRepaired) {
     loop {
         let mut goes_on = false;
         for (peer, address) in upstream.validators(|_| true) {
@@ -25,7 +25,7 @@ pub async fn repair(upstream: Arc<Upstream>) {
             let Some(Ok(answer)) = upstream.ask(&address, &request, ANSWER_WITHIN).await else {
                 continue;
             };
-            match block_in_place(|| replace(&upstream.ledger, &answer)) {
+            match block_in_place(|| replace(&upstream.ledger, &write, &answer)) {
                 Ok(0) => {}
                 Ok(blocks) => {
                     goes_on = true;
@@ -49,12 +49,16 @@ fn missing(LocalLedger { store, .. }: &LocalLedger) -> Vec<Height> {
 }
 
 /// Returns the number of replaced blocks.
-fn replace(ledger: &LocalLedger, answer: &[u8]) -> Result<usize, Box<dyn std::error::Error>> {
+fn replace(
+    ledger: &LocalLedger,
+    write: &StoreRepaired,
+    answer: &[u8],
+) -> Result<usize, Box<dyn std::error::Error>> {
     let (history, mut count) = (ledger.query.history(), 0);
     for block in decode_blocks(answer, history.epoch().set.founders())? {
         if missing(ledger).contains(&block.header.height) {
             history.verify(&block)?;
-            ledger.store.repair(&block)?;
+            write(&block)?;
             count += 1;
         }
     }

@@ -10,7 +10,7 @@ use cairn_ledger::{
     refusal::Refusal,
     registry::{self, Registry},
     rules::{self, Checker, Reads, Time, View},
-    transaction::Parsed,
+    transaction::{Declaration, Parsed},
 };
 
 use super::{Query, StoreError};
@@ -21,6 +21,7 @@ pub struct Checks<'c, 'r> {
     pub rules: Checker<'c, 'r>,
     federation: FederationTip,
     next: Height,
+    query: &'c Query,
 }
 
 impl Checks<'_, '_> {
@@ -30,8 +31,11 @@ impl Checks<'_, '_> {
         self.admits(transaction)
     }
 
-    /// Checks the limits of the federation alone.
+    /// Checks the limits of the federation, and the targets of an erasure.
     pub fn admits(&self, transaction: &Parsed) -> Result<(), Refusal> {
+        if let Some(Declaration::Erasure(erasure)) = transaction.declaration() {
+            self.query.check_targets(erasure)?;
+        }
         self.federation.record().admits(self.next, transaction)
     }
 }
@@ -63,7 +67,7 @@ impl Query {
             |reads| self.store.view(reads),
             |registry| {
                 let rules = Checker { electorate: &electorate, registry, time };
-                work(&view, &mut Checks { rules, federation, next })
+                work(&view, &mut Checks { rules, federation, next, query: self })
             },
         )
     }

@@ -14,6 +14,7 @@
 //! | peer that asks | true statements, and its share of the computations |
 
 mod collector;
+mod erasures;
 mod messages;
 mod signer;
 
@@ -23,6 +24,7 @@ use bytes::Bytes;
 use cairn_api::Api;
 use cairn_base::exit::Failure;
 use cairn_chain::{role::Role, shell::Shell};
+use cairn_erasure::Eraser;
 use cairn_mesh::{AskError, Channel, Mesh, Peer, Service};
 use cairn_query::Query;
 use cairn_telemetry::metrics::Metrics;
@@ -72,8 +74,8 @@ pub(crate) struct Certifier {
 }
 
 impl Certifier {
-    pub(crate) fn new(query: Arc<Query>, metrics: Arc<Metrics>) -> Arc<Self> {
-        let signer = Arc::new(ReadSigner::new(Arc::clone(&query), Arc::clone(&metrics)));
+    pub(crate) fn new(query: Arc<Query>, metrics: Arc<Metrics>, eraser: Arc<Eraser>) -> Arc<Self> {
+        let signer = Arc::new(ReadSigner::new(Arc::clone(&query), Arc::clone(&metrics), eraser));
         let (links, collections) = (RwLock::default(), Semaphore::new(COLLECTIONS_MAX));
         Arc::new(Self { query, metrics, signer, links, collections })
     }

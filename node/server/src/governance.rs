@@ -63,7 +63,7 @@ pub(super) async fn run(
 }
 
 /// Submits a transaction of this validator. If the mempool is full, the next attempt may find room.
-fn submit(bytes: impl Into<Arc<[u8]>>, mempool: &Mempool) {
+pub(crate) fn submit(bytes: impl Into<Arc<[u8]>>, mempool: &Mempool) {
     let parsed = transaction::parse(bytes.into(), Strictness::Strict);
     let admitted = transaction::admit(vec![parsed.expect("this validator built it")]);
     let _ = mempool.submit_all(admitted.into_iter().flatten().map(Arc::new).collect(), None);

@@ -20,6 +20,9 @@ pub struct Transaction {
     metadata: Option<TransactionMetadata>,
     inputs: Vec<TransactionInput>,
     outputs: Vec<TransactionOutput>,
+    /// Only in answers, after an erasure: its id (`erasure`), `height` and `time_ms`, and the hash of the data.
+    #[schema(required = false)]
+    erased: FreeForm,
 }
 
 /// `CREATE` creates an asset, `TRANSFER` transfers one. The others belong to elections.
@@ -97,6 +100,9 @@ enum ConditionDetails {
 /// What a transaction asks of the rules of protocol 3. Times are in milliseconds since 1970.
 #[derive(ToSchema)]
 struct Terms {
+    /// 32 random bytes, which an erasure removes with the data.
+    #[schema(required = false)]
+    salt: Hash,
     /// The only chain that commits it.
     #[schema(required = false)]
     chain: Hash,
@@ -155,6 +161,8 @@ enum DeclaresTerm {
     PolicyVote,
     Policy,
     Observer,
+    Erasure,
+    ErasureVote,
 }
 
 /// The position in a group, whose members are committed all or none.

@@ -59,7 +59,15 @@ pub(super) fn needed(method: &Method, path: &str) -> Right {
         || path.starts_with("/api/v2/docs/");
     if method == Method::OPTIONS || (reading && about_the_api) {
         Right::None
-    } else if reading || matches!(path, "/api/v2/receipts/verify" | "/api/v2/unique-values") {
+    } else if reading
+        || matches!(
+            path,
+            "/api/v2/lookups"
+                | "/api/v2/receipts/verify"
+                | "/api/v2/unique-values"
+                | "/api/v2/erasure-plans"
+        )
+    {
         Right::Read
     } else {
         Right::Write

@@ -204,7 +204,7 @@ fn respelled(bytes: &[u8], refusal: &Refusal) -> Option<FaultDetail> {
 fn too_few_signatures(query: &Query, spender: &Parsed, input: usize) -> Option<FaultDetail> {
     let spent = spender.inputs().get(input)?.spends?;
     let bytes = query.transaction(&spent.transaction).ok()?.found?;
-    let made = transaction::parse(bytes, Strictness::Lenient).ok()?;
+    let made = transaction::parse_stored(bytes).ok()?;
     let condition = &made.outputs().get(usize::try_from(spent.index).ok()?)?.condition;
     let keys = condition.keys();
     let signers: BTreeSet<_> = spender.signers(input).filter(|key| keys.contains(key)).collect();

@@ -3,7 +3,8 @@
 use std::{collections::HashMap, sync::Arc};
 
 use cairn_api_types::{
-    Action, Asset, AssetClass, AssetKind, DecisionTime, Raw, Reference, Step, StepInput, StepOutput,
+    Action, Asset, AssetClass, AssetKind, DecisionTime, Raw, Reference, Step, StepInput,
+    StepOutput, erasures::Erased,
 };
 use cairn_ledger::{
     block::Place,
@@ -35,6 +36,8 @@ pub struct AssetTransaction {
     pub decided: DecisionTime,
     /// Its metadata.
     pub metadata: Raw,
+    /// The erasure of its data.
+    pub erased: Option<Erased>,
     /// Its inputs, each with the owners whose signatures it needed.
     pub inputs: Vec<(StepInput, Owners)>,
     /// Its outputs, each with the owners whose signatures it needs.
@@ -43,8 +46,17 @@ pub struct AssetTransaction {
 
 impl From<AssetTransaction> for Step {
     fn from(transaction: AssetTransaction) -> Self {
-        let AssetTransaction { id, operation, asset, terms, decided, metadata, inputs, outputs } =
-            transaction;
+        let AssetTransaction {
+            id,
+            operation,
+            asset,
+            terms,
+            decided,
+            metadata,
+            erased,
+            inputs,
+            outputs,
+        } = transaction;
         let inputs = inputs.into_iter().map(|(input, _)| input).collect();
         let outputs = outputs.into_iter().map(|(output, _)| output).collect();
         Self {
@@ -52,6 +64,7 @@ impl From<AssetTransaction> for Step {
             operation: operation.into(),
             decided,
             metadata,
+            erased,
             inputs,
             outputs,
             asset_id: Some(asset),
@@ -88,6 +101,7 @@ pub fn created_at(
     let (metadata, terms) = (stored.metadata.take(), std::mem::take(&mut stored.terms));
     let asset = Asset {
         id,
+        erased: stored.erased.take(),
         data: stored.data(),
         metadata,
         issuers,
@@ -170,7 +184,8 @@ impl PageReader<'_> {
         let decided = decision_time(self.query, place)?;
         let spenders = self.query.spenders(stored.references(), self.as_of)?;
         let asset = stored.asset();
-        let StoredTransaction { id, operation, terms, metadata, inputs, outputs, .. } = stored;
+        let StoredTransaction { id, operation, terms, metadata, erased, inputs, outputs, .. } =
+            stored;
         let mut shown = Vec::with_capacity(inputs.len());
         for input in inputs {
             let spent = match &input.fulfills {
@@ -194,6 +209,7 @@ impl PageReader<'_> {
             terms,
             decided,
             metadata,
+            erased,
             inputs: shown,
             outputs: outputs.collect(),
         })

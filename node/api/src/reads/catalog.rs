@@ -4,7 +4,6 @@ use cairn_api_types::{Asset, AssetKind, Attestation, ClassVersion, PolicyVotes, 
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
-    json::Strictness,
     transaction::{self, Declaration},
 };
 use cairn_query::{Query, StoreError, unreadable};
@@ -24,7 +23,7 @@ pub fn statements(mut labels: Vec<Label>, as_of: Height) -> Selection {
 
 /// The statement of a row of [`statements`].
 pub fn statement_at(query: &Query, row: &Row) -> Result<Attestation, StoreError> {
-    let (Asset { id, about, issuers, data, class, files, created, .. }, _) =
+    let (Asset { id, about, issuers, data, class, files, created, erased, .. }, _) =
         created_at(query, row.place, row.body.as_ref())?;
     let about = about.ok_or_else(|| unreadable(row.place, "it is no statement"))?;
     let revocation = |id: TransactionId| {
@@ -33,14 +32,20 @@ pub fn statement_at(query: &Query, row: &Row) -> Result<Attestation, StoreError>
         decision_time(query, place).map(|decided| Revocation { id, decided })
     };
     let revoked = row.spent_by.map(revocation).transpose()?;
-    Ok(Attestation { id, about, issuers, data, class, files, created, revoked })
+    Ok(Attestation { id, about, issuers, data, class, files, created, revoked, erased })
 }
 
 /// The class of a row with [`Label::NewClass`], in the version that was current at `as_of`.
 pub fn class_at(query: &Query, row: &Row, as_of: Height) -> Result<ClassVersion, StoreError> {
     let class = match declaration_at(query, row.place)? {
         Some(Declaration::Class(class)) => query.class(&class.name, None, as_of)?,
-        Some(Declaration::PolicyVote(_) | Declaration::Policy(_) | Declaration::Observer(_))
+        Some(
+            Declaration::PolicyVote(_)
+            | Declaration::Policy(_)
+            | Declaration::Observer(_)
+            | Declaration::Erasure(_)
+            | Declaration::ErasureVote(_),
+        )
         | None => None,
     };
     class.ok_or_else(|| unreadable(row.place, "it declares no class"))
@@ -70,6 +75,6 @@ pub fn group_of(query: &Query, place: Place) -> Result<Vec<Place>, StoreError> {
 }
 
 fn declaration_at(query: &Query, place: Place) -> Result<Option<Declaration>, StoreError> {
-    let parsed = transaction::parse(query.body_of(place)?, Strictness::Lenient);
+    let parsed = transaction::parse_stored(query.body_of(place)?);
     Ok(parsed.map_err(|refusal| unreadable(place, refusal))?.declaration().cloned())
 }

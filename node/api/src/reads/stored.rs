@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use cairn_api_types::{DecisionTime, OutputEscrow, Raw, Reference, operation_named};
+use cairn_api_types::{
+    DecisionTime, OutputEscrow, Raw, Reference, erasures::Erased, operation_named,
+};
 use cairn_ledger::{
     block::Place,
     ids::{OutputReference, TransactionId},
@@ -40,6 +42,9 @@ pub struct StoredTransaction {
     /// The terms in its metadata.
     #[serde(skip)]
     pub terms: Terms,
+    /// The erasure of its data, if it was read from the store.
+    #[serde(skip)]
+    pub erased: Option<Erased>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -131,7 +136,8 @@ impl StoredTransaction {
         body: Option<&Arc<[u8]>>,
     ) -> Result<(Self, Arc<[u8]>), StoreError> {
         let bytes = body.map_or_else(|| query.body_of(place), |body| Ok(Arc::clone(body)))?;
-        Ok((Self::of(&bytes, place)?, bytes))
+        let erased = query.erased(&bytes)?;
+        Ok((Self { erased, ..Self::of(&bytes, place)? }, bytes))
     }
 
     /// The id of the asset that it creates, issues or transfers.

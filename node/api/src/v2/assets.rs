@@ -81,6 +81,7 @@ fn now(
         id: last.id,
         operation: last.operation.into(),
         metadata: last.metadata,
+        erased: last.erased,
         decided: decision_time(query, place)?,
     };
     let (outputs, holders_complete) = unspent::of_asset(query, &asset, as_of, limits)?;

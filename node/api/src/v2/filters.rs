@@ -55,7 +55,9 @@ pub(super) struct ByContent {
 #[into_params(parameter_in = Query)]
 pub(super) struct ByKind {
     /// Only rows of this kind. The default is `asset`, and `any` for transactions and with `asset_id`
-    #[param(pattern = "^(asset|statement|class|policy_vote|policy|observer|any)$")]
+    #[param(
+        pattern = "^(asset|statement|class|policy_vote|policy|observer|erasure|erasure_vote|any)$"
+    )]
     kind: Option<String>,
 }
 
@@ -193,6 +195,8 @@ fn kind(parameters: &QueryParameters, of: &Selection) -> Result<Option<AssetKind
         ("policy_vote", Some(AssetKind::PolicyVote)),
         ("policy", Some(AssetKind::Policy)),
         ("observer", Some(AssetKind::Observer)),
+        ("erasure", Some(AssetKind::Erasure)),
+        ("erasure_vote", Some(AssetKind::ErasureVote)),
         ("any", None),
     ];
     // A list with labels of its own, such as that of statements, has chosen its kind.

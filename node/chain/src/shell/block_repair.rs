@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::{block::Block, ids::Height};
 
-use super::peers;
+use super::{StoreRepaired, peers};
 use cairn_base::clock::Stopwatch;
 use cairn_history::History;
 use cairn_mesh::{Mesh, Peer};
@@ -20,8 +20,13 @@ const AGAIN_AFTER: Duration = Duration::from_millis(250);
 const UNANSWERED_MAX: usize = 3;
 
 /// Stores copies of peers in place of damaged and absent blocks. Runs until it is aborted.
-pub(super) async fn run(mesh: Arc<Mesh>, store: Arc<dyn Store>, history: Arc<History>) {
-    let mut repair = Repair { mesh, store, history, failed: false };
+pub(super) async fn run(
+    mesh: Arc<Mesh>,
+    store: Arc<dyn Store>,
+    write: StoreRepaired,
+    history: Arc<History>,
+) {
+    let mut repair = Repair { mesh, store, write, history, failed: false };
     loop {
         for peer in repair.mesh.connected() {
             repair.fetch_from_peer(peer).await;
@@ -42,6 +47,7 @@ pub(super) async fn run(mesh: Arc<Mesh>, store: Arc<dyn Store>, history: Arc<His
 struct Repair {
     mesh: Arc<Mesh>,
     store: Arc<dyn Store>,
+    write: StoreRepaired,
     history: Arc<History>,
     /// Whether the last attempt to write a block failed, which was logged.
     failed: bool,
@@ -64,11 +70,12 @@ impl Repair {
             }
             let store = Arc::clone(&self.store);
             let history = Arc::clone(&self.history);
+            let write = Arc::clone(&self.write);
             let replaced = tokio::task::spawn_blocking(move || {
                 let mut damaged = store.damaged();
                 damaged.retain(|it| (height.0..height.0 + blocks.len() as u64).contains(&it.0));
                 let wanted = blocks.iter().filter(|block| damaged.contains(&block.header.height));
-                replace(&*store, wanted, &history)
+                replace(&write, wanted, &history)
             });
             let Ok((count, error)) = replaced.await else { return };
             if count > 0 {
@@ -101,9 +108,10 @@ impl Repair {
             let set = Arc::clone(&self.history.epoch().set);
             let blocks = peers::ask_blocks(&self.mesh, set, height, peer).await;
             let (store, history) = (Arc::clone(&self.store), Arc::clone(&self.history));
+            let write = Arc::clone(&self.write);
             let stored = tokio::task::spawn_blocking(move || {
                 let is_wanted = |it: &&Block| first_absent(&*store) == Some(it.header.height);
-                replace(&*store, blocks.iter().filter(is_wanted), &history)
+                replace(&write, blocks.iter().filter(is_wanted), &history)
             });
             let Ok((count, error)) = stored.await else { break };
             next = first_absent(&*self.store);
@@ -129,7 +137,7 @@ fn first_absent(store: &dyn Store) -> Option<Height> {
 /// Stores blocks of a peer that the store lacks. Returns their number, and the error if not all were
 /// stored.
 fn replace<'a>(
-    store: &dyn Store,
+    write: &StoreRepaired,
     blocks: impl Iterator<Item = &'a Block>,
     history: &History,
 ) -> (usize, Option<StoreError>) {
@@ -139,7 +147,7 @@ fn replace<'a>(
             let why = format!("block {}: {error}", block.header.height);
             return (count, Some(StoreError::Foreign(why)));
         }
-        match store.repair(block) {
+        match write(block) {
             Ok(()) => count += 1,
             Err(error) => return (count, Some(error)),
         }

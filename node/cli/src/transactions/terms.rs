@@ -37,6 +37,8 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         Declares::PolicyVote => "a vote for a policy",
         Declares::Policy => "that a policy is in force",
         Declares::Observer => "the admission or revocation of an observer",
+        Declares::Erasure => "an erasure, which cannot be undone",
+        Declares::ErasureVote => "a vote for an erasure",
     });
     let single = [
         ("chain", chain.map(|it| it.to_string())),

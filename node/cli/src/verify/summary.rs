@@ -126,6 +126,8 @@ impl Content {
                 let what = if data["action"] == "admit" { "admission" } else { "revocation" };
                 declared(format!("the {what} of the observer {}", text(&data["public_key"])))
             }
+            (Some(Declares::Erasure), _) => declared("an erasure".to_owned()),
+            (Some(Declares::ErasureVote), _) => declared("a vote for an erasure".to_owned()),
             (None, Some(Subject::Asset(id))) => stated(format!("asset {id}")),
             (None, Some(Subject::Key(key))) => stated(format!("key {key}")),
             (None, None) if terms.issue.is_some() => {

@@ -23,6 +23,9 @@ pub enum TermsError {
         "no second validator confirms the current version of `{0}`: try again, with another URL first"
     )]
     Unconfirmed(String),
+    /// These keys cannot erase this transaction, for this reason.
+    #[error("{0} cannot be erased: {1}")]
+    NotErasable(TransactionId, String),
     /// No validator has this member key.
     #[error("{0} is not the member key of a validator")]
     NoMember(PublicKey),

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_api::certified::QUESTION_BYTES_MAX;
+use cairn_api_types::erasures::ConfirmationRequest;
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
-    ids::Height,
+    ids::{ChainId, Hash, Height, TransactionId},
     limits::VALIDATORS_MAX,
     signature::{Claim, holds},
     validator_set::ValidatorSet,
@@ -19,6 +20,8 @@ pub(super) enum ReadRequest {
     Confirm,
     /// The answer is a signature.
     Sign(ConfirmedRead),
+    /// The answer is the confirmation of an erasure, as JSON.
+    Erasure(ConfirmationRequest),
 }
 
 /// A question, and the proof that a block was the latest.
@@ -40,7 +43,13 @@ pub(super) struct SignedConfirmation {
 
 impl ReadRequest {
     pub(super) fn encode(&self) -> Bytes {
-        let Self::Sign(read) = self else { return Bytes::from_static(&[0]) };
+        let read = match self {
+            Self::Confirm => return Bytes::from_static(&[0]),
+            Self::Sign(read) => read,
+            Self::Erasure(it) => {
+                return [&[2][..], &it.chain.0, &it.erasure.0, &it.challenge.0].concat().into();
+            }
+        };
         let mut writer = Writer::default();
         writer.u8(1).u64(read.latest.0).bytes(read.question.to_string().as_bytes());
         writer.u32(u32::try_from(read.confirmations.len()).expect("there is one for a validator"));
@@ -55,6 +64,11 @@ impl ReadRequest {
         let request = match reader.u8()? {
             0 => Self::Confirm,
             1 => Self::Sign(ConfirmedRead::read(&mut reader)?),
+            2 => Self::Erasure(ConfirmationRequest {
+                chain: ChainId(reader.array()?),
+                erasure: TransactionId(reader.array()?),
+                challenge: Hash(reader.array()?),
+            }),
             _ => return Err(reader.malformed()),
         };
         reader.finish().map(|()| request)

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cairn_api::certified::{ReadResults, Uncertified};
 use cairn_base::clock::unix_ms;
 use cairn_chain::shell::ChainStatus;
+use cairn_erasure::Eraser;
 use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, signature::SigningKey};
 use cairn_mesh::{Peer, Service};
 use cairn_query::{At, Query, StoreError};
@@ -35,6 +36,7 @@ const COMPUTING_MAX: usize = 4;
 pub(super) struct ReadSigner {
     query: Arc<Query>,
     metrics: Arc<Metrics>,
+    pub(super) eraser: Arc<Eraser>,
     pub(super) results: RwLock<Option<Arc<ReadResults>>>,
     pub(super) voter: RwLock<Option<Arc<Voter>>>,
     /// Each validator has the one at its index, and all other peers have the next one together.
@@ -53,13 +55,20 @@ struct PeerShare {
 }
 
 impl ReadSigner {
-    pub(super) fn new(query: Arc<Query>, metrics: Arc<Metrics>) -> Self {
+    pub(super) fn new(query: Arc<Query>, metrics: Arc<Metrics>, eraser: Arc<Eraser>) -> Self {
         let share = |_| PeerShare {
             open: Semaphore::new(OPEN_MAX),
             computing: Semaphore::new(COMPUTING_MAX),
         };
         let shares = (0..=VALIDATORS_MAX).map(share).collect();
-        Self { query, metrics, results: RwLock::default(), voter: RwLock::default(), shares }
+        Self {
+            query,
+            metrics,
+            eraser,
+            results: RwLock::default(),
+            voter: RwLock::default(),
+            shares,
+        }
     }
 
     /// The voter, and the highest block that it may have precommitted. A key that does not vote now may
@@ -149,6 +158,7 @@ impl Service for ReadSigner {
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
         match ReadRequest::decode(&request).map_err(|error| error.to_string())? {
             ReadRequest::Confirm => Ok(self.confirm()?.encode().into()),
+            ReadRequest::Erasure(request) => self.confirm_erasure(request).await,
             ReadRequest::Sign(read) => {
                 let signature = self.sign(from, &read).await;
                 let outcome = if signature.is_ok() { "signed" } else { "declined" };

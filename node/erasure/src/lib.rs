@@ -1,0 +1,138 @@
+//! The eraser carries out committed erasures in a validator or an observer, behind the commits.
+//!
+//! | module | does |
+//! |---|---|
+//! | `scan` | reads each block once, for erasures, refused copies and marks |
+//! | `catalog` | the erasures, and where the copies of their targets are |
+//! | `marks` | checks the marks that came from peers, and erases a repaired block before it is stored |
+//! | `work` | has the store and then the other holders purge the copies |
+//! | `retention` | declares the erasures that the periods of classes call for |
+//! | `plan`, `contents` | what an erasure would remove, and on which ground |
+//! | `reports` | lists, progress, and whether an erasure can be confirmed |
+//! | `notes` | the files that spare a start from reading all blocks again |
+//! | `tasks` | runs and paces all of it |
+//!
+//! No file says that work is done. Each start carries out all erasures again, which only reads where the data
+//! is gone. So neither a kill nor an older file that was put back makes a confirmation false.
+
+mod catalog;
+mod contents;
+mod marks;
+mod notes;
+mod plan;
+mod reports;
+mod retention;
+mod scan;
+mod tasks;
+#[cfg(test)]
+mod tests;
+mod work;
+
+use std::{collections::HashSet, path::PathBuf, sync::Arc};
+
+use cairn_api_types::erasures::{ConfirmationRequest, ErasureProgress, ErasureValidator};
+use cairn_ledger::{block::Place, erasure::CommittedErasure, ids::TransactionId};
+use cairn_query::Query;
+use cairn_store::Store;
+use cairn_telemetry::metrics::Metrics;
+use parking_lot::{Mutex, RwLock};
+use tokio::sync::{Notify, watch};
+
+use self::{catalog::Catalog, notes::Files, scan::Scan, work::Backlog};
+pub use self::{plan::PlanError, reports::Selection};
+
+const LOG_TARGET: &str = "cairn_node::erasure";
+
+/// What the eraser needs of the node around it.
+pub trait ErasureHost: Send + Sync {
+    /// Removes the copies that some erasures cover from everything but the store. These are in ascending order.
+    ///
+    /// # Errors
+    /// Why that is not complete yet. The call is repeated.
+    fn purge(
+        &self,
+        erasures: &[CommittedErasure],
+        copies: &[(TransactionId, Place)],
+    ) -> Result<(), String>;
+
+    /// Whether the node has all blocks that its peers have.
+    fn is_current(&self) -> bool;
+
+    /// Its index among the validators, while it can get transactions decided.
+    fn rank(&self) -> Option<u16>;
+
+    /// Submits a transaction. It may get lost.
+    fn submit(&self, transaction: Vec<u8>);
+
+    /// Shows the progress in the node's status.
+    fn show(&self, progress: Option<ErasureProgress>);
+}
+
+/// The validators, as a node reaches them.
+#[async_trait::async_trait]
+pub trait Confirmers: std::fmt::Debug + Send + Sync {
+    /// The verified answer of each current validator.
+    async fn ask_all(&self, request: ConfirmationRequest) -> Vec<ErasureValidator>;
+}
+
+/// What an eraser works on.
+pub struct EraserParts {
+    /// The blocks.
+    pub store: Arc<dyn Store>,
+    /// The reader of that store.
+    pub query: Arc<Query>,
+    /// The metrics of the process.
+    pub metrics: Arc<Metrics>,
+    /// The data directory.
+    pub data: PathBuf,
+    /// Whether the node drops old blocks. The notes then keep their erasures.
+    pub prunes: bool,
+}
+
+/// Carries out erasures. Its locks are taken in the order of its fields.
+pub struct Eraser {
+    store: Arc<dyn Store>,
+    query: Arc<Query>,
+    metrics: Arc<Metrics>,
+    /// The erasures above the last block of the restore that made this directory.
+    restored: HashSet<TransactionId>,
+    /// Whoever holds it may change the catalog, so no erasure appears in the middle of a repair.
+    files: Mutex<Files>,
+    scan: Mutex<Scan>,
+    catalog: RwLock<Catalog>,
+    backlog: Mutex<Backlog>,
+    wake_scan: Notify,
+    wake_work: Notify,
+    /// Changes after each round of the scan.
+    rounds: watch::Sender<()>,
+}
+
+impl Eraser {
+    /// Reads the notes. No block may be stored between the opening of the store and this call.
+    pub fn open(EraserParts { store, query, metrics, data, prunes }: EraserParts) -> Arc<Self> {
+        let files = Files::new(data.join("erasure"), prunes);
+        let restored = std::fs::read_to_string(data.join("later-erasures")).unwrap_or_default();
+        let (scan, pruned) = (Scan::from(files.notes(&*store)), files.pruned_erasures(&*store));
+        let eraser = Self {
+            store,
+            query,
+            metrics,
+            restored: restored.lines().filter_map(|line| line.parse().ok()).collect(),
+            files: Mutex::new(files),
+            scan: Mutex::new(scan),
+            catalog: RwLock::default(),
+            backlog: Mutex::default(),
+            wake_scan: Notify::new(),
+            wake_work: Notify::new(),
+            rounds: watch::Sender::new(()),
+        };
+        pruned.into_iter().for_each(|erasure| eraser.take(erasure));
+        Arc::new(eraser)
+    }
+}
+
+impl std::fmt::Debug for Eraser {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Eraser").finish_non_exhaustive()
+    }
+}

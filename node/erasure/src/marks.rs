@@ -1,0 +1,172 @@
+//! A mark in a block from a peer is a claim, until a committed erasure proves it. A block with a false mark
+//! counts as damaged, and only a copy whose marks are all proven replaces it.
+//!
+//! A restore to an earlier height leaves *abandoned* marks, whose erasures the chain has taken back. They cannot
+//! be proven, so the node keeps them only if no peer has a better copy.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{
+    block::{Block, Place},
+    erasure::{Erasable, Mark},
+    execution::Outcome,
+    ids::Height,
+    transaction::claimed_id,
+};
+use cairn_store::StoreError;
+
+use crate::{Eraser, LOG_TARGET, catalog::FIRST};
+
+/// A mark that names a later block is false once the node has been current for this long.
+const CURRENT_FOR: Duration = Duration::from_secs(if cfg!(test) { 0 } else { 5 });
+
+/// How long peers are asked for a block without abandoned marks, and for how many blocks at a time.
+const ASKED_FOR: Duration = Duration::from_secs(8);
+const DOUBTED_MAX: usize = 64;
+
+/// The marks of one block that name erasures which are not known.
+pub(crate) struct Claim {
+    /// The highest block that they name.
+    needs: Height,
+    /// The last time at which the node was not current.
+    since: Stopwatch,
+}
+
+impl Eraser {
+    /// Stores a peer's copy of a damaged or absent block, without the data that is erased.
+    ///
+    /// # Errors
+    /// [`StoreError::Foreign`] for a false mark; otherwise those of the store.
+    pub fn repair(&self, block: &Block) -> Result<(), StoreError> {
+        let (files, height, mut block) = (self.files.lock(), block.header.height, block.clone());
+        // The scan has yet to come to a later block.
+        if height <= self.scan.lock().notes.scanned {
+            self.catalog.read().erase_in(&mut block, &mut Vec::new());
+            let unproven = self.unproven(&block);
+            let mut scan = self.scan.lock();
+            if let Some((index, _)) =
+                unproven.first().filter(|_| scan.distrusted.contains_key(&height))
+            {
+                let why =
+                    format!("block {height}: no committed erasure covers transaction {index}");
+                return Err(StoreError::Foreign(why));
+            }
+            if !unproven.is_empty() {
+                scan.notes.notable.insert(height);
+                scan.notes.abandoned.remove(height);
+                files.save(&scan.notes)?;
+            }
+        }
+        self.replace(&block)
+    }
+
+    fn replace(&self, block: &Block) -> Result<(), StoreError> {
+        let (height, mut scan) = (block.header.height, self.scan.lock());
+        if height <= scan.notes.scanned {
+            // Nothing is confirmed from here until the scan has read the block.
+            scan.unread.insert(height);
+        }
+        drop(scan);
+        self.wake_scan.notify_one();
+        self.store.repair(block)?;
+        self.scan.lock().doubted.remove(&height);
+        let restored = self.scan.lock().distrusted.remove(&height);
+        // The damaged record may have data, and the search index lacks what a false mark has hidden.
+        if restored.is_some() || !self.catalog.read().erasures.is_empty() {
+            self.queue(&[FIRST], Some(height));
+            self.queue_copies(restored.unwrap_or_default());
+        }
+        Ok(())
+    }
+
+    pub(crate) fn check_marks(&self, block: &Block) {
+        if let Some(needs) = self.unproven(block).iter().map(|(_, mark)| mark.height).max() {
+            let claim = Claim { needs, since: Stopwatch::start() };
+            let (height, mut scan) = (block.header.height, self.scan.lock());
+            if scan.notes.abandoned.after(Height(height.0 - 1)) != Some(height) {
+                scan.claims.insert(height, claim);
+            }
+        }
+    }
+
+    /// Decides the claims whose erasures would be known by now.
+    pub(crate) fn review_claims(&self, is_current: bool) {
+        let (mut due, tip) = (Vec::new(), self.query.height());
+        {
+            let scan = &mut *self.scan.lock();
+            let known_to = scan.unread.first().map_or(scan.notes.scanned, |it| Height(it.0 - 1));
+            for (height, claim) in &mut scan.claims {
+                if !is_current || claim.needs <= tip {
+                    claim.since = Stopwatch::start();
+                }
+                if claim.needs <= known_to || is_current && claim.since.elapsed() > CURRENT_FOR {
+                    due.push(*height);
+                }
+            }
+        }
+        self.keep_abandoned();
+        for height in due {
+            let _files = self.files.lock();
+            if self.scan.lock().doubted.len() >= DOUBTED_MAX {
+                return;
+            }
+            match self.store.block_to_index(height) {
+                Ok(Some(block)) => self.decide(&block),
+                Err(StoreError::Damaged { .. } | StoreError::Pruned { .. }) => {}
+                Ok(None) | Err(_) => continue,
+            }
+            self.scan.lock().claims.remove(&height);
+        }
+    }
+
+    /// Stores the node's own copies again where no peer had a better one.
+    fn keep_abandoned(&self) {
+        let (_files, doubted) = (self.files.lock(), self.scan.lock().doubted.clone());
+        for (height, (since, block)) in doubted {
+            if since.elapsed() > ASKED_FOR && self.replace(&block).is_ok() {
+                self.scan.lock().notes.abandoned.insert(height);
+            }
+        }
+    }
+
+    fn decide(&self, block: &Arc<Block>) {
+        let (height, unproven) = (block.header.height, self.unproven(block));
+        if unproven.is_empty() {
+            return;
+        }
+        tracing::warn!(target: LOG_TARGET, height = height.0, transactions = unproven.len(), "a block has a mark that no erasure covers: it is fetched again");
+        let history = self.query.history();
+        let is_abandoned =
+            |mark: &Mark| history.recoveries().iter().any(|it| height < *it && *it <= mark.height);
+        if unproven.iter().all(|(_, mark)| is_abandoned(mark)) {
+            self.scan.lock().doubted.insert(height, (Stopwatch::start(), Arc::clone(block)));
+        } else {
+            self.metrics.erasure_false_marks.inc();
+        }
+        let hidden = unproven.iter().filter_map(|&(index, _)| {
+            Some((claimed_id(&block.body[index as usize])?, Place { height, index }))
+        });
+        self.scan.lock().distrusted.insert(height, hidden.collect());
+        self.store.distrust(height);
+        self.query.forget_blocks([]);
+    }
+
+    fn unproven(&self, block: &Block) -> Vec<(u32, Mark)> {
+        let is_proven = |index: u32, mark: Mark| {
+            if let Some(known) = self.catalog.read().get(&mark.erasure) {
+                return Erasable::at(block, index).is_ok_and(|it| known.erasure.proves(mark, &it));
+            }
+            // A node that joined without the old blocks cannot read their erasures.
+            block.outcomes[index as usize] != Outcome::Committed
+                && mark.height <= self.store.pruned_to()
+                && matches!(self.query.committed_at(&mark.erasure, mark.height), Ok(Some(_)))
+        };
+        block
+            .marks()
+            .filter(|&(index, mark)| {
+                !self.restored.contains(&mark.erasure) && !is_proven(index, mark)
+            })
+            .collect()
+    }
+}

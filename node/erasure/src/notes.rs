@@ -1,0 +1,147 @@
+//! The directory `erasure/`. `notes` says which blocks a start must read again. On a node that prunes, a file
+//! for each erasure keeps it beyond its block. Each file is JSON after its SHA-256, and none has free-form data.
+
+use std::{collections::BTreeMap, fs, io::Write as _, path::PathBuf};
+
+use cairn_ledger::{
+    block::Place,
+    erasure::{CommittedErasure, Erasure, Mark},
+    ids::{BlockId, Height, PublicKey, TransactionId},
+};
+use cairn_store::{Located, Store, StoreError, replace};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use sha2::{Digest, Sha256};
+
+const NOTES: &str = "notes";
+
+/// What the blocks up to one have.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Notes {
+    pub(crate) scanned: Height,
+    /// The last block that was pruned without being read.
+    pub(crate) skipped: Height,
+    /// The last block that could be read.
+    pub(crate) last: Option<(Height, BlockId)>,
+    /// The blocks with erasures or marks, and those that could not be read.
+    pub(crate) notable: Heights,
+    pub(crate) refusals: Heights,
+    /// The blocks whose abandoned marks are accepted.
+    pub(crate) abandoned: Heights,
+    /// Whether a class has a period of retention.
+    pub(crate) has_periods: bool,
+    /// By a period in seconds, the blocks with data that is to be erased after it.
+    pub(crate) expiring: BTreeMap<u64, Heights>,
+}
+
+/// A set of heights, as a bit for each.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Heights(BTreeMap<u64, u64>);
+
+impl Heights {
+    /// Returns whether the height is new.
+    pub(crate) fn insert(&mut self, Height(height): Height) -> bool {
+        let (word, bit) = (self.0.entry(height / 64).or_default(), 1 << (height % 64));
+        std::mem::replace(word, *word | bit) & bit == 0
+    }
+
+    pub(crate) fn remove(&mut self, Height(height): Height) {
+        let word = self.0.remove(&(height / 64)).unwrap_or(0) & !(1 << (height % 64));
+        self.0.extend((word != 0).then_some((height / 64, word)));
+    }
+
+    pub(crate) fn add_all(&mut self, other: &Self) {
+        other.0.iter().for_each(|(at, word)| *self.0.entry(*at).or_default() |= word);
+    }
+
+    pub(crate) fn first(&self) -> Option<Height> {
+        self.after(Height(0))
+    }
+
+    pub(crate) fn after(&self, height: Height) -> Option<Height> {
+        let mut all = self.0.range(height.0 / 64..).flat_map(|(at, word)| {
+            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| Height(at * 64 + bit))
+        });
+        all.find(|it| *it > height)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct KeptErasure {
+    id: TransactionId,
+    height: Height,
+    index: u32,
+    time_ms: u64,
+    signers: Vec<PublicKey>,
+    data: String,
+}
+
+pub(crate) struct Files {
+    directory: PathBuf,
+    keeps_erasures: bool,
+}
+
+impl Files {
+    pub(crate) fn new(directory: PathBuf, keeps_erasures: bool) -> Self {
+        Self { directory, keeps_erasures }
+    }
+
+    /// The notes, if they are intact and of the blocks in the store.
+    pub(crate) fn notes(&self, store: &dyn Store) -> Notes {
+        let is_stored = |(height, id)| {
+            height <= store.pruned_to()
+                || matches!(store.header(height), Ok(Some(it)) if it.id() == id)
+        };
+        let fits =
+            |it: &Notes| it.scanned <= store.tip().0.height && it.last.is_some_and(is_stored);
+        self.read(NOTES).filter(fits).unwrap_or_else(|| {
+            // They would fit again after blocks that a peer sends, and hide the marks in these.
+            let _ = fs::remove_file(self.directory.join(NOTES));
+            Notes::default()
+        })
+    }
+
+    pub(crate) fn save(&self, notes: &Notes) -> Result<(), StoreError> {
+        self.write(NOTES, notes)
+    }
+
+    pub(crate) fn keep(&self, it: &CommittedErasure) -> Result<(), StoreError> {
+        let Mark { erasure: id, height, time_ms } = it.mark;
+        let name = format!("{height}-{}", it.index);
+        if !self.keeps_erasures || self.read::<KeptErasure>(&name).is_some_and(|kept| kept.id == id)
+        {
+            return Ok(());
+        }
+        let (index, signers, data) = (it.index, it.signers.clone(), it.erasure.to_json());
+        self.write(&name, &KeptErasure { id, height, index, time_ms, signers, data })
+    }
+
+    /// The kept erasures of pruned blocks. One that a restore has taken back is not among them.
+    pub(crate) fn pruned_erasures(&self, store: &dyn Store) -> Vec<CommittedErasure> {
+        let files = fs::read_dir(&self.directory).into_iter().flatten().flatten();
+        let read = |file: fs::DirEntry| {
+            let KeptErasure { id, height, index, time_ms, signers, data } =
+                self.read(file.file_name().to_str()?)?;
+            let place = Located::Committed(Place { height, index });
+            (height <= store.pruned_to() && store.locate(&id).ok()? == Some(place)).then_some(())?;
+            let (mark, erasure) =
+                (Mark { erasure: id, height, time_ms }, Erasure::parse(data.as_bytes()).ok()?);
+            Some(CommittedErasure { mark, index, signers, erasure })
+        };
+        files.filter_map(read).collect()
+    }
+
+    fn read<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
+        let bytes = fs::read(self.directory.join(name)).ok()?;
+        let (hash, text) = bytes.split_first_chunk::<32>()?;
+        (Sha256::digest(text)[..] == hash[..]).then(|| serde_json::from_slice(text).ok())?
+    }
+
+    fn write(&self, name: &str, value: &impl Serialize) -> Result<(), StoreError> {
+        let text = serde_json::to_vec(value).expect("it has plain fields");
+        // If this fails, the write reports it.
+        let _ = fs::create_dir(&self.directory);
+        replace(&self.directory.join(name), |file| {
+            file.write_all(&[&Sha256::digest(&text)[..], &text].concat())
+        })
+    }
+}

@@ -1,0 +1,180 @@
+//! Lists of erasures, the progress of the work, and whether an erasure can be confirmed.
+
+use std::{
+    ops::{Bound, RangeInclusive},
+    time::Duration,
+};
+
+use cairn_api_types::erasures::{
+    ConfirmationRequest, ErasureEntry, ErasureProgress, ErasureTarget,
+};
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::ids::{Height, TransactionId};
+use cairn_store::StoreError;
+use cairn_telemetry::metrics::value_of;
+
+use crate::{
+    Eraser,
+    catalog::{FIRST, Known, Slot},
+};
+
+/// A page ends after so many targets, which have 3 MB as JSON.
+const PAGE_TARGETS_MAX: usize = 20_000;
+
+/// How long a request for a confirmation waits for the scan of the last blocks.
+const SCAN_WITHIN: Duration = Duration::from_secs(1);
+
+/// Selects a page of erasures.
+#[derive(Clone, Debug)]
+pub struct Selection {
+    /// The heights of their blocks.
+    pub heights: RangeInclusive<Height>,
+    /// Reverses the order of the chain.
+    pub newest_first: bool,
+    /// The last erasure of the page before.
+    pub after: Option<TransactionId>,
+    /// The greatest number.
+    pub most: usize,
+}
+
+impl Eraser {
+    /// The last block that the eraser does not need any more, also after a kill. It saves the notes for that.
+    pub fn scanned(&self) -> Height {
+        let joined_at =
+            self.store.snapshot_height().map_or(Height(0), |it| Height(it.0.saturating_sub(1)));
+        self.save_notes(1);
+        let scan = self.scan.lock();
+        scan.unread.first().map_or(scan.saved, |it| scan.saved.min(Height(it.0 - 1))).max(joined_at)
+    }
+
+    /// Waits until all erasures up to a stored block are known, with their copies.
+    ///
+    /// # Errors
+    /// Why they are not, after the timeout.
+    pub async fn reaches(&self, height: Height, timeout: Duration) -> Result<(), String> {
+        let (mut rounds, lacks) = (self.rounds.subscribe(), || self.scan.lock().lacks(height));
+        let wait = async { while lacks().is_some() && rounds.changed().await.is_ok() {} };
+        match tokio::time::timeout(timeout, wait).await {
+            Ok(()) => Ok(()),
+            Err(_) => lacks().map_or(Ok(()), Err),
+        }
+    }
+
+    /// The height up to which no file has data that this erasure or an earlier one covers.
+    ///
+    /// # Errors
+    /// Why the node cannot say that.
+    pub async fn carried_out(&self, request: &ConfirmationRequest) -> Result<Height, String> {
+        if request.chain != self.query.genesis().chain() {
+            return Err("it has another chain".to_owned());
+        }
+        let tip = self.query.height();
+        self.reaches(tip, SCAN_WITHIN).await?;
+        let searched = self.scan.lock().searched;
+        let known = self.catalog.read().slots.get(&request.erasure).copied();
+        // What a pruned erasure has covered is in earlier blocks, and so pruned too.
+        let pruned = || self.query.committed_at(&request.erasure, self.store.pruned_to()).ok()?;
+        let slot = known.or_else(|| pruned().map(|it| (it.height, it.index)));
+        let slot = slot.ok_or_else(|| format!("it is at block {tip}, and lacks this erasure"))?;
+        match self.first_undone() {
+            Some((first, why)) if first <= slot => {
+                Err(why.unwrap_or_else(|| "it is erasing".to_owned()))
+            }
+            _ if searched < slot.0 => Err("it looks for the copies".to_owned()),
+            _ => Ok(searched),
+        }
+    }
+
+    /// A committed erasure.
+    ///
+    /// # Errors
+    /// [`StoreError::Pruned`] if the id is of a block that this node lacks.
+    pub fn entry(&self, id: &TransactionId) -> Result<Option<ErasureEntry>, StoreError> {
+        let undone = self.first_undone().map(|(first, _)| first);
+        let found = self.catalog.read().get(id).map(|known| entry_of(known, undone));
+        let to = self.store.pruned_to();
+        if found.is_none() && self.query.committed_at(id, to)?.is_some() {
+            return Err(StoreError::Pruned { to });
+        }
+        Ok(found)
+    }
+
+    /// A page, and whether another follows. `None` if `after` is no erasure.
+    pub fn entries(&self, selection: &Selection) -> Option<(Vec<ErasureEntry>, bool)> {
+        let (undone, catalog) = (self.first_undone().map(|(first, _)| first), self.catalog.read());
+        let after = match &selection.after {
+            Some(id) => Bound::Excluded(*catalog.slots.get(id)?),
+            None => Bound::Unbounded,
+        };
+        let rest: Box<dyn Iterator<Item = _>> = match selection.newest_first {
+            true => Box::new(catalog.erasures.range((Bound::Unbounded, after)).rev()),
+            false => Box::new(catalog.erasures.range((after, Bound::Unbounded))),
+        };
+        let (mut page, mut targets) = (Vec::new(), 0);
+        for (_, known) in rest.filter(|(slot, _)| selection.heights.contains(&slot.0)) {
+            if page.len() >= selection.most || targets >= PAGE_TARGETS_MAX {
+                return Some((page, true));
+            }
+            targets += known.erasure.erasure.targets.len();
+            page.push(entry_of(known, undone));
+        }
+        Some((page, false))
+    }
+
+    /// Checks that the node knows every erasure from a height on.
+    ///
+    /// # Errors
+    /// [`StoreError::Pruned`] if blocks were dropped that it has never read.
+    pub fn check_known_from(&self, height: Height) -> Result<(), StoreError> {
+        let skipped = self.scan.lock().notes.skipped;
+        (skipped < height.max(Height(1)))
+            .then_some(())
+            .ok_or_else(|| StoreError::Pruned { to: self.store.pruned_to() })
+    }
+
+    /// Also sets the gauges. `None` while the chain has no erasure.
+    pub(crate) fn progress(&self) -> Option<ErasureProgress> {
+        (!self.catalog.read().erasures.is_empty()).then_some(())?;
+        let (first, problem) = self.first_undone().unzip();
+        let pending = first.map_or(0, |first| self.catalog.read().erasures.range(first..).count());
+        let oldest = self.backlog.lock().jobs().next().map(|job| job.since);
+        let scan = &mut *self.scan.lock();
+        let blocked =
+            (first == Some(FIRST)).then(|| scan.blocked_since.unwrap_or_else(Stopwatch::start));
+        scan.blocked_since = blocked;
+        let waited = oldest.into_iter().chain(blocked).map(|it| it.elapsed().as_secs()).max();
+        self.metrics.erasures_pending.set(value_of(pending));
+        self.metrics.erasure_pending_seconds.set(value_of(waited.unwrap_or(0)));
+        Some(ErasureProgress { scanned: scan.notes.scanned, pending, problem: problem.flatten() })
+    }
+
+    /// The first erasure that is not carried out, and the obstacle if there is one. Work moves from the store's
+    /// damage to the scan and on to the backlog, so they are read in this order.
+    fn first_undone(&self) -> Option<(Slot, Option<String>)> {
+        let damaged =
+            self.store.damaged().first().map(|it| format!("its block {it} waits for a repair"));
+        let why = damaged.or_else(|| self.store.incomplete_because());
+        if let Some(why) = why.or_else(|| self.scan.lock().lacks(Height(0))) {
+            return Some((FIRST, Some(why)));
+        }
+        let backlog = self.backlog.lock();
+        Some((backlog.jobs().map(|job| job.first).min()?, backlog.problem.clone()))
+    }
+}
+
+fn entry_of(Known { erasure: it, heights }: &Known, undone: Option<Slot>) -> ErasureEntry {
+    let targets = it.erasure.targets.iter();
+    ErasureEntry {
+        id: it.mark.erasure,
+        height: it.mark.height,
+        index: it.index,
+        time_ms: it.mark.time_ms,
+        ground: it.erasure.ground.to_string(),
+        signers: it.signers.clone(),
+        targets: targets
+            .map(|it| ErasureTarget { asset_id: it.asset, transaction_id: it.transaction })
+            .collect(),
+        heights: heights.iter().copied().collect(),
+        done: undone.is_none_or(|first| (it.mark.height, it.index) < first),
+    }
+}

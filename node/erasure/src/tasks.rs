@@ -1,0 +1,84 @@
+//! Runs the scan and the work as two tasks, so that lists and plans stay current while blocks are rewritten.
+
+use std::{panic::resume_unwind, sync::Arc, time::Duration};
+
+use cairn_base::clock::{Stopwatch, unix_ms};
+use tokio::{sync::watch, task::spawn_blocking, time::sleep};
+
+use crate::{Eraser, ErasureHost};
+
+/// The pause after a round of the scan. The blocks of that time are still in the store's cache.
+const SCAN_PAUSE: Duration = Duration::from_millis(50);
+
+/// The interval between attempts, and between looks at the clock.
+const TICK: Duration = Duration::from_secs(1);
+
+/// Work begins when no more has come for this long, because each round rewrites whole files.
+const QUIET: Duration = Duration::from_millis(250);
+
+/// It begins after this time in any case.
+const GATHER_MAX: Duration = Duration::from_secs(5);
+
+impl Eraser {
+    /// Works until `stop` changes. A round in progress ends when the store stops.
+    pub async fn run(self: Arc<Self>, host: Arc<dyn ErasureHost>, mut stop: watch::Receiver<bool>) {
+        tokio::select! {
+            () = self.keep_scanning(&host) => {}
+            () = self.keep_working(&host) => {}
+            _ = stop.changed() => {}
+        }
+    }
+
+    async fn keep_scanning(self: &Arc<Self>, host: &Arc<dyn ErasureHost>) {
+        let (mut tips, mut expire_at_ms) = (self.store.tips(), 0);
+        loop {
+            tips.mark_unchanged();
+            let has_more = self.round(host, |it, host| it.scan_round(host.is_current())).await;
+            if !has_more && unix_ms() >= expire_at_ms && !self.scan.lock().notes.expiring.is_empty()
+            {
+                expire_at_ms = self.round(host, |it, host| it.expire(host, unix_ms())).await;
+            }
+            sleep(SCAN_PAUSE).await;
+            let needs_timer = self.scan.lock().needs_timer();
+            let needs_timer = needs_timer || self.backlog.lock().jobs().next().is_some();
+            if !has_more {
+                tokio::select! {
+                    Ok(()) = tips.changed() => {}
+                    () = self.wake_scan.notified() => {}
+                    () = sleep(TICK), if needs_timer => {}
+                }
+            }
+        }
+    }
+
+    async fn keep_working(self: &Arc<Self>, host: &Arc<dyn ErasureHost>) {
+        loop {
+            self.wake_work.notified().await;
+            let since = Stopwatch::start();
+            while since.elapsed() < GATHER_MAX
+                && tokio::time::timeout(QUIET, self.wake_work.notified()).await.is_ok()
+            {
+            }
+            while self.round(host, |it, host| it.work_round(host)).await {
+                sleep(TICK).await;
+            }
+        }
+    }
+
+    /// Runs a round on a thread that may block, and shows the progress.
+    async fn round<T: Send + 'static>(
+        self: &Arc<Self>,
+        host: &Arc<dyn ErasureHost>,
+        round: fn(&Self, &dyn ErasureHost) -> T,
+    ) -> T {
+        let (eraser, its_host) = (Arc::clone(self), Arc::clone(host));
+        let result = match spawn_blocking(move || round(&eraser, &*its_host)).await {
+            Ok(result) => result,
+            Err(error) if error.is_panic() => resume_unwind(error.into_panic()),
+            // The runtime ends.
+            Err(_) => std::future::pending().await,
+        };
+        host.show(self.progress());
+        result
+    }
+}

@@ -1,0 +1,300 @@
+//! The eraser on an embedded store, one round at a time.
+
+use std::{fs, path::PathBuf, sync::Arc};
+
+use cairn_api_types::erasures::{PlanRequest, PlanState};
+use cairn_ledger::{
+    block::Block,
+    erasure::{Erasure, Ground, Mark, Target},
+    ids::{Hash, Height},
+    terms::{ClassReference, Declares},
+    transaction::{claimed_id, parse_stored},
+};
+use cairn_store::{
+    DamagedBlocks,
+    embedded::Embedded,
+    testing::{Draft, Federation, Signed, create, key, transfer},
+};
+use serde_json::{Value, json};
+
+use super::*;
+
+#[derive(Default)]
+struct Host {
+    obstacle: Mutex<Option<String>>,
+    submitted: Mutex<Vec<Arc<[u8]>>>,
+}
+
+impl ErasureHost for Host {
+    fn purge(&self, _: &[CommittedErasure], _: &[(TransactionId, Place)]) -> Result<(), String> {
+        self.obstacle.lock().clone().map_or(Ok(()), Err)
+    }
+
+    fn is_current(&self) -> bool {
+        true
+    }
+
+    fn rank(&self) -> Option<u16> {
+        Some(0)
+    }
+
+    fn submit(&self, transaction: Vec<u8>) {
+        self.submitted.lock().push(transaction.into());
+    }
+
+    fn show(&self, _: Option<ErasureProgress>) {}
+}
+
+/// A chain with the class `order` in block 1. Key 1 issues, and key 2 owns. Block N has the time of N seconds.
+struct World {
+    federation: Federation,
+    eraser: Arc<Eraser>,
+    host: Host,
+    data: PathBuf,
+}
+
+fn eraser_on(store: Arc<dyn Store>, federation: &Federation, data: PathBuf) -> Arc<Eraser> {
+    let query = Arc::new(Query::new(store.clone(), federation.genesis.clone()));
+    Eraser::open(EraserParts {
+        store,
+        query,
+        metrics: Arc::new(Metrics::new()),
+        data,
+        prunes: true,
+    })
+}
+
+impl World {
+    fn new(name: &str, rule: &Value) -> Self {
+        let data = std::env::temp_dir().join(format!("cairn-eraser-{name}-{}", std::process::id()));
+        let federation = Federation::newest(1);
+        let store =
+            Embedded::open(&data, federation.genesis.clone(), DamagedBlocks::Fetch).unwrap();
+        let eraser = eraser_on(Arc::new(store), &federation, data.clone());
+        let (world, keys) =
+            (Self { federation, eraser, host: Host::default(), data }, [key(1).public()]);
+        let class = json!({"name": "order", "version": 1, "administrators": keys, "issuers": keys, "erasure": rule});
+        world.commit(
+            &world.draft(class).with(|it| it.declares = Some(Declares::Class)).sign().bytes,
+        );
+        world
+    }
+
+    fn draft(&self, data: Value) -> Draft {
+        Draft::create(&Arc::new(key(1)), data)
+            .with(|it| it.chain = Some(self.federation.genesis.chain()))
+    }
+
+    fn order(&self, customer: &str) -> Signed {
+        let class = ClassReference { name: "order".to_owned(), version: 1, unique: Vec::new() };
+        self.draft(json!({"customer": customer}))
+            .to(&key(2), 1)
+            .with(|it| it.class = Some(class))
+            .sign()
+    }
+
+    fn commit(&self, bytes: &[u8]) -> Arc<Block> {
+        self.federation.commit(&*self.eraser.store, &[bytes.into()])
+    }
+
+    fn declaration(&self, ground: Ground, target: Target) -> Vec<u8> {
+        let (erasure, chain) =
+            (&Erasure::split(ground, vec![target], None)[0], self.federation.genesis.chain());
+        if ground == Ground::Election {
+            self.commit(&erasure.vote(chain, &self.federation.member(0)).unwrap());
+        }
+        erasure.declaration(chain, &[&key(1)]).unwrap()
+    }
+
+    fn erase(&self, ground: Ground, id: TransactionId) -> Mark {
+        self.commit(&self.declaration(ground, Target::new(id, id))).erasures()[0].mark
+    }
+
+    fn scan(&self) {
+        while self.eraser.scan_round(true)
+            || self.eraser.scan.lock().searched < self.eraser.query.height()
+        {}
+        while self.eraser.scan_round(true) {}
+    }
+
+    fn work(&self) {
+        self.scan();
+        self.eraser.work_round(&self.host);
+    }
+
+    fn restart(&mut self) {
+        self.eraser.save_notes(0);
+        self.eraser = eraser_on(self.eraser.store.clone(), &self.federation, self.data.clone());
+    }
+
+    fn stores(&self, text: &str) -> bool {
+        let store = &self.eraser.store;
+        let blocks =
+            (1..=self.eraser.query.height().0).filter_map(|it| store.block(Height(it)).ok()?);
+        blocks.flat_map(|it| it.body.clone()).any(|it| String::from_utf8_lossy(&it).contains(text))
+    }
+
+    /// Changes a stored block behind the eraser.
+    fn put(&self, block: &Block) {
+        self.eraser.store.distrust(block.header.height);
+        self.eraser.store.repair(block).unwrap();
+    }
+
+    async fn confirms(&self, Mark { erasure, .. }: Mark) -> bool {
+        self.scan();
+        let (chain, challenge) = (self.federation.genesis.chain(), Hash([0; 32]));
+        self.eraser.carried_out(&ConfirmationRequest { chain, erasure, challenge }).await.is_ok()
+    }
+}
+
+impl Drop for World {
+    fn drop(&mut self) {
+        self.eraser.store.stop();
+        let _ = fs::remove_dir_all(&self.data);
+    }
+}
+
+#[tokio::test]
+async fn an_erasure_is_confirmed_only_while_no_copy_exists() {
+    let mut world = World::new("confirm", &json!({"by": ["issuer"]}));
+    let ann = world.order("Ann Lee");
+    let whole = world.commit(&ann.bytes);
+    world.commit(&ann.with_second_id().bytes);
+    world.commit(&world.order("Bob Lee").bytes);
+    world.scan();
+    let mark = world.erase(Ground::Issuer, ann.id);
+    assert!(!world.confirms(mark).await && world.stores("Ann Lee"));
+    let served = world.eraser.query.transaction(&ann.id).unwrap().found.unwrap();
+    assert_eq!(world.eraser.query.erased(&served).unwrap().unwrap().signers, [key(1).public()]);
+    *world.host.obstacle.lock() = Some("an index is busy".to_owned());
+    world.work();
+    assert!(!world.confirms(mark).await);
+    *world.host.obstacle.lock() = None;
+
+    for event in ["none", "a later copy", "an older file", "damage", "a copy after pruning"] {
+        match event {
+            "a later copy" => drop(world.commit(&ann.bytes)),
+            "an older file" => {
+                world.put(&whole);
+                world.restart();
+            }
+            "damage" => {
+                world.eraser.store.distrust(Height(2));
+                assert!(!world.confirms(mark).await);
+                world.eraser.repair(&whole).unwrap();
+            }
+            "a copy after pruning" => {
+                assert!(world.stores("Bob Lee"));
+                assert_eq!(
+                    world.eraser.entry(&mark.erasure).unwrap().unwrap().heights,
+                    [2, 3, 6].map(Height)
+                );
+                assert_eq!(world.eraser.store.prune(world.eraser.scanned()).unwrap(), mark.height);
+                world.restart();
+                world.commit(&ann.bytes);
+            }
+            _ => {}
+        }
+        assert_eq!(world.stores("Ann Lee"), !["none", "damage"].contains(&event), "{event}");
+        assert!(!world.confirms(mark).await, "{event}");
+        world.work();
+        assert!(world.confirms(mark).await && !world.stores("Ann Lee"), "{event}");
+    }
+}
+
+#[test]
+fn a_block_with_a_false_mark_is_replaced_only_by_a_true_copy() {
+    let world = World::new("marks", &json!({"by": ["issuer"]}));
+    let (ann, store) = (world.order("Ann Lee"), &world.eraser.store);
+    let whole = world.commit(&world.order("Bob Lee").bytes);
+    world.commit(&ann.bytes);
+    let of_ann = world.erase(Ground::Issuer, ann.id);
+    for mark in [of_ann, Mark { erasure: ann.id, ..of_ann }, Mark { height: Height(999), ..of_ann }]
+    {
+        let mut censored = Block::clone(&whole);
+        censored.erase(0, mark).unwrap();
+        store.distrust(Height(2));
+        world.eraser.repair(&censored).unwrap();
+        world.scan();
+        assert_eq!(store.damaged(), [Height(2)], "{mark:?}");
+        assert!(world.eraser.repair(&censored).is_err());
+        world.eraser.repair(&whole).unwrap();
+        world.work();
+        assert!(store.damaged().is_empty() && world.stores("Bob Lee") && !world.stores("Ann Lee"));
+    }
+}
+
+#[test]
+fn an_election_covers_a_transaction_that_is_committed_later() {
+    let world = World::new("later", &json!({"by": ["issuer"]}));
+    let late = world.order("Ann Lee");
+    world.erase(Ground::Election, late.id);
+    world.work();
+    world.commit(&late.bytes);
+    assert!(world.stores("Ann Lee"));
+    world.work();
+    assert!(!world.stores("Ann Lee"));
+}
+
+#[test]
+fn data_is_erased_when_its_period_has_ended_and_not_before() {
+    let mut world = World::new("retention", &json!({"retention_seconds": 1}));
+    let time_ms = world.commit(&world.order("Ann Lee").bytes).header.time_ms;
+    world.commit(&world.order("Bob Lee").bytes);
+    world.scan();
+    world.restart();
+    // The first declaration gets lost.
+    for (after_ms, count, arrives) in
+        [(1000, 0, false), (2000, 1, false), (2000, 1, true), (2000, 0, false)]
+    {
+        world.eraser.expire(&world.host, time_ms + after_ms);
+        let submitted = std::mem::take(&mut *world.host.submitted.lock());
+        assert_eq!(submitted.len(), count, "{after_ms}");
+        submitted.iter().filter(|_| arrives).for_each(|it| drop(world.commit(it)));
+        world.work();
+    }
+    assert!(!world.stores("Ann Lee") && world.stores("Bob Lee"));
+}
+
+#[test]
+fn plan_and_admission_say_who_can_erase_what() {
+    let world = World::new("plan", &json!({"by": ["issuer", "owner"]}));
+    let (ann, owner) = (world.order("Ann Lee"), [key(3).public()]);
+    let plain = create(&key(1), "plain", &[(&owner, 1)]);
+    let sale = transfer(ann.id, &[(&key(2), ann.output(0))], &[(&owner, 1)]);
+    let second = Draft::transfer(&Arc::new(key(2)), ann.id, ann.output(0)).to(&key(4), 1);
+    let lost = Draft { metadata: json!({"to": "Cy"}), ..second }.sign();
+    for it in [&ann, &plain, &sale, &lost] {
+        world.commit(&it.bytes);
+    }
+    let class = claimed_id(&world.eraser.query.block_to_copy(Height(1)).unwrap().body[0]).unwrap();
+    world.eraser.index_refusals();
+    world.scan();
+    let plan = |request| world.eraser.plan(&request, Height(5)).unwrap();
+    #[rustfmt::skip]
+    let table = [
+        (ann.id,                 1, PlanState::Erasable,      Some("issuer")),
+        (ann.id,                 2, PlanState::NeedsElection, None),
+        (ann.id,                 3, PlanState::Erasable,      Some("owner")),
+        (sale.id,                1, PlanState::NoData,        None),
+        (plain.id,               1, PlanState::NeedsElection, None),
+        (lost.id,                1, PlanState::NeedsElection, None),
+        (class,                  1, PlanState::Impossible,    None),
+        (TransactionId([9; 32]), 1, PlanState::Impossible,    None),
+    ];
+    for (id, signer, state, ground) in table {
+        let (transactions, signers) = (vec![id], vec![key(signer).public()]);
+        let item = &plan(PlanRequest { transactions, signers, ..PlanRequest::default() }).items[0];
+        assert_eq!((item.state, item.ground.as_deref()), (state, ground), "{item:?}");
+    }
+    let whole = plan(PlanRequest { assets: vec![ann.id], ..PlanRequest::default() });
+    assert_eq!((whole.items.len(), whole.refused_transfers), (2, vec![lost.id]));
+
+    // The authority over one asset reaches no other, also if a validator lets it into a block.
+    let foreign = world.declaration(Ground::Issuer, Target::new(ann.id, plain.id));
+    let checked = world.eraser.query.check([&parse_stored(foreign[..].into()).unwrap()]).unwrap();
+    assert!(checked[0].as_ref().unwrap_err().to_string().contains("another asset"));
+    assert_eq!(world.commit(&foreign).erasures().len(), 1);
+    world.work();
+    assert_eq!(world.eraser.query.transaction(&plain.id).unwrap().found, Some(plain.bytes));
+}

@@ -1,0 +1,136 @@
+//! Purges copies in two stages: the store rewrites its blocks, and then the other holders drop theirs.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{
+    block::Place,
+    erasure::CommittedErasure,
+    ids::{Height, TransactionId},
+};
+use cairn_store::StoreError;
+
+use crate::{
+    Eraser, ErasureHost, LOG_TARGET,
+    catalog::{FIRST, Slot},
+};
+
+/// Work that is done together.
+#[derive(Clone)]
+pub(crate) struct Job {
+    /// The first erasure that waits for it.
+    pub(crate) first: Slot,
+    pub(crate) since: Stopwatch,
+    heights: BTreeSet<Height>,
+    copies: Vec<(TransactionId, Place)>,
+    /// The height of the newest erasure when the store had done its part.
+    newest: Height,
+}
+
+impl Job {
+    fn absorb(&mut self, later: Self) {
+        (self.first, self.newest) = (self.first.min(later.first), self.newest.max(later.newest));
+        self.heights.extend(later.heights);
+        self.copies.extend(later.copies);
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Backlog {
+    waiting: Option<Job>,
+    in_store: Option<Job>,
+    /// At most two. The first takes no further work, so that it ends although erasures keep coming.
+    in_holders: VecDeque<Job>,
+    pub(crate) problem: Option<String>,
+}
+
+impl Backlog {
+    /// The oldest first.
+    pub(crate) fn jobs(&self) -> impl Iterator<Item = &Job> {
+        self.in_holders.iter().chain(&self.in_store).chain(&self.waiting)
+    }
+
+    fn waiting(&mut self, first: Slot) -> &mut Job {
+        let job = self.waiting.get_or_insert_with(|| {
+            let (heights, copies, newest) = Default::default();
+            Job { first, since: Stopwatch::start(), heights, copies, newest }
+        });
+        job.first = job.first.min(first);
+        job
+    }
+}
+
+impl Eraser {
+    /// Adds a block to the work of some erasures, which are in ascending order.
+    pub(crate) fn queue(&self, erasures: &[Slot], height: Option<Height>) {
+        if let Some(first) = erasures.first() {
+            self.backlog.lock().waiting(*first).heights.extend(height);
+            self.wake_work.notify_one();
+        }
+    }
+
+    pub(crate) fn queue_copies(&self, copies: Vec<(TransactionId, Place)>) {
+        self.backlog.lock().waiting(FIRST).copies.extend(copies);
+    }
+
+    /// Takes each job as far as it goes now. Returns whether work is left.
+    pub(crate) fn work_round(&self, host: &dyn ErasureHost) -> bool {
+        let stored = self.rewrite_blocks().map_err(|error| error.to_string());
+        let purged = self.purge_holders(host);
+        let mut backlog = self.backlog.lock();
+        if let Err(why) = &stored
+            && backlog.problem.as_ref() != Some(why)
+        {
+            tracing::warn!(target: LOG_TARGET, why, "blocks cannot be erased now: it is tried again");
+        }
+        backlog.problem = stored.and(purged).err();
+        backlog.jobs().next().is_some()
+    }
+
+    fn rewrite_blocks(&self) -> Result<(), StoreError> {
+        let mut job = {
+            let backlog = &mut *self.backlog.lock();
+            match (&mut backlog.in_store, backlog.waiting.take()) {
+                (Some(failed), Some(new)) => failed.absorb(new),
+                (current, new) => *current = current.take().or(new),
+            }
+            let Some(job) = backlog.in_store.clone() else { return Ok(()) };
+            job
+        };
+        let (heights, mut erased) = (Vec::from_iter(std::mem::take(&mut job.heights)), 0);
+        let result = self.store.erase(&heights, &mut |block| {
+            erased += self.catalog.read().erase_in(block, &mut job.copies);
+        });
+        match result {
+            // The rest is done. Nothing is confirmed before the repair, which queues the block again.
+            Err(StoreError::Damaged { height }) if self.store.damaged().contains(&height) => {}
+            other => other?,
+        }
+        self.query.forget_blocks(job.copies.iter().map(|(_, place)| *place));
+        if erased > 0 {
+            self.metrics.erased_transactions.inc_by(erased);
+            tracing::info!(target: LOG_TARGET, transactions = erased, blocks = heights.len(), "data was erased from the blocks");
+        }
+        job.newest = self.catalog.read().erasures.keys().next_back().unwrap_or(&FIRST).0;
+        let mut backlog = self.backlog.lock();
+        backlog.in_store = None;
+        match backlog.in_holders.get_mut(1) {
+            Some(second) => second.absorb(job),
+            None => backlog.in_holders.push_back(job),
+        }
+        Ok(())
+    }
+
+    fn purge_holders(&self, host: &dyn ErasureHost) -> Result<(), String> {
+        loop {
+            let Some(job) = self.backlog.lock().in_holders.front().cloned() else { return Ok(()) };
+            let erasures: Vec<_> = {
+                let catalog = self.catalog.read();
+                let its = catalog.erasures.range(job.first..=(job.newest, u32::MAX));
+                its.map(|(_, it)| CommittedErasure::clone(&it.erasure)).collect()
+            };
+            host.purge(&erasures, &job.copies)?;
+            self.backlog.lock().in_holders.pop_front();
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Reads of transactions that an erasure covers.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::SeqCst},
+    },
+};
+
+use cairn_api_types::erasures::Erased;
+use cairn_ledger::{
+    block::Place,
+    erasure::{CommittedErasure, Erasable, Erasure, Ground, Mark, Uncovered, erased_form, mark_of},
+    execution::Outcome,
+    ids::{Height, PublicKey},
+    refusal::Refusal,
+    transaction::parse_stored,
+};
+use parking_lot::{Mutex, RwLock};
+
+use super::{Query, StoreError, missing_at};
+
+/// The number of erasures whose ground and signers are cached.
+const EXPLAINED_MAX: usize = 1024;
+
+#[derive(Default)]
+pub(crate) struct ErasedReads {
+    /// Committed transactions that an erasure names, until the store has erased them.
+    hidden: RwLock<BTreeMap<(Height, u32), Arc<CommittedErasure>>>,
+    explained: Mutex<HashMap<Mark, (Ground, Vec<PublicKey>)>>,
+    /// Counts the changes of stored blocks, so that a read from before one is not cached after it.
+    pub(crate) generation: AtomicU64,
+}
+
+impl Query {
+    /// When and on whose word a committed transaction was erased.
+    pub fn erased(&self, bytes: &[u8]) -> Result<Option<Erased>, StoreError> {
+        Ok(mark_of(bytes, &Outcome::Committed).map(|mark| self.explain(mark)))
+    }
+
+    /// A mark, with the ground and the signers of its erasure if that can be read here.
+    pub fn explain(&self, mark: Mark) -> Erased {
+        let cached = self.erased.explained.lock().get(&mark).cloned();
+        let (ground, signers) = cached.or_else(|| self.authority_of(mark)).unzip();
+        let Mark { erasure, height, time_ms } = mark;
+        let (ground, signers) = (ground.map(|it| it.to_string()), signers.unwrap_or_default());
+        Erased { erasure, height, time_ms, ground, signers }
+    }
+
+    /// Serves a committed transaction in its erased form, before the store has rewritten its block.
+    pub fn hide(&self, place: Place, erasure: &Arc<CommittedErasure>) {
+        let mut hidden = self.erased.hidden.write();
+        hidden.entry((place.height, place.index)).or_insert_with(|| Arc::clone(erasure));
+    }
+
+    /// Empties the cache after stored blocks have changed. These places need no hiding any more.
+    pub fn forget_blocks(&self, erased: impl IntoIterator<Item = Place>) {
+        let mut recent = self.recent.lock();
+        self.erased.generation.fetch_add(1, SeqCst);
+        recent.clear();
+        let mut hidden = self.erased.hidden.write();
+        erased.into_iter().for_each(|place| drop(hidden.remove(&(place.height, place.index))));
+    }
+
+    /// The transaction at a place, without the data that an erasure covers.
+    pub(crate) fn visible(&self, place: Place) -> Result<Arc<[u8]>, StoreError> {
+        let hiding = self.erased.hidden.read().get(&(place.height, place.index)).cloned();
+        let bytes = self.store.transaction(place)?.ok_or_else(|| missing_at(place))?;
+        let Some(by) = hiding.filter(|_| mark_of(&bytes, &Outcome::Committed).is_none()) else {
+            return Ok(bytes);
+        };
+        let covered = self.coverage(&by.erasure, place, &bytes)?;
+        Ok(covered
+            .and_then(|()| erased_form(&bytes, &Outcome::Committed, by.mark))
+            .unwrap_or(bytes))
+    }
+
+    /// Rejects an erasure that names a committed transaction which it would not cover. A target that cannot
+    /// be read here passes, because naming it does no harm.
+    pub(crate) fn check_targets(&self, erasure: &Erasure) -> Result<(), Refusal> {
+        erasure.targets.iter().try_for_each(|target| {
+            let uncovered = || {
+                let place = self.committed_at(&target.transaction, self.height()).ok()??;
+                self.coverage(erasure, place, &self.body_of(place).ok()?).ok()?.err()
+            };
+            uncovered().map_or(Ok(()), |why| Err(why.refusal(target.transaction)))
+        })
+    }
+
+    fn coverage(
+        &self,
+        erasure: &Erasure,
+        place: Place,
+        bytes: &[u8],
+    ) -> Result<Result<(), Uncovered>, StoreError> {
+        let header = self.header(place.height)?.ok_or_else(|| missing_at(place))?;
+        Ok(Erasable::of(&header, bytes, &Outcome::Committed).and_then(|it| erasure.covers(&it)))
+    }
+
+    fn authority_of(&self, mark: Mark) -> Option<(Ground, Vec<PublicKey>)> {
+        let place = self.committed_at(&mark.erasure, mark.height).ok()??;
+        let declaration = parse_stored(self.body_of(place).ok()?).ok()?;
+        let found =
+            CommittedErasure::of(&self.header(place.height).ok()??, place.index, &declaration);
+        let authority =
+            found.filter(|it| it.mark == mark).map(|it| (it.erasure.ground, it.signers))?;
+        let mut explained = self.erased.explained.lock();
+        if explained.len() >= EXPLAINED_MAX {
+            explained.clear();
+        }
+        explained.insert(mark, authority.clone());
+        Some(authority)
+    }
+}

@@ -1,0 +1,60 @@
+//! Connects the eraser with the rest of a node.
+
+use std::sync::Arc;
+
+use cairn_api::NodeStatus;
+use cairn_api_types::erasures::ErasureProgress;
+use cairn_erasure::ErasureHost;
+use cairn_ledger::{
+    block::Place,
+    erasure::CommittedErasure,
+    ids::{Height, TransactionId},
+};
+use tokio::sync::watch;
+
+use crate::{epoch::Node, governance::submit, purge::Purger};
+
+pub(crate) struct ErasingNode {
+    pub(crate) node: Arc<Node>,
+    pub(crate) purger: Purger,
+    pub(crate) status: watch::Sender<NodeStatus>,
+}
+
+impl ErasureHost for ErasingNode {
+    fn purge(
+        &self,
+        erasures: &[CommittedErasure],
+        copies: &[(TransactionId, Place)],
+    ) -> Result<(), String> {
+        let newest = erasures.last().map_or(Height(0), |it| it.mark.height);
+        let purged =
+            self.purger.erase_pruned(erasures).and_then(|()| self.purger.purge(newest, copies));
+        purged.map_err(|error| error.to_string())
+    }
+
+    fn is_current(&self) -> bool {
+        let status = self.status.borrow();
+        status.ready && status.lag_known
+    }
+
+    fn rank(&self) -> Option<u16> {
+        let (history, status) = (self.node.query.history(), self.status.borrow());
+        let can_write =
+            status.ready && status.voting && status.quorum && status.reads_only_because.is_none();
+        let mut validators = (0..).zip(history.epoch().set.validators());
+        let me = validators.find(|(_, it)| it.member_key == self.node.member_key.public());
+        me.filter(|_| can_write).map(|(index, _)| index)
+    }
+
+    fn submit(&self, transaction: Vec<u8>) {
+        submit(transaction, &self.node.mempool);
+    }
+
+    fn show(&self, progress: Option<ErasureProgress>) {
+        // Nothing waits for this field, so no reader is woken.
+        self.status.send_if_modified(|status| {
+            status.erasure = progress;
+            false
+        });
+    }
+}
