@@ -9,6 +9,7 @@ use std::{
 };
 
 use cairn_base::exit::{ExitCode, Failure};
+use cairn_console::note;
 
 /// The program that starts PD and the stores.
 const PROGRAM: &str = "cairn-tikv-dev";

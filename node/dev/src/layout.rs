@@ -111,7 +111,7 @@ fn observers_at(validators: u16, plan: &DevOptions<'_>) -> u16 {
 }
 
 /// The admin ports of a federation with default options.
-pub(crate) fn admin_ports() -> Vec<u16> {
+pub fn admin_ports() -> Vec<u16> {
     let homes = homes(Path::new(""), VALIDATORS, BASE_PORT);
     homes.iter().map(|home| home.ports()[2].1).collect()
 }
@@ -281,7 +281,7 @@ fn make_directory(path: &Path) -> Result<(), Failure> {
 }
 
 /// Whether a file is the configuration of a validator of `cairn dev`.
-pub(crate) fn is_config(file: &Path) -> bool {
+pub fn is_config(file: &Path) -> bool {
     let directory = file.with_file_name("..");
     directory.join("prometheus.json").is_file() && directory.join("members").is_dir()
 }

@@ -11,8 +11,8 @@ use cairn_base::clock::Stopwatch;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
-use crate::print::Printed;
 use cairn_base::exit::Failure;
+use cairn_console::print::Printed;
 
 /// A validator ends within a second or two.
 const TIMEOUT: Duration = Duration::from_secs(60);

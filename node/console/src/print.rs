@@ -7,11 +7,12 @@ use std::{
 };
 
 use cairn_base::terminal::{aligned, widen};
-pub(super) use cairn_base::terminal::{harmless, table};
+pub use cairn_base::terminal::{harmless, table};
 use cairn_base::text::is_disruptive;
+use cairn_tables::json::Json;
 use serde_json::value::RawValue;
 
-use super::{Output, json::Json};
+use super::Output;
 use cairn_base::exit::Failure;
 
 /// Largest width of a cell with free-form data, in characters.
@@ -19,25 +20,28 @@ const CELL_CHARS_MAX: usize = 60;
 
 /// A result in both formats.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Printed {
-    pub(super) table: String,
-    pub(super) json: Option<Json>,
+pub struct Printed {
+    /// The text for people.
+    pub table: String,
+    /// The value for programs; without it they get the text.
+    pub json: Option<Json>,
 }
 
 impl Printed {
     /// A table with a name and a value on each line.
-    pub(super) fn fields(fields: &[(&str, String)], json: impl Into<Json>) -> Self {
+    pub fn fields(fields: &[(&str, String)], json: impl Into<Json>) -> Self {
         let rows: Vec<Vec<String>> =
             fields.iter().map(|(name, value)| vec![(*name).to_owned(), value.clone()]).collect();
         Self { table: table(&rows), json: Some(json.into()) }
     }
 
     /// An empty result, also for commands that have already printed theirs.
-    pub(super) fn nothing() -> Self {
+    pub fn nothing() -> Self {
         Self::default()
     }
 
-    pub(super) fn text(&self, output: Output) -> String {
+    /// The result in one format.
+    pub fn text(&self, output: Output) -> String {
         match (output, &self.json) {
             (Output::Table, _) | (Output::Json, None) => self.table.clone(),
             (Output::Json, Some(json)) => format!("{json:#}\n"),
@@ -66,7 +70,7 @@ fn escaped(text: &str) -> Cow<'_, str> {
 }
 
 /// Shortens a text to [`CELL_CHARS_MAX`].
-pub(super) fn clip(text: &str) -> String {
+pub fn clip(text: &str) -> String {
     match text.char_indices().nth(CELL_CHARS_MAX) {
         None => text.to_owned(),
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -74,7 +78,7 @@ pub(super) fn clip(text: &str) -> String {
 }
 
 /// A field of a response as a table cell. Free-form data is shown as JSON and shortened.
-pub(super) fn cell(value: &Json) -> String {
+pub fn cell(value: &Json) -> String {
     match value {
         Json::Null => "-".to_owned(),
         Json::String(text) => text.clone(),
@@ -85,7 +89,7 @@ pub(super) fn cell(value: &Json) -> String {
 }
 
 /// A list item in both formats: a JSON value and its lines in a table.
-pub(super) struct Row {
+pub struct Row {
     lines: Vec<Vec<String>>,
     /// JSON text without line breaks.
     json: String,
@@ -93,22 +97,22 @@ pub(super) struct Row {
 
 impl Row {
     /// An item that takes one line of the table.
-    pub(super) fn line(cells: Vec<String>, json: &impl ToString) -> Self {
+    pub fn line(cells: Vec<String>, json: &impl ToString) -> Self {
         Self { lines: vec![cells], json: json.to_string() }
     }
 
     /// An item that takes several lines of the table.
-    pub(super) fn lines(lines: Vec<Vec<String>>, json: &impl ToString) -> Self {
+    pub fn lines(lines: Vec<Vec<String>>, json: &impl ToString) -> Self {
         Self { lines, json: json.to_string() }
     }
 
     /// An item that only the table shows.
-    pub(super) fn table(lines: Vec<Vec<String>>) -> Self {
+    pub fn table(lines: Vec<Vec<String>>) -> Self {
         Self { lines, json: String::new() }
     }
 
     /// An item as the server sent it.
-    pub(super) fn raw(json: &RawValue, lines: impl Fn(&Json) -> Vec<Vec<String>>) -> Self {
+    pub fn raw(json: &RawValue, lines: impl Fn(&Json) -> Vec<Vec<String>>) -> Self {
         let value = Json::parse(json.get().as_bytes()).unwrap_or_default();
         // Line breaks occur only between tokens, since strings have them escaped.
         Self { lines: lines(&value), json: json.get().replace(['\n', '\r'], " ") }
@@ -116,21 +120,22 @@ impl Row {
 }
 
 /// Prints rows as they arrive, page by page.
-pub(super) struct Rows {
+pub struct Rows {
     output: Output,
     head: Option<Vec<String>>,
     widths: Vec<usize>,
 }
 
 impl Rows {
-    pub(super) fn new(output: Output, head: &[&str]) -> Self {
+    /// `head` has the names of the columns.
+    pub fn new(output: Output, head: &[&str]) -> Self {
         let head = head.iter().map(|name| (*name).to_owned()).collect();
         Self { output, head: Some(head), widths: Vec::new() }
     }
 
     /// Prints a page. Returns false if the reader of stdout has closed it.
     #[must_use = "after the reader has closed the pipe, the command must end"]
-    pub(super) fn print(&mut self, page: Vec<Row>) -> Result<bool, Failure> {
+    pub fn print(&mut self, page: Vec<Row>) -> Result<bool, Failure> {
         let text = match self.output {
             Output::Json => page.iter().map(|row| format!("{}\n", row.json)).collect(),
             Output::Table => {
@@ -147,7 +152,7 @@ impl Rows {
 }
 
 /// Prints to stdout. Returns false if its reader has closed it (`| head`), which is no error.
-pub(super) fn out(text: &str) -> Result<bool, Failure> {
+pub fn out(text: &str) -> Result<bool, Failure> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(escaped(text).as_bytes()).and_then(|()| stdout.flush()) {
         Ok(()) => Ok(true),

@@ -20,6 +20,7 @@ use tokio::{
 use super::layout::ValidatorHome;
 use cairn_base::clock::Stopwatch;
 use cairn_base::exit::Failure;
+use cairn_console::note;
 
 /// Interval at which the processes are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -4,10 +4,7 @@ use cairn_base::text::{bare, is_blank};
 use cairn_ledger::limits::AMOUNT_MAX;
 
 /// A value parser for whole numbers within bounds.
-pub(super) fn within(
-    least: u64,
-    most: u64,
-) -> impl Fn(&str) -> Result<u64, String> + Clone + Send + Sync {
+pub fn within(least: u64, most: u64) -> impl Fn(&str) -> Result<u64, String> + Clone + Send + Sync {
     move |text| {
         let number = whole(text)?;
         if (least..=most).contains(&number) {
@@ -21,7 +18,7 @@ pub(super) fn within(
 }
 
 /// A value parser for amounts of an asset.
-pub(super) fn amount(text: &str) -> Result<u64, String> {
+pub fn amount(text: &str) -> Result<u64, String> {
     within(1, AMOUNT_MAX)(text)
 }
 

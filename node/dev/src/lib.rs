@@ -1,7 +1,9 @@
 //! `cairn dev`: runs a federation on this machine, with one process for each validator.
 
 mod children;
+pub mod genesis;
 mod layout;
+pub mod logs;
 mod observers;
 mod servers;
 mod stop;
@@ -16,20 +18,21 @@ use std::{
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-pub(super) use self::layout::{admin_ports, is_config};
+pub use self::layout::{admin_ports, is_config};
 use self::{
     layout::{DevOptions, ValidatorHome},
     servers::Servers,
 };
-use super::{
-    Output,
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_console::{
+    Output, note,
     print::{self, Printed},
 };
-use cairn_base::exit::{ExitCode, Failure};
 use cairn_server::config::{OrderKind, StoreKind};
 use cairn_sink::DevSql;
 
 /// Run a federation on this machine, to try it out.
+/// Run a federation on this machine, to try it out
 #[derive(Debug, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -49,7 +52,7 @@ Examples:
   kill -9 $(cat DIR/validator-2/pid)                         kills one; the others continue
   cairn node --config DIR/validator-2/cairn.toml             starts it again"
 )]
-pub(super) struct Arguments {
+pub struct Arguments {
     #[command(subcommand)]
     command: Option<DevCommand>,
     /// Number of validators [default: 4, or as many as DIR was created with]
@@ -60,7 +63,7 @@ pub(super) struct Arguments {
     observers: Option<u16>,
     /// 1 or 2 for the rules of earlier programs; validators never change in 1 [default: 3, or the one
     /// that DIR was created with]
-    #[arg(long, value_parser = super::genesis::protocol_number())]
+    #[arg(long, value_parser = genesis::protocol_number())]
     protocol: Option<u16>,
     /// Directory for all data [default: cairn/dev in the user's data directory]
     #[arg(long, env = "CAIRN_DEV_DATA", value_name = "DIR")]
@@ -93,7 +96,8 @@ enum DevCommand {
     },
 }
 
-pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
+/// Runs the federation until Ctrl-C, or stops it.
+pub fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
     if let Some(DevCommand::Stop { data }) = &arguments.command {
         return stop::run(&data.clone().unwrap_or_else(default_directory));
     }
@@ -180,7 +184,7 @@ fn kinds(arguments: &Arguments, directory: &Path) -> Result<(OrderKind, StoreKin
 }
 
 /// `$XDG_DATA_HOME/cairn/dev`, as the XDG base directory specification has it, or `./cairn-dev`.
-pub(super) fn default_directory() -> PathBuf {
+fn default_directory() -> PathBuf {
     let absolute =
         |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     absolute("XDG_DATA_HOME")

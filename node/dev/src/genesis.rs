@@ -15,13 +15,13 @@ use cairn_ledger::{
 use clap::Subcommand;
 use serde_json::json;
 
-use super::{
-    json::Json,
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::{clock, text};
+use cairn_console::{
     pasted::pasted,
     print::{Printed, table},
 };
-use cairn_base::exit::{ExitCode, Failure};
-use cairn_base::{clock, text};
+use cairn_tables::json::Json;
 
 const EXAMPLE: &str = "\
 Each member generates a member key, and its node a consensus key. Only public keys are exchanged:
@@ -32,8 +32,9 @@ Each member generates a member key, and its node a consensus key. Only public ke
 /// Largest genesis file, in bytes; enough for the largest number of validators.
 const GENESIS_FILE_BYTES_MAX: u64 = 1 << 20;
 
+/// Create, show and check the genesis of a chain
 #[derive(Debug, Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Create a genesis
     #[command(after_help = EXAMPLE)]
     New {
@@ -68,7 +69,7 @@ pub(super) enum Command {
 
 /// A validator in the format of `--validator`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct FoundingValidator(Validator);
+pub struct FoundingValidator(Validator);
 
 impl FromStr for FoundingValidator {
     type Err = String;
@@ -112,11 +113,12 @@ impl FromStr for FoundingValidator {
 }
 
 /// Parses the number of a protocol that this program supports.
-pub(super) fn protocol_number() -> clap::builder::RangedI64ValueParser<u16> {
+pub fn protocol_number() -> clap::builder::RangedI64ValueParser<u16> {
     clap::value_parser!(u16).range(1..=i64::from(Protocol::NEWEST.number()))
 }
 
-pub(super) fn run(command: Command) -> Result<Printed, Failure> {
+/// Runs a subcommand of `cairn genesis`.
+pub fn run(command: Command) -> Result<Printed, Failure> {
     match command {
         Command::New { name, validators, protocol, out } => {
             let validators =
@@ -141,7 +143,7 @@ fn invalid(error: impl std::fmt::Display) -> Failure {
 }
 
 /// Reads and checks a genesis file.
-pub(super) fn read(path: &Path) -> Result<Genesis, Failure> {
+pub fn read(path: &Path) -> Result<Genesis, Failure> {
     let fail = |why: String| invalid(format!("{}: {why}", path.display()));
     let size = fs::metadata(path).map_err(|error| fail(format!("cannot be read: {error}")))?.len();
     if size > GENESIS_FILE_BYTES_MAX {
@@ -154,7 +156,7 @@ pub(super) fn read(path: &Path) -> Result<Genesis, Failure> {
 }
 
 /// Writes a new genesis file atomically.
-pub(super) fn write_new(path: &Path, genesis: &Genesis) -> Result<(), Failure> {
+pub fn write_new(path: &Path, genesis: &Genesis) -> Result<(), Failure> {
     let fail = |error: std::io::Error| match error.kind() {
         std::io::ErrorKind::AlreadyExists => Failure::general(format!(
             "{} exists; a genesis is never overwritten: choose another name",

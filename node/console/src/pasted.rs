@@ -5,6 +5,6 @@ use std::str::FromStr;
 use cairn_base::text::bare;
 
 /// A value parser that ignores blanks and quotes around the value.
-pub(super) fn pasted<T: FromStr>(text: &str) -> Result<T, T::Err> {
+pub fn pasted<T: FromStr>(text: &str) -> Result<T, T::Err> {
     bare(text).parse()
 }

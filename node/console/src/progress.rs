@@ -5,11 +5,11 @@ use std::io::{self, IsTerminal};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// A progress bar that may be hidden.
-pub(super) struct Progress(ProgressBar);
+pub struct Progress(ProgressBar);
 
 impl Progress {
     /// A bar for a number of bytes, if it is known.
-    pub(super) fn bytes(doing: &'static str, of: Option<u64>) -> Self {
+    pub fn bytes(doing: &'static str, of: Option<u64>) -> Self {
         let template = match of {
             Some(_) => "{msg} [{bar:30}] {percent:>3} % · {bytes} of {total_bytes} · {eta}",
             None => "{spinner} {msg} {bytes}",
@@ -18,17 +18,17 @@ impl Progress {
     }
 
     /// A bar for a number of blocks.
-    pub(super) fn blocks(doing: &'static str, of: u64) -> Self {
+    pub fn blocks(doing: &'static str, of: u64) -> Self {
         Self::new(doing, Some(of), "{msg} [{bar:30}] {percent:>3} % · block {pos} of {len} · {eta}")
     }
 
     /// A bar for a number of things.
-    pub(super) fn items(doing: &'static str, of: u64) -> Self {
+    pub fn items(doing: &'static str, of: u64) -> Self {
         Self::new(doing, Some(of), "{msg} [{bar:30}] {percent:>3} % · {pos} of {len} · {eta}")
     }
 
     /// A counter without a known end.
-    pub(super) fn counted(doing: &'static str, what: &str) -> Self {
+    pub fn counted(doing: &'static str, what: &str) -> Self {
         Self::new(doing, None, &format!("{{spinner}} {{msg}} · {{pos}} {what}"))
     }
 
@@ -39,7 +39,7 @@ impl Progress {
     }
 
     /// Shows the bar also if stdout is a terminal, for commands that print only at their end.
-    pub(super) fn alone(self) -> Self {
+    pub fn alone(self) -> Self {
         if io::stderr().is_terminal() {
             self.0.set_draw_target(ProgressDrawTarget::stderr_with_hz(10));
         }
@@ -57,11 +57,13 @@ impl Progress {
         Self(bar.with_style(style.progress_chars("##-")).with_message(doing))
     }
 
-    pub(super) fn at(&self, now: u64) {
+    /// Sets the position.
+    pub fn at(&self, now: u64) {
         self.0.set_position(now);
     }
 
-    pub(super) fn done(&self) {
+    /// Removes the bar.
+    pub fn done(&self) {
         self.0.finish_and_clear();
     }
 }

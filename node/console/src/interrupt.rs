@@ -16,16 +16,16 @@ use cairn_base::exit::{ExitCode, Failure};
 
 /// Set by SIGINT and SIGTERM. Without [`Interrupt::listen`], these signals end the process at once.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Interrupt(Arc<AtomicBool>);
+pub struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
     /// Installs the handlers. The second signal ends the process at once.
-    pub(super) fn listen() -> Result<Self, Failure> {
+    pub fn listen() -> Result<Self, Failure> {
         Self::listen_with(None)
     }
 
     /// The same for a command that waits for decisions, which may take long.
-    pub(super) fn listen_while_sending() -> Result<Self, Failure> {
+    pub fn listen_while_sending() -> Result<Self, Failure> {
         Self::listen_with(Some(
             "transactions that were sent may still be committed, and repeating the command adds nothing twice; \
              waiting for their decision, Ctrl-C again ends at once",
@@ -48,7 +48,7 @@ impl Interrupt {
     }
 
     /// An error after a signal was received.
-    pub(super) fn check(&self) -> Result<(), Failure> {
+    pub fn check(&self) -> Result<(), Failure> {
         if self.0.load(Ordering::Relaxed) {
             return Err(Failure::new(ExitCode::Interrupted, "interrupted"));
         }
@@ -60,7 +60,7 @@ impl Interrupt {
 static NOTE: Mutex<Option<String>> = Mutex::new(None);
 
 /// Runs `wait`. If a signal ends the process meanwhile, `note` is printed first.
-pub(super) fn explained<T>(note: String, wait: impl FnOnce() -> T) -> T {
+pub fn explained<T>(note: String, wait: impl FnOnce() -> T) -> T {
     explain(Some(note));
     let result = wait();
     explain(None);
@@ -68,7 +68,7 @@ pub(super) fn explained<T>(note: String, wait: impl FnOnce() -> T) -> T {
 }
 
 /// Sets the note that is printed when a signal ends the process.
-pub(super) fn explain(note: Option<String>) {
+pub fn explain(note: Option<String>) {
     static LISTEN: Once = Once::new();
     // Without the handler a signal ends the process too, but without the note.
     LISTEN.call_once(|| drop(on_signal(end_with_note)));

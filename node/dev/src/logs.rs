@@ -11,23 +11,24 @@ use std::{
 use clap::Args;
 use serde_json::json;
 
-use super::{
-    Output, dev, number,
+use cairn_base::exit::Failure;
+use cairn_console::{
+    Output, number,
     print::{Printed, out},
 };
-use cairn_base::exit::Failure;
 
 /// How many bytes at the end of each log are searched for recent lines.
 const TAIL_BYTES: u64 = 1 << 20;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
+/// Show the logs of the validators of cairn dev
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cairn logs\n  \
     cairn logs validator-2 --follow\n\n\
     On Kubernetes: kubectl logs POD. With systemd: journalctl --unit cairn")]
-pub(super) struct Arguments {
+pub struct Arguments {
     /// Only these validators
     validators: Vec<String>,
     /// Number of recent lines to show
@@ -70,8 +71,9 @@ struct Log {
     at: u64,
 }
 
-pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
-    let directory = arguments.data.clone().unwrap_or_else(dev::default_directory);
+/// Prints the lines, and follows the files if that is asked for.
+pub fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
+    let directory = arguments.data.clone().unwrap_or_else(crate::default_directory);
     let mut logs = logs(&directory, &arguments.validators)?;
     let mut lines = new_lines(&mut logs)?;
     let most = usize::try_from(arguments.lines).unwrap_or(usize::MAX);
