@@ -226,8 +226,10 @@ class Load:
         path = os.path.join(self.folder, f"asset-{number}.json")
         with open(path, "w") as file:
             json.dump({"number": number, "filling": "x" * self.pace[1]}, file)
-        signed = subprocess.run(
-            [self.cairn, "asset", "create", "--key", self.key, "--data", "@" + path, "--dry-run"], capture_output=True)
+        # With its own salt the command asks no validator.
+        metadata = json.dumps({"$cairn": {"salt": os.urandom(32).hex()}})
+        create = [self.cairn, "asset", "create", "--key", self.key, "--data", "@" + path, "--metadata", metadata]
+        signed = subprocess.run([*create, "--dry-run"], capture_output=True)
         os.unlink(path)
         connection = http.client.HTTPConnection("127.0.0.1", self.federation.port(number % VALIDATORS), timeout=90)
         try:

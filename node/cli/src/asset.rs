@@ -125,10 +125,10 @@ pub(super) struct ReceiptArguments {
     /// The height of the checkpoint in the trust file that will verify it; the receipt begins there
     #[arg(long, value_name = "HEIGHT")]
     checkpoint: Option<u64>,
-    /// Put a hash in place of the free-form data; data that can be guessed stays guessable
+    /// Put a hash in place of the free-form data; without salt, data that can be guessed stays guessable
     #[arg(
         long,
-        long_help = "Leave the asset's data and the metadata out, and put a hash in their place. The receipt stays valid. Data that can be guessed, such as a date of birth, stays guessable: anyone can try values until the hash matches. Not for blocks of protocol 1"
+        long_help = "Leave the asset's data and the metadata out, and put a hash in their place. The receipt stays valid. If the transaction has no salt, data that can be guessed, such as a date of birth, stays guessable: anyone can try values until the hash matches. Not for blocks of protocol 1"
     )]
     without_data: bool,
     #[command(flatten)]
@@ -166,14 +166,32 @@ pub(super) fn receipt(
     let from = checkpoint.map(|height| format!("?checkpoint={height}")).unwrap_or_default();
     let mut receipt = client.get(&format!("{path}{from}"))?.json()?;
     if *without_data {
+        note_guessable(&receipt);
         let text = cairn_verifier::without_data(receipt.to_string().as_bytes());
         let text = text.map_err(|error| Failure::general(error.to_string()))?;
         receipt = Json::parse(text.as_bytes()).map_err(Failure::general)?;
-        note!(
-            "data that can be guessed stays guessable: anyone can try values until the hash in the receipt matches"
-        );
     }
     Ok(Printed { table: format!("{receipt:#}\n"), json: Some(receipt) })
+}
+
+/// Says what a receipt without data still gives away.
+fn note_guessable(receipt: &Json) {
+    let text = receipt["transaction"].as_str().unwrap_or_default().as_bytes();
+    let transaction = Json::parse(text).unwrap_or_default();
+    let terms = &transaction["metadata"]["$cairn"];
+    if !receipt["data_hash"].is_null() {
+        note!(
+            "the data of this transaction was erased; if it had no salt, data that can be guessed stays guessable"
+        );
+    } else if terms["salt"].is_null()
+        && (transaction.is_null() || cairn_client::seal::has_data(text))
+    {
+        note!(
+            "warning: this transaction has no salt, so data that can be guessed stays guessable: anyone can try values until the hash in the receipt matches"
+        );
+    } else if !terms["class"]["unique"].is_null() {
+        note!("the ledger keeps unique values as hashes without salt, so those stay guessable");
+    }
 }
 
 /// The keys that sign. The first is the issuer, or receives the remainder of a transfer.

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{
     Context,
-    asset::{Annotations, json_text, only_signer, sent_as, signers},
+    asset::{Annotations, cells, json_text, only_signer, sent_as, signers},
     certified::ReadSource,
     client::{Client, failure, text},
     names::{self, AssetName},
@@ -146,7 +146,7 @@ fn list(
             text(&it["id"]),
             if it["revoked"].is_null() { "in force" } else { "revoked" }.to_owned(),
             it["issuers"].elements().iter().map(names::cell).collect::<Vec<_>>().join(" and "),
-            cell(&it["data"]),
+            cell(&cells::data(it)),
             it["files"]
                 .elements()
                 .iter()

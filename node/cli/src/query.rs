@@ -315,7 +315,7 @@ fn asset(item: &Json) -> Vec<Vec<String>> {
         cell(height),
         text(&item["id"]),
         cell(&item["amount"]),
-        free(&item["data"]),
+        free(&cells::data(item)),
         cells::class(item),
     ]]
 }
@@ -334,7 +334,7 @@ fn output(item: &Json) -> Vec<Vec<String>> {
 
 /// Free-form data as JSON, so that quotes distinguish a string from a number.
 fn free(value: &Json) -> String {
-    super::print::clip(&value.to_string())
+    super::print::clip(&cells::whole(value))
 }
 
 /// The index that served a page, in one line.
@@ -353,7 +353,8 @@ fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
     pairs.extend(words.limit.map(|limit| ("limit", (limit.min(1 << 32) + 1).to_string())));
     let answer = client.get(&format!("{path}{}", query(pairs)))?;
     let found = answer.json()?;
-    let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&item[field])], item);
+    let shown = if field == "data" { cells::data } else { cells::metadata };
+    let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&shown(item))], item);
     let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
     let rows = found.elements().iter().take(most).map(row).collect();
     if Rows::new(context.output, &["transaction", field]).print(rows)? {

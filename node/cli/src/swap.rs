@@ -19,6 +19,7 @@ use super::{
     names::{self, AssetName},
     print::Printed,
     profile::{Connection, Signer},
+    seals::SealFlags,
 };
 
 #[derive(Debug, Subcommand)]
@@ -55,6 +56,8 @@ pub(super) struct Offer {
     /// Metadata of all transfers, or of that of one asset: a JSON object, or @FILE
     #[arg(long, value_name = "[ASSET=]JSON", value_parser = metadata)]
     metadata: Vec<(Option<AssetName>, String)>,
+    #[command(flatten)]
+    sealed: SealFlags,
     #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
@@ -94,7 +97,7 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
     let client = Client::new(&arguments.connection, context)?;
     let key = only_signer(&arguments.signer, context)?;
     let (gives, gets) = (resolved(&arguments.give, &client)?, resolved(&arguments.get, &client)?);
-    let swap = Swap::with(arguments.with, arguments.until);
+    let swap = Swap::with(arguments.with, arguments.until).seals(arguments.sealed.seals()?);
     let swap = gives.iter().fold(swap, |swap, (asset, amount)| swap.give(*asset, *amount));
     let mut swap = gets.iter().fold(swap, |swap, (asset, amount)| swap.get(*asset, *amount));
     let assets: Vec<_> = gives.into_keys().chain(gets.into_keys()).collect();

@@ -161,6 +161,7 @@ fn described(report: &Json) -> String {
     if let Some(why) = report["reason"]["message"].as_str() {
         fields.push(("reason", format!("{}: {why}", text(&report["reason"]["code"]))));
     }
+    fields.extend(asset::cells::erasure(report).map(|it| ("erased", it)));
     fields.extend(content(&report["transaction"]));
     let rows: Vec<Vec<String>> =
         fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
@@ -174,9 +175,10 @@ pub(super) fn content(transaction: &Json) -> Vec<(&'static str, String)> {
         fields.push(("operation", cell(&transaction["operation"])));
         fields.push(("asset", asset::asset_of(transaction).unwrap_or("-").to_owned()));
         if !transaction["asset"]["data"].is_null() {
-            fields.push(("data", transaction["asset"]["data"].to_string()));
+            fields
+                .push(("data", asset::cells::readable(&transaction["asset"]["data"]).to_string()));
         }
-        fields.push(("metadata", transaction["metadata"].to_string()));
+        fields.push(("metadata", asset::cells::whole(&asset::cells::metadata(transaction))));
         fields.extend(terms::described(transaction));
     }
     for input in transaction["inputs"].elements() {
@@ -213,7 +215,7 @@ fn list(arguments: &List, context: &Context) -> Result<Printed, Failure> {
             cell(&transaction["operation"]),
             text(&transaction["id"]),
             outputs.to_string(),
-            cell(&transaction["metadata"]),
+            cell(&asset::cells::metadata(transaction)),
         ];
         Row::line(cells, transaction)
     });

@@ -4,7 +4,7 @@ use std::{
     fmt,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -42,6 +42,7 @@ pub(crate) struct State {
     /// The index of the URL that was last too slow with a second opinion.
     pub(crate) slow: Mutex<Option<usize>>,
     pub(crate) seen_height: AtomicU64,
+    pub(crate) takes_salt: AtomicBool,
     /// The indexes of the URLs that are known to be the root of an API.
     pub(crate) roots: Mutex<Vec<usize>>,
 }
@@ -96,6 +97,12 @@ impl Client {
     /// The indexes of all other URLs, in the order of a failover.
     pub(crate) fn others(&self, at: usize) -> impl Iterator<Item = usize> + use<> {
         (at + 1..self.0.urls.len()).chain(0..at)
+    }
+
+    /// The indexes of all URLs, the current one first.
+    pub(crate) fn in_turn(&self) -> impl Iterator<Item = usize> + use<> {
+        let first = self.current();
+        [first].into_iter().chain(self.others(first))
     }
 
     /// A client for one attempt at one validator, whose answers change nothing in this one.

@@ -4,16 +4,20 @@ use std::fmt::Display;
 
 use cairn_base::clock;
 use cairn_ledger::{
+    class::Class,
     idempotency::IdempotencyKey,
     terms::{File, Subject, Terms},
     transaction::build,
 };
+use cairn_seal::free_form;
 
 use crate::{
-    Client, Difference, Height, PaymentError, Prepared, PublicKey, Result, Sent, Share, Signed,
-    SigningKey, TermsError, TransactionId, Wait,
+    Client, Difference, Error, ErrorCode, Height, Notice, Operation, PaymentError, Prepared,
+    Protection, PublicKey, Repeatable, Result, SealingError, Seals, Sent, Share, Signed,
+    SigningKey, TermsError, TransactionId, Transient, Wait,
     idempotency::{Earlier, key_of, random_key},
     outbox::{Content, Template},
+    sealing::Salting,
     sending::{checked_metadata, has_members},
 };
 
@@ -23,6 +27,7 @@ use crate::{
 pub struct Create {
     data: String,
     metadata: String,
+    seals: Seals,
     shares: Vec<Share>,
     class: Option<String>,
     /// Without the class, whose version is read at each call.
@@ -39,6 +44,7 @@ impl Create {
         Self {
             data: data.to_string(),
             metadata: "null".to_owned(),
+            seals: Seals::default(),
             shares: Vec::new(),
             class: None,
             terms: Terms::default(),
@@ -98,6 +104,16 @@ impl Create {
         Self { metadata: metadata.to_string(), ..self }
     }
 
+    /// Seals a field for the signing keys of its readers: see [`Seals::field`]. The signer is a reader only if it is named.
+    pub fn seal(self, field: &str, readers: impl IntoIterator<Item = PublicKey>) -> Self {
+        self.seals(Seals::default().field(field, readers))
+    }
+
+    /// The same for several fields.
+    pub fn seals(self, seals: Seals) -> Self {
+        Self { seals: self.seals.and(seals), ..self }
+    }
+
     /// Names the creation, so that the call can be repeated: see [`crate::Transfer::idempotency_key`].
     pub fn idempotency_key(self, text: impl Into<String>) -> Self {
         Self { idempotency_key: Some(text.into()), ..self }
@@ -118,10 +134,14 @@ impl Create {
         Self { wait, ..self }
     }
 
-    pub(crate) fn template(&self, client: &Client, issuer: PublicKey) -> Result<Template<'_>> {
-        let Creation { metadata, shares, .. } = Creation::of(client, self, issuer)?;
+    pub(crate) fn content(&self) -> Vec<u8> {
+        free_form(&self.data, &self.metadata)
+    }
+
+    pub(crate) fn template(&self, client: &Client, issuer: &SigningKey) -> Result<Template<'_>> {
+        let Creation { metadata, shares, protection, .. } = Creation::of(client, self, issuer)?;
         let key = self.idempotency_key.as_deref();
-        Ok(Template { key, content: Content::Data(&self.data), metadata, shares })
+        Ok(Template { key, content: Content::Data(&self.data), metadata, shares, protection })
     }
 }
 
@@ -131,18 +151,29 @@ impl Client {
     /// # Errors
     /// The asset can exist only after [`crate::Error::OutcomeUnknown`].
     pub fn create(&self, asset: &Create, issuer: &SigningKey) -> Result<Sent> {
-        let creation = Creation::of(self, asset, issuer.public())?;
+        let creation = Creation::of(self, asset, issuer)?;
         if let Some(earlier) = creation.earlier(self)? {
             return Ok(earlier.sent);
+        }
+        if creation.protection.salting == Salting::Unknown && !asset.is_deterministic {
+            // A chain that takes no salt refuses its name.
+            let salted = Creation { protection: Protection::salt_only(), ..creation.clone() };
+            match self.send(&salted.sign(issuer)?, asset.wait) {
+                Err(error) if error.code() == Some(&ErrorCode::KeyName) => {}
+                outcome => return outcome,
+            }
+        } else {
+            creation.protection.warn_if_unknown(self);
         }
         // Another call with the same key may be faster.
         self.send(&creation.sign(issuer)?, asset.wait)
             .or_else(|error| creation.earlier(self).ok().flatten().map(|it| it.sent).ok_or(error))
     }
 
-    /// Signs a new asset and does not send it. Only terms and an idempotency key need a validator.
+    /// Signs a new asset and does not send it. Terms, seals and an idempotency key need a validator. If none answers,
+    /// any other asset gets no salt, with [`Notice::Unsalted`].
     pub fn sign_create(&self, asset: &Create, issuer: &SigningKey) -> Result<Signed> {
-        let creation = Creation::of(self, asset, issuer.public())?;
+        let creation = self.unsent(asset, issuer.public(), Some(issuer))?;
         match creation.earlier(self)? {
             Some(earlier) => Ok(earlier.signed()),
             None => Ok(Signed { bytes: creation.sign(issuer)?, is_committed: false }),
@@ -151,91 +182,165 @@ impl Client {
 
     /// A new asset without its signature, for [`Client::bind`] or [`Prepared::sign`].
     pub fn prepare_create(&self, asset: &Create, issuer: PublicKey) -> Result<Prepared> {
-        let creation = Creation::of(self, asset, issuer)?;
-        match creation.earlier(self)? {
-            Some(earlier) => Err(PaymentError::AlreadyCommitted(earlier.sent.id).into()),
-            None => creation.prepare(),
+        self.unsent(asset, issuer, None)?.prepare_new(self)
+    }
+
+    /// The same with the private key, from which a [deterministic](Create::deterministic) asset derives its salt.
+    pub fn prepare_own_create(&self, asset: &Create, issuer: &SigningKey) -> Result<Prepared> {
+        self.unsent(asset, issuer.public(), Some(issuer))?.prepare_new(self)
+    }
+
+    fn unsent<'a>(
+        &self,
+        asset: &'a Create,
+        issuer: PublicKey,
+        secret: Option<&'a SigningKey>,
+    ) -> Result<Creation<'a>> {
+        let given = Creation::given(asset, issuer, secret)?;
+        let is_plain = asset.terms == Terms::default()
+            && asset.class.is_none()
+            && asset.idempotency_key.is_none()
+            && asset.seals.is_empty();
+        match given.clone().completed(self) {
+            Err(Error::Transient(Transient::NoAnswer(_))) if is_plain => {
+                self.notify(&Notice::Unsalted);
+                Ok(given)
+            }
+            made => made.inspect(|it| it.protection.warn_if_unknown(self)),
         }
     }
 
-    /// The terms with the current version of the class.
-    fn creation_terms(&self, asset: &Create) -> Result<Terms> {
-        let class = match (asset.terms.issue, &asset.class) {
-            (Some(id), _) => {
-                self.chain_for_terms()?;
-                let name = self.origin(&id)?.class.ok_or(TermsError::NoClass(id))?.name;
-                let mut class = self.current_class(&name)?.reference();
-                class.unique.clear();
-                Some(class)
-            }
-            (None, Some(name)) => Some(self.current_class(name)?.reference()),
-            (None, None) => None,
+    /// The current version of the class of a new asset, or of a further issue.
+    fn class_of(&self, asset: &Create) -> Result<Option<Class>> {
+        let Some(id) = asset.terms.issue else {
+            return asset.class.as_ref().map(|name| self.current_class(name)).transpose();
         };
-        Ok(Terms { class, ..asset.terms.clone() })
+        self.chain_for_terms()?;
+        let name = self.origin(&id)?.class.ok_or(TermsError::NoClass(id))?.name;
+        Ok(Some(Class { unique: Vec::new(), ..self.current_class(&name)? }))
     }
 }
 
-/// The fields of an asset as they are signed.
+/// The fields of an asset in clear, and their protection.
+#[derive(Clone)]
 pub(crate) struct Creation<'a> {
     asset: &'a Create,
     issuer: PublicKey,
+    secret: Option<&'a SigningKey>,
     metadata: String,
     shares: Vec<Share>,
     key: Option<IdempotencyKey>,
+    protection: Protection,
+    /// A deterministic asset with salt.
+    derived: Option<Repeatable>,
 }
 
 impl<'a> Creation<'a> {
-    pub(crate) fn of(client: &Client, asset: &'a Create, issuer: PublicKey) -> Result<Self> {
+    pub(crate) fn of(client: &Client, asset: &'a Create, issuer: &'a SigningKey) -> Result<Self> {
+        Self::given(asset, issuer.public(), Some(issuer))?.completed(client)
+    }
+
+    /// The fields as the caller gave them.
+    fn given(asset: &'a Create, issuer: PublicKey, secret: Option<&'a SigningKey>) -> Result<Self> {
         has_members("data", &asset.data)?;
         let metadata = checked_metadata(&asset.metadata)?.to_owned();
         let shares = match asset.shares.is_empty() {
             true => vec![Share::to(issuer, 1)],
             false => asset.shares.clone(),
         };
-        let given = Self { asset, issuer, metadata, shares, key: None };
-        let terms = client.creation_terms(asset)?;
-        let metadata = client.with_terms(&given.metadata, &terms)?;
+        let protection = Protection::default();
+        Ok(Self { asset, issuer, secret, metadata, shares, key: None, protection, derived: None })
+    }
+
+    /// Adds terms, protection and the idempotency key.
+    fn completed(self, client: &Client) -> Result<Self> {
+        let Self { asset, issuer, .. } = self;
+        let class = client.class_of(asset)?;
+        let terms = Terms { class: class.as_ref().map(Class::reference), ..asset.terms.clone() };
+        let metadata = client.with_terms(&self.metadata, &terms)?;
+        let protection = match terms.issue {
+            Some(id) => client.protection_for(&id, &metadata, &asset.seals)?,
+            None => client.protection_of(
+                (Some(&asset.data), &metadata),
+                class.as_ref(),
+                &asset.seals,
+            )?,
+        };
+        let (has_terms, is_sealed) =
+            (terms != Terms::default(), protection.seals(&asset.content()));
+        let derives = asset.is_deterministic && protection.salting == Salting::On;
+        let has_unsalted_key = asset.is_deterministic && has_terms && !is_sealed;
+        let unsalted_key = has_unsalted_key.then(|| self.key_of_fields()).transpose()?;
         // The ledger commits a body with terms once, whatever its signature is.
         let key = match key_of(client, issuer, asset.idempotency_key.as_deref())? {
-            None if terms == Terms::default() => None,
-            None if asset.is_deterministic => Some(given.key_of_fields()?),
-            None => Some(random_key(issuer)),
+            None if asset.is_deterministic => unsalted_key.filter(|_| !derives),
+            None => (has_terms || is_sealed).then(|| random_key(issuer)),
             named => named,
         };
         let metadata = key.map(|key| key.add_to(&metadata)).unwrap_or(metadata);
-        Ok(Self { metadata, key, ..given })
+        let mut made = Self { metadata, key, protection, ..self };
+        if derives {
+            let secret = made.secret.ok_or(SealingError::NeedsSecret)?;
+            let mut derived = made.protection.repeatable(&made.draft()?, &[secret], 0)?;
+            derived.keys.extend(unsalted_key);
+            made.derived = Some(derived);
+        }
+        Ok(made)
     }
 
-    /// The same key for the same fields, also with another deadline or version of the class.
+    /// The key of an asset without salt. It is the same with another deadline or version of the class.
     fn key_of_fields(&self) -> Result<IdempotencyKey> {
         let terms = Terms { until: None, ..self.asset.terms.clone() };
         let terms = terms.add_to("null").map_err(PaymentError::Build)?;
         let class = self.asset.class.as_deref().unwrap_or("");
-        let body = self.prepare()?.body_hash();
+        let body = self.draft()?.body_hash();
         Ok(IdempotencyKey::of_text(self.issuer, &format!("{class} {body} {terms}")))
     }
 
-    pub(crate) fn prepare(&self) -> Result<Prepared> {
+    fn draft(&self) -> Result<Prepared> {
         let Self { asset, issuer, metadata, shares, .. } = self;
         Ok(build::prepare_create(&asset.data, metadata, shares, &[*issuer])
             .map_err(PaymentError::Build)?)
     }
 
-    fn sign(&self, issuer: &SigningKey) -> Result<Vec<u8>> {
-        let Self { asset, metadata, shares, .. } = self;
-        let distinct = (!asset.is_deterministic).then(|| issuer.with_entropy(clock::random()));
-        let issuer = distinct.as_ref().unwrap_or(issuer);
-        Ok(build::create(&asset.data, metadata, shares, issuer).map_err(PaymentError::Build)?)
+    pub(crate) fn prepare(&self) -> Result<Prepared> {
+        let comparer = self.secret.filter(|_| self.asset.has_idempotency_key());
+        match &self.derived {
+            Some(derived) => Ok(derived.prepared.clone()),
+            None => self.protection.apply(self.draft()?, comparer),
+        }
     }
 
-    /// The committed transaction of its idempotency key. Fails if that is another asset.
+    fn prepare_new(&self, client: &Client) -> Result<Prepared> {
+        match self.earlier(client)? {
+            Some(earlier) => Err(PaymentError::AlreadyCommitted(earlier.sent.id).into()),
+            None => self.prepare(),
+        }
+    }
+
+    fn sign(&self, issuer: &SigningKey) -> Result<Vec<u8>> {
+        let distinct = (!self.asset.is_deterministic).then(|| issuer.with_entropy(clock::random()));
+        let mut prepared = self.prepare()?;
+        prepared.sign(&[distinct.as_ref().unwrap_or(issuer)]);
+        Ok(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
+    }
+
+    /// The committed transaction of an earlier call. Fails if that is another asset.
     pub(crate) fn earlier(&self, client: &Client) -> Result<Option<Earlier>> {
-        let Some(key) = &self.key else { return Ok(None) };
+        let key = match (&self.key, &self.derived) {
+            (Some(key), _) => key,
+            (None, Some(derived)) => return client.repeated(derived, &self.protection),
+            (None, None) => return Ok(None),
+        };
         let Some(earlier) = Earlier::find(client, key, Height(0))? else { return Ok(None) };
+        let draft = free_form(&self.asset.data, &self.metadata);
         let outputs = earlier.transaction.outputs().iter().map(|it| (it.amount, &it.condition));
-        let is_same = earlier.has(&["asset", "data"], &self.asset.data)
-            && earlier.has_metadata(&self.metadata)
-            && outputs.eq(self.shares.iter().map(|it| (it.amount, &it.condition)));
-        if is_same { Ok(Some(earlier)) } else { Err(earlier.differs(Difference::Creation)) }
+        let is_same = earlier.transaction.operation() == Operation::Create
+            && outputs.eq(self.shares.iter().map(|it| (it.amount, &it.condition)))
+            && earlier.has_content(client, &draft, self.secret);
+        match is_same {
+            true => earlier.with_readers(&draft, &self.protection).map(Some),
+            false => Err(earlier.differs(Difference::Creation)),
+        }
     }
 }

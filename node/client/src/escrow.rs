@@ -3,8 +3,8 @@
 use cairn_ledger::transaction::build::{self, Spend};
 
 use crate::{
-    Client, OutputReference, PaymentError, PublicKey, Result, Share, SigningKey, TermsError,
-    TransactionId, sending::checked_metadata,
+    Client, OutputReference, PaymentError, Prepared, Protection, PublicKey, Result, Seals, Share,
+    Signed, SigningKey, TermsError, TransactionId, sending::checked_metadata,
 };
 
 /// An output that was put in escrow. It may be spent.
@@ -25,6 +25,15 @@ pub struct Escrowed {
     pub until: u64,
 }
 
+/// A claim or a refund that is not signed yet.
+#[derive(Clone, Debug)]
+pub struct EscrowEnd {
+    escrow: Escrowed,
+    /// The role and the key of the party that takes the output.
+    party: (&'static str, PublicKey),
+    metadata: String,
+}
+
 impl Client {
     /// The outputs that a transaction has put in escrow.
     pub fn escrowed_by(&self, id: &TransactionId) -> Result<Vec<Escrowed>> {
@@ -42,31 +51,64 @@ impl Client {
         });
         Ok(escrows.collect())
     }
+
+    /// Signs a claim or a refund from [`Escrowed::claim_draft`] or [`Escrowed::refund_draft`], and seals fields of its
+    /// metadata. A repeated call returns the committed transaction.
+    pub fn sign_escrow_end(
+        &self,
+        end: &EscrowEnd,
+        seals: &Seals,
+        key: &SigningKey,
+    ) -> Result<Signed> {
+        let draft = end.prepare(key)?;
+        let protection =
+            self.protection_for(&end.escrow.asset, checked_metadata(&end.metadata)?, seals)?;
+        let write = protection.repeatable(&draft, &[key], 0)?;
+        Ok(match self.repeated(&write, &protection)? {
+            Some(earlier) => earlier.signed(),
+            None => Signed { bytes: write.signed, is_committed: false },
+        })
+    }
 }
 
 impl Escrowed {
     /// Signs the transfer to the receiver, for [`Client::send`]. Equal calls give one transaction.
     pub fn claim(&self, metadata: &str, receiver: &SigningKey) -> Result<Vec<u8>> {
-        self.take(("receiver", self.receiver), metadata, receiver)
+        self.claim_draft(metadata).sign(receiver)
     }
 
     /// The same for the sender.
     pub fn refund(&self, metadata: &str, sender: &SigningKey) -> Result<Vec<u8>> {
-        self.take(("sender", self.sender), metadata, sender)
+        self.refund_draft(metadata).sign(sender)
     }
 
-    fn take(
-        &self,
-        (role, key): (&'static str, PublicKey),
-        metadata: &str,
-        signer: &SigningKey,
-    ) -> Result<Vec<u8>> {
+    /// The transfer to the receiver, for [`Client::sign_escrow_end`].
+    pub fn claim_draft(&self, metadata: &str) -> EscrowEnd {
+        EscrowEnd {
+            escrow: *self,
+            party: ("receiver", self.receiver),
+            metadata: metadata.to_owned(),
+        }
+    }
+
+    /// The same for the sender.
+    pub fn refund_draft(&self, metadata: &str) -> EscrowEnd {
+        EscrowEnd { party: ("sender", self.sender), ..self.claim_draft(metadata) }
+    }
+}
+
+impl EscrowEnd {
+    fn sign(&self, key: &SigningKey) -> Result<Vec<u8>> {
+        Ok(Protection::salt_only().repeatable(&self.prepare(key)?, &[key], 0)?.signed)
+    }
+
+    fn prepare(&self, signer: &SigningKey) -> Result<Prepared> {
+        let Self { escrow: Escrowed { output, asset, amount, .. }, party: (role, key), .. } = *self;
         if signer.public() != key {
             return Err(TermsError::OtherParty { role, key }.into());
         }
-        let (spend, share) = ([Spend::of(key, self.output)], [Share::to(key, self.amount)]);
-        let signed =
-            build::transfer(self.asset, checked_metadata(metadata)?, &spend, &share, &[signer]);
-        Ok(signed.map_err(PaymentError::Build)?)
+        let (spend, share) = ([Spend::of(key, output)], [Share::to(key, amount)]);
+        let draft = build::prepare(asset, checked_metadata(&self.metadata)?, &spend, &share);
+        Ok(draft.map_err(PaymentError::Build)?)
     }
 }

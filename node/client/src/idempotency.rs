@@ -6,10 +6,12 @@ use cairn_ledger::{
     ids::Hash,
     json::{self, Strictness},
 };
+use cairn_seal::{Sealed, in_clear};
 
 use crate::{
-    Client, Difference, Error, Fault, Height, Parsed, PaymentError, PublicKey, Result, Sent,
-    Signed, sending::signed_transaction, terms::repeatable,
+    Client, Difference, Error, Fault, Height, Notice, Parsed, PaymentError, Protection, PublicKey,
+    Result, SealingError, Sent, Signed, SigningKey, erased::erased_in, http::Response,
+    sending::signed_transaction, terms::repeatable,
 };
 
 /// The key for a text, if there is one. Fails on a chain without such keys.
@@ -51,33 +53,58 @@ impl Earlier {
         let IdempotencyKey { payer, hash } = key;
         let path = format!("/api/v2/idempotency-keys/{payer}/{hash}");
         let Some(answer) = client.read_found(&path, min_height)? else { return Ok(None) };
-        let report = answer.json()?;
-        let signed = signed_transaction(&report)
-            .filter(|it| it.idempotency_key() == Some(key))
-            .ok_or_else(|| answer.invalid(Fault::OtherIdempotencyKey))?;
-        let sent = Sent { resubmitted: true, ..Sent::of(&report, &answer, signed.bytes())? };
-        Ok(Some(Self { transaction: Parsed::clone(&signed), sent }))
+        Self::shown(client, &answer, |it| it.idempotency_key() == Some(key)).map(Some)
     }
 
-    /// Whether the part of the transaction at a path equals a JSON text, in the form that is signed.
-    pub(crate) fn has(&self, path: &[&str], text: &str) -> bool {
-        let canonical = |bytes, path: &[&str]| {
-            let (whole, mut text) = (json::parse(bytes, Strictness::Strict).ok()?, Vec::new());
-            json::write_canonical(
-                path.iter().try_fold(&whole, |it, name| it.get(name))?,
-                &mut text,
-            );
+    /// The transaction in an answer, which must be signed or confirmed, and pass a test.
+    pub(crate) fn shown(
+        client: &Client,
+        answer: &Response,
+        is_it: impl Fn(&Parsed) -> bool,
+    ) -> Result<Self> {
+        let report = answer.json()?;
+        let transaction = match signed_transaction(&report) {
+            Some(signed) => Some(Parsed::clone(&signed)),
+            None => erased_in(&report).map(|it| client.confirm_erased(it)).transpose()?,
+        };
+        let transaction =
+            transaction.filter(is_it).ok_or_else(|| answer.invalid(Fault::OtherIdempotencyKey))?;
+        client.note_if_erased(&transaction);
+        let sent = Sent { resubmitted: true, ..Sent::of(&report, answer, transaction.bytes())? };
+        Ok(Self { transaction, sent })
+    }
+
+    /// Whether it has the data and metadata of a draft in clear, apart from terms that depend on the moment of a call.
+    pub(crate) fn has_content(
+        &self,
+        client: &Client,
+        draft: &[u8],
+        signer: Option<&SigningKey>,
+    ) -> bool {
+        let (own, is_erased) = (self.transaction.bytes(), self.transaction.mark().is_some());
+        let (equal, is_certain) = Sealed::read(own).compare(draft, signer);
+        if !is_certain {
+            client.notify(&Notice::NotCompared(self.sent.id));
+        }
+        let content = |bytes: &[u8]| {
+            let whole = json::parse(bytes, Strictness::Strict).ok()?;
+            let mut text = repeatable(whole.get("metadata")?, is_erased);
+            let data = whole.get("asset")?.get("data").filter(|_| !is_erased);
+            json::write_canonical(data.unwrap_or(&json::Value::Null), &mut text);
             Some(text)
         };
-        canonical(self.transaction.bytes(), path)
-            .is_some_and(|it| Some(it) == canonical(text.as_bytes(), &[]))
+        content(in_clear(own, &equal).as_bytes()).is_some_and(|it| Some(it) == content(draft))
     }
 
-    /// Whether it has this metadata, apart from terms that depend on the moment of a call.
-    pub(crate) fn has_metadata(&self, text: &str) -> bool {
-        let parse = |bytes| json::parse(bytes, Strictness::Strict).ok();
-        let own = parse(self.transaction.bytes()).and_then(|it| it.get("metadata").map(repeatable));
-        own.is_some() && own == parse(text.as_bytes()).as_ref().map(repeatable)
+    /// Fails unless it seals the fields of a draft for the readers that the caller has named, or is erased.
+    pub(crate) fn with_readers(self, draft: &[u8], protection: &Protection) -> Result<Self> {
+        let unmet = protection.unmet(draft, &Sealed::read(self.transaction.bytes()));
+        match unmet.filter(|_| self.transaction.mark().is_none()) {
+            Some(field) => {
+                Err(SealingError::OtherReaders { id: self.sent.id, field: field.to_owned() }.into())
+            }
+            None => Ok(self),
+        }
     }
 
     /// The error for a call that differs from the first one.

@@ -1,6 +1,6 @@
 //! What a client reports while a call is in progress.
 
-use crate::{Error, ErrorAnswer, TransactionId};
+use crate::{Error, ErrorAnswer, PublicKey, TransactionId};
 
 /// A step of a call, for logs and progress displays: see [`crate::Builder::on_notice`].
 #[derive(Debug)]
@@ -18,6 +18,24 @@ pub enum Notice<'a> {
     EscrowedAmountStays(u128),
     /// A transfer spends outputs of this amount that other keys can spend too.
     SpendsSharedAmount(u64),
+    /// A transaction with data gets no salt, because no validator has told the protocol of the chain.
+    Unsalted,
+    /// The class demands readers that the caller has not named.
+    DemandedReaders {
+        /// The path of the field.
+        field: &'a str,
+        /// The readers that are added.
+        readers: &'a [PublicKey],
+    },
+    /// A repeated call has found its transaction without data, so it neither compares nor sends the data.
+    Erased {
+        /// The transaction.
+        id: TransactionId,
+        /// The erasure.
+        erasure: TransactionId,
+    },
+    /// A repeated call has found this transaction, and cannot compare its sealed values.
+    NotCompared(TransactionId),
     /// A validator is still building its index of accounts. Its answer has the progress.
     IndexBehind(&'a ErrorAnswer),
     /// A certified read has passed the verification.

@@ -215,7 +215,7 @@ impl Outbox {
     ) -> Answer<Claimed, C> {
         let mut sign = |template, key| self.sign(db, (template, key), two_phase);
         let (mut claim, members) = match write {
-            Write::Create(asset, key) => sign(asset.template(&self.client, key.public())?, key)?,
+            Write::Create(asset, key) => sign(asset.template(&self.client, key)?, key)?,
             Write::Transfer(transfer, key) => {
                 let template = transfer.template(&self.client, key.public())?.ok_or_else(|| {
                     let why =

@@ -7,8 +7,10 @@ use cairn_ledger::{
 };
 
 use crate::{
-    Client, Error, ErrorCode, Fault, Height, Notice, PaymentError, Result, TransactionId,
+    Client, Error, ErrorCode, Fault, Height, Notice, PaymentError, Query, Result, TransactionId,
+    erased::erased_id,
     http::{BodyKind, Request, Response},
+    idempotency::Earlier,
     reads::transferred_asset,
     second_opinions::SecondOpinions,
 };
@@ -67,6 +69,12 @@ impl Client {
     /// # Errors
     /// [`Error::Rejected`] with the code of a refusal, or [`Error::OutcomeUnknown`].
     pub fn send(&self, transaction: &[u8], wait: Wait) -> Result<Sent> {
+        // A repeated call for a signature returns this form, which no validator takes.
+        if let Some(id) = erased_id(transaction) {
+            let answer =
+                self.read(&format!("/api/v2/transactions/{id}"), Query::new(), Height(0))?;
+            return Ok(Earlier::shown(self, &answer.success()?, |it| it.id() == id)?.sent);
+        }
         let answer = self.submit(transaction, wait)?;
         match answer.is_success() {
             true => self.sent(&answer, transaction),

@@ -77,22 +77,26 @@ pub(crate) fn check_future(until: u64) -> Result<()> {
 }
 
 /// The canonical text of metadata without the terms in which a repeated call can differ: deadlines, the
-/// version of the class, and the chain and group that come with a deadline.
-pub(crate) fn repeatable(metadata: &Value<'_>) -> Vec<u8> {
-    fn strip(terms: &mut Value<'_>) {
+/// version of the class, the salt, and the chain and group that come with a deadline. `is_erased` also leaves out what an
+/// erasure removes.
+pub(crate) fn repeatable(metadata: &Value<'_>, is_erased: bool) -> Vec<u8> {
+    fn strip(terms: &mut Value<'_>, names: &[&str]) {
         match terms {
             Value::Object(members) => {
-                members
-                    .retain(|(name, _)| !["until", "version", "chain", "group"].contains(&&**name));
-                members.iter_mut().for_each(|(_, value)| strip(value));
+                members.retain(|(name, _)| !names.contains(&&**name));
+                members.iter_mut().for_each(|(_, value)| strip(value, names));
             }
-            Value::Array(elements) => elements.iter_mut().for_each(strip),
+            Value::Array(elements) => elements.iter_mut().for_each(|it| strip(it, names)),
             _ => {}
         }
     }
     let (mut metadata, mut text) = (metadata.clone(), Vec::new());
     if let Value::Object(members) = &mut metadata {
-        members.iter_mut().filter(|(name, _)| name == "$cairn").for_each(|(_, it)| strip(it));
+        members.retain(|(name, _)| !is_erased || name == "$cairn");
+        for (_, terms) in members.iter_mut().filter(|(name, _)| name == "$cairn") {
+            strip(terms, &["until", "version", "chain", "group", "salt"]);
+            strip(terms, if is_erased { &["files", "request"] } else { &[] });
+        }
     }
     json::write_canonical(&metadata, &mut text);
     text

@@ -13,7 +13,7 @@ use std::fmt::Display;
 use cairn_ledger::terms::{Escrow, File, Terms};
 
 pub(crate) use self::wallet::output_of;
-use crate::{Condition, OutputReference, PublicKey, Share, TransactionId, Wait};
+use crate::{Condition, OutputReference, PublicKey, Seals, Share, TransactionId, Wait};
 
 /// A payment, for [`crate::Client::transfer`]: who gets what, whichever outputs pay for it.
 #[derive(Clone, Debug)]
@@ -25,6 +25,7 @@ pub struct Transfer {
     everything: Option<Condition>,
     named: Vec<OutputReference>,
     metadata: String,
+    seals: Seals,
     terms: Terms,
     idempotency_key: Option<String>,
     wait: Wait,
@@ -39,6 +40,7 @@ impl Transfer {
             everything: None,
             named: Vec::new(),
             metadata: "null".to_owned(),
+            seals: Seals::default(),
             terms: Terms::default(),
             idempotency_key: None,
             wait: Wait::Committed,
@@ -106,6 +108,16 @@ impl Transfer {
     /// The metadata of the transaction: a JSON object, as a `serde_json::Value` or as text.
     pub fn metadata(self, metadata: impl Display) -> Self {
         Self { metadata: metadata.to_string(), ..self }
+    }
+
+    /// Seals a field for the signing keys of its readers: see [`Seals::field`]. The signer is a reader only if it is named.
+    pub fn seal(self, field: &str, readers: impl IntoIterator<Item = PublicKey>) -> Self {
+        self.seals(Seals::default().field(field, readers))
+    }
+
+    /// The same for several fields.
+    pub fn seals(self, seals: Seals) -> Self {
+        Self { seals: self.seals.and(seals), ..self }
     }
 
     /// Names the payment, for example by the number of an invoice. The ledger commits one transaction

@@ -46,8 +46,8 @@ fn numbers_are_printed_digit_by_digit() {
         for output in ["table", "json"] {
             let said = shell.says(&[line, &["--output", output]].concat());
             let spaces = said.replace([' ', '\n'], "");
-            // Tables cut long cells.
-            let start = &data[..if output == "json" { data.len() } else { 40 }];
+            // Tables cut long cells. In JSON the salt comes first.
+            let start = &data[1..if output == "json" { data.len() } else { 40 }];
             assert!(spaces.contains(start), "cairn {}: {said}", line.join(" "));
         }
     }
@@ -220,7 +220,7 @@ fn a_write_without_a_quorum_says_why_and_has_an_id() {
     let id = said.split(' ').find_map(|word| word.parse::<TransactionId>().ok()).expect("an id");
     fs::write(shell.home.join("rows.csv"), "serial\nA-17\n").unwrap();
     let said = shell.fails(1, &["asset", "import", "rows.csv", "--key", "alice.key"]);
-    assert!(said.contains("there is no quorum: ") && said.contains("repeat the command"), "{said}");
+    assert!(said.contains("NOT_CURRENT") && said.contains("the same command continues"), "{said}");
     federation.nodes[2].start_and_serve();
     until("it is committed", || federation.nodes[0].has(&id).then_some(()));
 }

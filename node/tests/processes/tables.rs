@@ -106,7 +106,9 @@ fn an_import_shows_its_progress_and_continues_after_ctrl_c() {
 /// The ids are those that commit fca89d8 gave these rows.
 #[test]
 fn an_import_that_an_earlier_version_began_continues_without_second_assets() {
-    let federation = Federation::start("tables-earlier", 1);
+    let mut federation = Federation::found_of(2, "tables-earlier", 1, 1, &super::backend());
+    federation.start_all();
+    federation.nodes[0].commits();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
     keys::write_new(&shell.home.join("shop.key"), &SigningKey::from_seed([7; 32])).unwrap();
     let half = "Stock of 2026\r\n\r\nSerial no;price;bought;new;note;n\r\n\
@@ -150,6 +152,12 @@ fn an_import_that_an_earlier_version_began_continues_without_second_assets() {
         let file = format!("{}/tables/fixtures/shown.{ending}", env!("CARGO_MANIFEST_DIR"));
         assert_eq!(ids(&[&file, "--sheet", "plain"]), expected, "{ending}");
     }
+
+    let member = federation.nodes[0].directory.join("member.key");
+    shell.says(&["federation", "upgrade", "--protocol", "3", "--key", member.to_str().unwrap()]);
+    let client = cairn_client::Client::new([&shell.url]).unwrap();
+    until("the chain takes salt", || client.chain_for_terms().and(client.current_height()).ok());
+    assert_eq!(ids(&csv), of_csv, "the ids without salt are found");
 }
 
 /// A file, flags, and the first asset or parts of the error.

@@ -1,5 +1,8 @@
 //! Classes, further issues, swaps, groups, escrow and statements, written with the command.
 
+#[path = "trade/privacy.rs"]
+mod privacy;
+
 use std::fs;
 
 use serde_json::{Value, json};

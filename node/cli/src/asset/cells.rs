@@ -1,6 +1,12 @@
-//! Table cells for the class and the issuers of an asset, and for what the terms say about outputs.
+//! Table cells for the class and the issuers of an asset, for its free-form data, and for what the terms say about outputs.
+
+use cairn_client::seal::Sealed;
+use serde_json::json;
 
 use crate::{client::text, dates, json::Json, names::cell as key, print::cell};
+
+/// Free-form data is an object or null, so no sender can imitate this.
+const ERASED: &str = "(erased)";
 
 /// The time of a block.
 pub(crate) fn time(ms: &Json) -> String {
@@ -46,9 +52,60 @@ pub(super) fn file(file: &Json) -> String {
     format!("{}, {} bytes, SHA-256 {}", file["name"], file["size"], text(&file["sha256"]))
 }
 
-/// Metadata without its terms, which other cells describe.
-pub(super) fn own_metadata(of: &Json) -> Json {
-    let Json::Object(members) = &of["metadata"] else { return of["metadata"].clone() };
-    let own: Vec<_> = members.iter().filter(|(name, _)| name != "$cairn").cloned().collect();
-    if own.is_empty() && !members.is_empty() { Json::Null } else { Json::Object(own) }
+/// When and on whose word the data of an item was erased.
+pub(crate) fn erasure(of: &Json) -> Option<String> {
+    let erased = &of["erased"];
+    let (id, ground) = (erased["erasure"].as_str()?, erased["ground"].as_str());
+    let by = ground.map(|ground| format!(" by {} ({ground})", keys(&erased["signers"])));
+    Some(format!("{}{}, erasure {id}", time(&erased["time_ms"]), by.unwrap_or_default()))
+}
+
+/// The data of an asset or a statement, for [`cell`] or [`whole`].
+pub(crate) fn data(of: &Json) -> Json {
+    if of["erased"].is_null() { readable(&of["data"]) } else { ERASED.into() }
+}
+
+/// The same for metadata, without its terms, which other cells describe.
+pub(crate) fn own_metadata(of: &Json) -> Json {
+    if of["erased"].is_null() {
+        readable(&without(&of["metadata"], &["$cairn"]))
+    } else {
+        ERASED.into()
+    }
+}
+
+/// The same with the terms, but without the salt.
+pub(crate) fn metadata(of: &Json) -> Json {
+    if of["erased"].is_null() {
+        readable(&without(&of["metadata"], &["$cairn", "salt"]))
+    } else {
+        ERASED.into()
+    }
+}
+
+/// Free-form data at its full length.
+pub(crate) fn whole(value: &Json) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Free-form data with the names of the readers in place of each envelope.
+pub(crate) fn readable(value: &Json) -> Json {
+    let Json::Object(members) = value else { return value.clone() };
+    let shown = |value: &Json| match Sealed::readers_in(&value.to_string())[..] {
+        [] => readable(value),
+        ref readers => Json::String(format!("(sealed for {})", keys(&json!(readers).into()))),
+    };
+    Json::Object(members.iter().map(|(name, value)| (name.clone(), shown(value))).collect())
+}
+
+/// Leaves out a nested member, and the objects that have no other.
+fn without(value: &Json, path: &[&str]) -> Json {
+    let [first, rest @ ..] = path else { return Json::Null };
+    let Json::Object(members) = value else { return value.clone() };
+    let kept = members.iter().filter_map(|(name, value)| match name == first {
+        true => Some((name.clone(), without(value, rest))).filter(|it| !it.1.is_null()),
+        false => Some((name.clone(), value.clone())),
+    });
+    let kept: Vec<_> = kept.collect();
+    if kept.is_empty() && !members.is_empty() { Json::Null } else { Json::Object(kept) }
 }

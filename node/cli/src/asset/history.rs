@@ -114,6 +114,7 @@ fn notes(transaction: &Json, output: &Json) -> Vec<String> {
     notes.extend(terms["parents"].elements().iter().map(|id| format!("made from {}", cell(id))));
     notes.extend(terms["group"]["hash"].as_str().map(|hash| format!("group {hash}")));
     notes.extend(transaction["files"].elements().iter().map(|it| format!("file {}", it["name"])));
+    notes.extend(cells::erasure(transaction).map(|it| format!("erased {it}")));
     notes
 }
 

@@ -10,6 +10,7 @@ mod survey;
 
 use std::path::PathBuf;
 
+use cairn_client::api::Report;
 use cairn_ledger::{signature::SigningKey, terms::Terms};
 use cairn_tables::{Doubts, Options, Plan, named_rows};
 use clap::Args;
@@ -27,13 +28,14 @@ use super::{recipient::Recipient, signers};
 use crate::{
     Context,
     bulk::{Bulk, Item},
-    client::{Client, text},
+    client::{Client, failure, text},
     interrupt::Interrupt,
     json::Json,
     names, number,
     print::{Printed, Row, Rows, cell, harmless},
     profile::{Connection, Signer},
     progress::Progress,
+    seals::SealFlags,
 };
 use cairn_base::exit::{ExitCode, Failure};
 
@@ -50,7 +52,7 @@ become JSON numbers if the whole column has them, and dates become 2026-12-31; e
 Where a column or a row can mean two things, nothing is sent, and the message has the flags that decide it.
 
 The same row makes the same asset each time. So after a stop the same command continues, and a longer file
-adds only what is new.
+adds only what is new. Data that was erased is not written again.
 
 With --class, cells get the types of its schema, and all rows are checked first. If the class has a unique field,
 an edited row makes no second asset: the command names what differs, writes nothing, and fails.
@@ -82,6 +84,8 @@ pub(crate) struct Arguments {
     /// Metadata of each transaction: a JSON object, or @FILE
     #[arg(long, value_name = "JSON", default_value = "null")]
     metadata: String,
+    #[command(flatten)]
+    sealed: SealFlags,
     /// Show what would be created, and send nothing
     #[arg(long)]
     dry_run: bool,
@@ -111,7 +115,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let key = key(arguments, class.as_ref(), context)?;
     let client = client.as_ref().filter(|_| key.is_some());
     // A dry run without a key checks the rows with any key.
-    let issuer = Issuer::new(key.unwrap_or_else(|| SigningKey::from_seed([1; 32])), arguments)?;
+    let mut issuer = Issuer::new(key.unwrap_or_else(|| SigningKey::from_seed([1; 32])), arguments)?;
+    protect(&mut issuer, (&plan, arguments), class.as_ref(), client)?;
     let terms = class.as_ref().map(|it| it.terms(it.rules.version)).unwrap_or_default();
     let survey = Survey {
         issuer: &issuer,
@@ -169,6 +174,22 @@ fn key(
     Ok(Some(key))
 }
 
+/// Finds the reader keys. Without a client it only checks the names of the fields.
+fn protect(
+    issuer: &mut Issuer<'_>,
+    (plan, arguments): (&Plan, &Arguments),
+    class: Option<&TargetClass>,
+    client: Option<&Client>,
+) -> Result<(), Failure> {
+    let (seals, rules) = (arguments.sealed.seals()?, class.map(|class| &class.rules));
+    let contents: Vec<_> = plan.assets.iter().map(|asset| issuer.content(asset)).collect();
+    let Some(client) = client.map(Client::library) else {
+        return seals.paths_in(&contents).map(drop).map_err(failure);
+    };
+    issuer.protection = client.protection(&contents, rules, &seals).map_err(failure)?;
+    Ok(())
+}
+
 /// All rows, or an error that names each invalid one.
 fn checked_rows<'p>(
     plan: &'p Plan,
@@ -184,7 +205,8 @@ fn checked_rows<'p>(
         class.check_repetitions(&plan.assets, &mut faults);
     }
     // Other rows differ only in their data, which the plan has checked.
-    if survey.class.is_some() || arguments.new || arguments.table.owner_column.is_some() {
+    let seals = !arguments.sealed.seals()?.is_empty();
+    if survey.class.is_some() || seals || arguments.new || arguments.table.owner_column.is_some() {
         survey.run(&mut rows, &mut faults)?;
     }
     faults.check(&arguments.file).map(|()| rows)
@@ -203,10 +225,9 @@ fn check_unchanged(
     if numbers.is_empty() {
         return Ok(());
     }
-    let what = format!(
-        "{}: the ledger has a different asset with the same unique value",
-        named_rows(&numbers)
-    );
+    let same = if arguments.class.is_some() { "unique value" } else { "data" };
+    let what =
+        format!("{}: the ledger has a different asset with the same {same}", named_rows(&numbers));
     if arguments.skip_changed {
         note!("{what}, which stays as it is");
         return Ok(());
@@ -228,7 +249,7 @@ fn send(
     let (mut bulk, interrupt) = (Bulk::new(client, None)?, Interrupt::listen_while_sending()?);
     let progress = Progress::items("importing", surveyed.len() as u64);
     let mut rows = Rows::new(context.output, &HEAD);
-    let (mut sent, mut has_reader, mut needs_class) = (0, true, false);
+    let (mut sent, mut has_reader, mut advice) = (0, true, "");
     for window in surveyed.chunks(WINDOW) {
         let stopped = |failure: Failure| Failure {
             message: format!("{failure}; the same command continues"),
@@ -240,16 +261,14 @@ fn send(
                 "the output was closed after {sent} rows"
             ))));
         }
-        let (mut items, mut printed) = (Vec::new(), Vec::with_capacity(window.len()));
-        for (draft, existing) in window {
-            let from = draft.asset.row;
-            match existing {
-                Some(existing) => printed.push((from, line_of_existing(from, existing))),
-                None => items.push(Item { from, line: issuer.sign(draft, terms)? }),
-            }
-        }
+        let mut printed = Vec::with_capacity(window.len());
+        let items = missing(window, (issuer, terms), client, &mut printed).map_err(stopped)?;
         bulk.send(&items, |item, report| {
-            needs_class |= report["reason"]["code"] == "CLASS_REQUIRED";
+            advice = match report["reason"]["code"].as_str() {
+                Some("CLASS_REQUIRED") => ": this chain allows only assets of a class; add --class with one of cairn class list",
+                Some("IDEMPOTENCY_KEY_USED") => ", because another run was faster: the same command lists the assets",
+                _ => advice,
+            };
             printed.push((item.from, line(item.from, report)));
         })?;
         printed.sort_by_key(|(row, _)| *row);
@@ -258,17 +277,38 @@ fn send(
         has_reader = rows.print(printed.into_iter().map(|(_, line)| line).collect())?;
     }
     progress.done();
-    let advice = match needs_class {
-        true => {
-            ": this chain allows only assets of a class; add --class with one of cairn class list"
-        }
-        false => "",
-    };
     match bulk.counts.refused() {
         0 => Ok(Printed::nothing()),
         1 => Err(Failure::general(format!("one row was refused{advice}"))),
         refused => Err(Failure::general(format!("{refused} rows were refused{advice}"))),
     }
+}
+
+/// Signs the rows that the ledger lacks, and adds the others to `printed`.
+fn missing(
+    rows: &[Surveyed<'_>],
+    (issuer, terms): (&Issuer<'_>, &Terms),
+    client: &Client,
+    printed: &mut Vec<(u64, Row)>,
+) -> Result<Vec<Item>, Failure> {
+    let (mut numbers, mut writes, mut items) = (Vec::new(), Vec::new(), Vec::new());
+    for (draft, existing) in rows {
+        let from = draft.asset.row;
+        if let Some(existing) = existing {
+            printed.push((from, line_of_existing(from, existing)));
+        } else {
+            numbers.push(from);
+            writes.push(issuer.sign(draft, terms)?);
+        }
+    }
+    let found = client.library().find_repeated(&writes).map_err(failure)?;
+    for ((from, write), report) in numbers.into_iter().zip(writes).zip(found) {
+        match report.map(|it| json!(Report { resubmitted: true, ..it })) {
+            Some(report) => printed.push((from, line(from, &report.into()))),
+            None => items.push(Item { from, line: write.signed }),
+        }
+    }
+    Ok(items)
 }
 
 fn line_of_existing(row: u64, Existing { id, differences }: &Existing) -> Row {

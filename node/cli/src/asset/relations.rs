@@ -112,7 +112,7 @@ fn child(child: &Json) -> Vec<String> {
         text(&child["id"]),
         cells::class(child),
         cells::keys(&child["issuers"]),
-        cell(&child["data"]),
+        cell(&cells::data(child)),
     ]
 }
 
@@ -128,6 +128,6 @@ fn statement(statement: &Json) -> Vec<String> {
         cells::time(&statement["created"]["time_ms"]),
         state,
         cells::class(statement),
-        cell(&statement["data"]) + &files.collect::<String>(),
+        cell(&cells::data(statement)) + &files.collect::<String>(),
     ]
 }

@@ -79,7 +79,7 @@ pub(super) fn signed(Signed { bytes, is_committed, .. }: &Signed) -> Printed {
     if !is_committed {
         return unchanged(bytes);
     }
-    note!("the transaction of this idempotency key is committed already");
+    note!("this transaction is committed already");
     // Another program may have sent it in several lines.
     unchanged(Json::parse(bytes).unwrap_or_default().to_string().as_bytes())
 }

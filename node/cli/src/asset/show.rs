@@ -143,9 +143,10 @@ fn fields(asset: &Json) -> Vec<(&str, String)> {
     head.extend(class(asset).map(|class| ("class", class)));
     head.extend([
         ("issued by", cells::keys(&asset["issuers"])),
-        ("data", asset["data"].to_string()),
-        ("metadata", cells::own_metadata(asset).to_string()),
+        ("data", cells::whole(&cells::data(asset))),
+        ("metadata", cells::whole(&cells::own_metadata(asset))),
     ]);
+    head.extend(cells::erasure(asset).map(|it| ("erased", it)));
     head.extend(state(asset));
     head.push((
         "created",
@@ -163,7 +164,10 @@ fn fields(asset: &Json) -> Vec<(&str, String)> {
     head.extend(asset["files"].elements().iter().map(|file| ("file", cells::file(file))));
     if last["id"] != asset["id"] {
         let newest = format!("{} in block {}", text(&last["id"]), last["height"]);
-        head.extend([("newest", newest), ("its metadata", cells::own_metadata(last).to_string())]);
+        head.extend([
+            ("newest", newest),
+            ("its metadata", cells::whole(&cells::own_metadata(last))),
+        ]);
     }
     head
 }

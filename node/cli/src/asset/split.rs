@@ -63,11 +63,12 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let inherited = client.library().origin(&parent).map_err(failure)?.class.map(|it| it.name);
     let class = arguments.class.clone().or(inherited);
     let split = Split::of(parent, retired)
+        .seals(annotations.sealed.seals()?)
         .metadata(json_text("--retire-metadata", &arguments.retire_metadata)?);
     let mut split = idempotency.idempotency_key.iter().fold(split, Split::idempotency_key);
     for (data, amount) in part.iter().zip(amount.iter().cycle()) {
         let share = to.as_ref().map_or(Share::to(owner.public(), *amount), |to| to.share(*amount));
-        let part = annotations.on_create(Create::new(json_text("--part", data)?).share(share))?;
+        let part = annotations.on_part(Create::new(json_text("--part", data)?).share(share))?;
         split = split.part(class.iter().fold(part, Create::class));
     }
     let failed = if idempotency.idempotency_key.is_some() { repeatable_failure } else { failure };

@@ -17,9 +17,10 @@ use crate::{
     client::{Client, failure, repeatable_failure},
     deadline,
     print::Printed,
+    seals::SealFlags,
 };
 
-/// Metadata and files.
+/// Metadata, files and sealed fields.
 #[derive(Debug, Args)]
 pub(crate) struct Annotations {
     /// Metadata of this transaction: a JSON object, or @FILE
@@ -28,6 +29,8 @@ pub(crate) struct Annotations {
     /// Record the name, size and SHA-256 of a file, which stays with you; repeat it for several
     #[arg(long, value_name = "FILE")]
     attach: Vec<PathBuf>,
+    #[command(flatten)]
+    pub(super) sealed: SealFlags,
 }
 
 /// What a transaction says beside its asset and its outputs.
@@ -54,13 +57,18 @@ pub(crate) struct Delivery {
 
 impl Annotations {
     pub(crate) fn on_create(&self, create: Create) -> Result<Create, Failure> {
+        Ok(self.on_part(create)?.seals(self.sealed.seals()?))
+    }
+
+    /// Without the seals, which a split has for all of its parts.
+    pub(super) fn on_part(&self, create: Create) -> Result<Create, Failure> {
         let create = create.metadata(json_text("--metadata", &self.metadata)?);
         Ok(self.files()?.into_iter().fold(create, Create::attach))
     }
 
     pub(crate) fn on_transfer(&self, transfer: Transfer) -> Result<Transfer, Failure> {
         let transfer = transfer.metadata(json_text("--metadata", &self.metadata)?);
-        Ok(self.files()?.into_iter().fold(transfer, Transfer::attach))
+        Ok(self.files()?.into_iter().fold(transfer, Transfer::attach).seals(self.sealed.seals()?))
     }
 
     fn files(&self) -> Result<Vec<File>, Failure> {
@@ -100,7 +108,7 @@ impl Delivery {
     ) -> Result<Printed, Failure> {
         let (client, create) = (client.library(), create.wait(self.sending.wait.into()));
         let printed = if self.prepare {
-            client.prepare_create(&create, issuer.public()).map(|it| unchanged(&it.to_json()))
+            client.prepare_own_create(&create, issuer).map(|it| unchanged(&it.to_json()))
         } else if self.sending.is_dry_run() {
             client.sign_create(&create, issuer).map(|it| signed(&it))
         } else {

@@ -2,8 +2,8 @@
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{
-    Error, ErrorCode, Fault, NotFound, Notice, PaymentError, PublicKey, SettingsError, TermsError,
-    TransactionId, Transient, Unspent,
+    Error, ErrorCode, Fault, NotFound, Notice, PaymentError, PublicKey, SealingError,
+    SettingsError, TermsError, TransactionId, Transient, Unspent, seal::SealError,
 };
 
 use crate::{dates::utc, interrupt, names, print::harmless};
@@ -13,7 +13,8 @@ const NAMED_MAX: usize = 10;
 
 /// The exit code and the sentence for an error.
 pub(crate) fn failure(error: Error) -> Failure {
-    let code = match error {
+    let code = match &error {
+        Error::Sealing(cause) if matches!(**cause, SealingError::File(_)) => ExitCode::Key,
         Error::Settings(SettingsError::ApiKey | SettingsError::Authorities { .. }) => {
             ExitCode::Config
         }
@@ -46,6 +47,7 @@ fn sentence(error: &Error) -> String {
         Error::OutcomeUnknown { id, cause } => outcome_unknown(id, cause),
         Error::NotFound(NotFound::Refused(id)) => format!("{error}: cairn tx show {id} says why"),
         Error::Payment(error) => harmless(&payment(error)),
+        Error::Sealing(error) => harmless(&sealing(error)),
         Error::Terms(error) => harmless(&terms(error)),
         Error::Transient(Transient::NoStream(_)) | Error::InvalidAnswer(_) => {
             harmless(&error.to_string())
@@ -150,6 +152,26 @@ fn terms(error: &TermsError) -> String {
     }
 }
 
+fn sealing(error: &SealingError) -> String {
+    match error {
+        SealingError::NoReaderKey(key) => format!(
+            "{} has published no reader key: its holder does that with cairn reader publish",
+            names::shown(key)
+        ),
+        SealingError::SecretMissing(_) => format!(
+            "{error}: name its file with --reader-key. If that is lost, cairn reader rotate makes a new key"
+        ),
+        SealingError::OtherReaders { .. } => {
+            format!("{error}. cairn reader grant adds a reader to a sealed field")
+        }
+        SealingError::Irrevocable => format!("{error}: cairn reader rotate"),
+        SealingError::Envelope(SealError::Readers(field, 0)) => {
+            format!("`{field}` needs a reader: --seal {field} --for READER names one")
+        }
+        _ => error.to_string(),
+    }
+}
+
 fn spend_flags(outputs: &[Unspent]) -> String {
     let flags = outputs.iter().take(NAMED_MAX).map(|Unspent { amount, spend, .. }| {
         let owners: Vec<_> = spend.owners.iter().map(PublicKey::to_string).collect();
@@ -179,6 +201,25 @@ pub(crate) fn notice(notice: &Notice<'_>) {
         }
         Notice::SpendsSharedAmount(amount) => {
             note!("it spends outputs of {amount} that other keys can spend too");
+        }
+        Notice::Unsalted => note!(
+            "warning: the data gets no salt, because no validator has told the protocol of the chain. \
+             After an erasure, data that can be guessed stays guessable"
+        ),
+        Notice::DemandedReaders { field, readers } => {
+            note!(
+                "the class demands that {} is sealed for {}",
+                harmless(field),
+                names::all_shown(readers)
+            );
+        }
+        Notice::Erased { id, erasure } => {
+            note!("the data of {id} was erased by erasure {erasure}; it is not written again");
+        }
+        Notice::NotCompared(id) => {
+            note!(
+                "warning: the sealed values of {id} were not compared with these: cairn open shows them"
+            );
         }
         Notice::IndexBehind(answer) => {
             let progress = harmless(answer.detail.as_deref().unwrap_or_default());

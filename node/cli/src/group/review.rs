@@ -6,7 +6,7 @@ use cairn_client::{Condition, GroupState, Origin, Party, Review, TransactionId};
 use serde_json::{Value, json};
 
 use crate::{
-    asset::signers_of,
+    asset::{cells, signers_of},
     dates::utc,
     json::Json,
     names,
@@ -40,15 +40,8 @@ pub(crate) fn swap(review: &Review, side: &Party, is_signer: bool) -> Printed {
     fields.extend(amounts(gets, &side.gets(), review));
     fields.extend(review.parties.iter().filter(|it| *it != side).map(|it| ("with", owners(it))));
     // Each signature covers the metadata of all members.
-    for member in members(review) {
-        if let Json::Object(all) = &member["metadata"]
-            && all.len() > 1
-        {
-            let own =
-                Json::Object(all.iter().filter(|(name, _)| name != "$cairn").cloned().collect());
-            fields.push(("metadata", own.to_string()));
-        }
-    }
+    let metadata = members(review).map(|it| cells::own_metadata(&it)).filter(|it| !it.is_null());
+    fields.extend(metadata.map(|it| ("metadata", it.to_string())));
     printed(review, fields)
 }
 
@@ -97,20 +90,25 @@ fn owners(party: &Party) -> String {
 fn amounts(verb: &'static str, amounts: &BTreeMap<TransactionId, u128>, review: &Review) -> Fields {
     let mut fields = Fields::new();
     for (id, amount) in amounts {
-        let Origin { class, issuers, data, amount: created, .. } = &review.assets[id];
+        let Origin { class, issuers, data, amount: created, erasure, .. } = &review.assets[id];
+        let data = cells::readable(&Json::parse(data.as_bytes()).unwrap_or_default());
         let issued =
             format!("created by {} with an amount of {created}", names::all_shown(issuers));
         let class = match class {
             None => "WARNING: it has no class, so anybody can create an asset that looks the same"
                 .to_owned(),
+            Some(class) if erasure.is_some() => format!("class {}", class.name),
             Some(class) => {
-                let data = Json::parse(data.as_bytes()).unwrap_or_default();
                 let unique = class.unique.iter().map(|it| format!(", {it} {}", data[it.as_str()]));
                 format!("class {}{}", class.name, unique.collect::<String>())
             }
         };
+        let data = match erasure {
+            Some(_) => "WARNING: its data was erased, so with one --url its class and issuer are that validator's word".to_owned(),
+            None => format!("data {}", clip(&data.to_string())),
+        };
         fields.push((verb, format!("{amount} of asset {id}")));
-        fields.extend([class, issued, format!("data {}", clip(data))].map(|line| ("", line)));
+        fields.extend([class, issued, data].map(|line| ("", line)));
     }
     fields
 }

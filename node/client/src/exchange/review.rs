@@ -156,7 +156,9 @@ impl Client {
         let first = transactions.first().ok_or_else(unproven)?;
         let is_proven = first.group().is_some_and(|it| it.hash == group.hash)
             && leading(&transactions).is_some()
-            && admit(transactions).iter().all(Result::is_ok);
+            && admit(transactions.into_iter().filter(|it| it.mark().is_none()).collect())
+                .iter()
+                .all(Result::is_ok);
         if is_proven { Ok(Some(members)) } else { Err(unproven()) }
     }
 }

@@ -3,11 +3,12 @@
 use std::fmt::Display;
 
 use cairn_base::clock;
+use cairn_seal::free_form;
 
 use super::check_size;
 use crate::{
-    Client, Create, Difference, PaymentError, PublicKey, Result, Sent, SigningKey, TransactionId,
-    Transfer, Wait, create::Creation,
+    Client, Create, Difference, PaymentError, PublicKey, Result, Seals, Sent, SigningKey,
+    TransactionId, Transfer, Wait, create::Creation,
 };
 
 /// A group needs a deadline. This one outlasts every retry, and a clock that is minutes behind.
@@ -21,14 +22,15 @@ pub struct Split {
     amount: u64,
     metadata: String,
     parts: Vec<Create>,
+    seals: Seals,
     idempotency_key: Option<String>,
 }
 
 impl Split {
     /// Retires this amount of an asset. [`Split::part`] adds the new assets.
     pub fn of(parent: TransactionId, amount: u64) -> Self {
-        let metadata = "null".to_owned();
-        Self { parent, amount, metadata, parts: Vec::new(), idempotency_key: None }
+        let (metadata, seals) = ("null".to_owned(), Seals::default());
+        Self { parent, amount, metadata, parts: Vec::new(), seals, idempotency_key: None }
     }
 
     /// Adds a new asset, of at most 15.
@@ -42,6 +44,11 @@ impl Split {
         Self { metadata: metadata.to_string(), ..self }
     }
 
+    /// Seals these fields in each of its transactions that has them.
+    pub fn seals(self, seals: Seals) -> Self {
+        Self { seals: self.seals.and(seals), ..self }
+    }
+
     /// Names the split, so that the call can be repeated: see [`Transfer::idempotency_key`].
     pub fn idempotency_key(self, text: impl Into<String>) -> Self {
         Self { idempotency_key: Some(text.into()), ..self }
@@ -50,10 +57,11 @@ impl Split {
     /// Each part has an idempotency key of its own, by which a repeated call compares it.
     fn members(&self, owner: PublicKey) -> (Transfer, Vec<Create>) {
         let retire = Transfer::of(self.parent).retire(owner, self.amount).metadata(&self.metadata);
-        let Some(text) = &self.idempotency_key else { return (retire, self.parts.clone()) };
+        let retire = retire.seals(self.seals.within(&free_form("null", &self.metadata)));
+        let parts = self.parts.iter().map(|it| it.clone().seals(self.seals.within(&it.content())));
+        let Some(text) = &self.idempotency_key else { return (retire, parts.collect()) };
         let key = |at| format!("{text}\0part {at} of {} of {owner}", self.parts.len());
-        let parts =
-            self.parts.iter().enumerate().map(|(at, it)| it.clone().idempotency_key(key(at)));
+        let parts = parts.enumerate().map(|(at, it)| it.idempotency_key(key(at)));
         (retire.idempotency_key(text), parts.collect())
     }
 }
@@ -68,8 +76,12 @@ impl Client {
         issuer: &SigningKey,
     ) -> Result<Vec<Sent>> {
         check_size(split.parts.len() + 1)?;
+        let contents = split.parts.iter().map(Create::content);
+        split
+            .seals
+            .paths_in(&Vec::from_iter(contents.chain([free_form("null", &split.metadata)])))?;
         let (retire, parts) = split.members(owner.public());
-        let parts = parts.iter().map(|part| Creation::of(self, part, issuer.public()));
+        let parts = parts.iter().map(|part| Creation::of(self, part, issuer));
         let parts = parts.collect::<Result<Vec<_>>>()?;
         let earlier = || self.earlier_split(&retire, owner.public(), &parts);
         if let Some(members) = earlier()? {

@@ -3,11 +3,12 @@
 use std::{collections::BTreeMap, fmt::Display};
 
 use cairn_ledger::terms::Terms;
+use cairn_seal::free_form;
 
 use super::{GroupState, Member, Party, Review, check_size};
 use crate::{
-    Client, Condition, Error, PublicKey, Result, Sent, SigningKey, TermsError, TransactionId,
-    Transfer, Wait, terms::value_of,
+    Client, Condition, Error, PublicKey, Result, Seals, Sent, SigningKey, TermsError,
+    TransactionId, Transfer, Wait, terms::value_of,
 };
 
 /// An exchange, for [`Client::offer`].
@@ -19,12 +20,14 @@ pub struct Swap {
     gives: Vec<(TransactionId, u64)>,
     gets: Vec<(TransactionId, u64)>,
     metadata: BTreeMap<TransactionId, String>,
+    seals: Seals,
 }
 
 impl Swap {
     /// A swap that `party` can accept before `until`, in milliseconds since 1970.
     pub fn with(party: PublicKey, until: u64) -> Self {
-        Self { with: party, until, gives: Vec::new(), gets: Vec::new(), metadata: BTreeMap::new() }
+        let (metadata, seals) = Default::default();
+        Self { with: party, until, gives: Vec::new(), gets: Vec::new(), metadata, seals }
     }
 
     /// Adds an amount that goes to the other party.
@@ -37,6 +40,11 @@ impl Swap {
     pub fn get(mut self, asset: TransactionId, amount: u64) -> Self {
         self.gets.push((asset, amount));
         self
+    }
+
+    /// Seals these fields in each of its transactions that has them.
+    pub fn seals(self, seals: Seals) -> Self {
+        Self { seals: self.seals.and(seals), ..self }
     }
 
     /// The metadata of the transfer of one of its assets: a JSON object.
@@ -55,6 +63,8 @@ impl Client {
             return Err(TermsError::OneParty(own).into());
         }
         check_size(swap.gives.len() + swap.gets.len())?;
+        swap.seals
+            .paths_in(&Vec::from_iter(swap.metadata.values().map(|it| free_form("null", it))))?;
         let (mut members, mut assets) = (Vec::new(), Vec::new());
         for (legs, from, to) in [(&swap.gives, own, other), (&swap.gets, other, own)] {
             for &(asset, amount) in legs {
@@ -65,6 +75,7 @@ impl Client {
                 let metadata = swap.metadata.get(&asset).map_or("null", String::as_str);
                 self.check_metadata(&asset, metadata)?;
                 let transfer = Transfer::of(asset).to(to, amount).metadata(metadata);
+                let transfer = transfer.seals(swap.seals.within(&free_form("null", metadata)));
                 members.push(self.prepare_transfer(&transfer, &[from])?);
             }
         }

@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use super::OutboxError;
 use crate::{
-    OutputReference, PaymentError, Prepared, PublicKey, Result, Share, SigningKey, TransactionId,
+    OutputReference, PaymentError, Prepared, Protection, PublicKey, Result, Share, SigningKey,
+    TransactionId,
     terms::{text_of, value_of},
 };
 
@@ -18,6 +19,8 @@ pub(crate) struct Template<'a> {
     pub(crate) content: Content<'a>,
     pub(crate) metadata: String,
     pub(crate) shares: Vec<Share>,
+    /// It is applied last, so that the database sees the same template in a repeated call.
+    pub(crate) protection: Protection,
 }
 
 pub(crate) enum Content<'a> {
@@ -58,7 +61,8 @@ impl Template<'_> {
             .map(|it| OutputReference { transaction: it.transaction_id, index: it.output_index })
             .map(|output| Spend::of(key.public(), output))
             .collect();
-        let mut prepared = self.prepare(key.public(), &spends)?;
+        let mut prepared =
+            self.protection.apply(self.prepare(key.public(), &spends)?, Some(key))?;
         prepared.sign(&[key]);
         Ok(prepared.signed().expect("the key owns every input"))
     }

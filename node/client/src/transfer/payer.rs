@@ -17,8 +17,9 @@ use super::{
     wallet::Wallet,
 };
 use crate::{
-    Client, Error, ErrorCode, Fault, Height, Notice, Parsed, PaymentError, PublicKey, Result, Sent,
-    Share, Signed, SigningKey, TransactionId, Unspent, Wait, idempotency::Earlier, unspent::sum,
+    Client, Error, ErrorCode, Fault, Height, Notice, Parsed, PaymentError, PublicKey, Repeatable,
+    Result, Sent, Share, Signed, SigningKey, TransactionId, Unspent, Wait, idempotency::Earlier,
+    sealing::Salting, unspent::sum,
 };
 
 /// How often a payment chooses its outputs. Each time another payment of the same owner was committed.
@@ -96,13 +97,17 @@ impl<'a> Payer<'a> {
         transfer: &'a Transfer,
         (keys, public): (&'a [&'a SigningKey], &'a [PublicKey]),
     ) -> Result<Self> {
-        let payment = Payment::of(transfer, client, public)?;
+        let payment = Payment::of(transfer, client, public)?.signed_by(keys[0]);
         let wallet = Wallet { client, keys: public, asset: payment.asset };
         Ok(Self { wallet, keys, payment, height: Height(0), sent: Vec::new(), lost: Vec::new() })
     }
 
     fn earlier(&self) -> Result<Option<Earlier>> {
-        self.payment.earlier(self.wallet.client, self.height)
+        let (Payment { key, named, protection, .. }, client) = (&self.payment, self.wallet.client);
+        if key.is_none() && !named.is_empty() && protection.salting == Salting::On {
+            return client.repeated(&self.repeatable(&self.wallet.named(named)?)?, protection);
+        }
+        self.payment.earlier(client, self.height)
     }
 
     /// Another call with the same idempotency key may have caused the error by spending the outputs.
@@ -199,19 +204,32 @@ impl<'a> Payer<'a> {
     }
 
     fn sign_payment(&self, spent: &[Unspent]) -> Result<Parsed> {
+        if !self.payment.named.is_empty() {
+            return parsed(self.repeatable(spent)?.signed);
+        }
         let (spends, shares) = self.payment.paid_by(spent)?;
         self.sign(&self.payment.metadata, &spends, &shares)
     }
 
-    /// Each signing gives another id, so that equal payments are two. Named outputs name the payment,
-    /// and the same call gives the same transaction.
+    /// Named outputs name the payment, so the same call gives the same transaction.
+    fn repeatable(&self, spent: &[Unspent]) -> Result<Repeatable> {
+        let (spends, shares) = self.payment.paid_by(spent)?;
+        let draft = build::prepare(self.payment.asset, &self.payment.metadata, &spends, &shares);
+        self.payment.protection.repeatable(&draft.map_err(PaymentError::Build)?, self.keys, 0)
+    }
+
+    /// Each signing gives another id, so that equal payments are two.
     fn sign(&self, metadata: &str, spends: &[Spend], shares: &[Share]) -> Result<Parsed> {
         let fresh: Vec<_> = self.keys.iter().map(|key| key.with_entropy(clock::random())).collect();
         let fresh: Vec<&SigningKey> = fresh.iter().collect();
-        let mut prepared = build::prepare(self.payment.asset, metadata, spends, shares)
+        let draft = build::prepare(self.payment.asset, metadata, spends, shares)
             .map_err(PaymentError::Build)?;
-        prepared.sign(if self.payment.named.is_empty() { &fresh } else { self.keys });
-        let bytes = prepared.signed().ok_or(PaymentError::SignatureMissing)?;
-        transaction::parse(bytes.into(), Strictness::Strict).map_err(Error::refused)
+        let mut prepared = self.payment.protection.apply(draft, self.payment.comparer)?;
+        prepared.sign(&fresh);
+        parsed(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
     }
+}
+
+fn parsed(signed: Vec<u8>) -> Result<Parsed> {
+    transaction::parse(signed.into(), Strictness::Strict).map_err(Error::refused)
 }

@@ -11,8 +11,8 @@ use super::{
     selection::{Room, change},
 };
 use crate::{
-    Client, Difference, Height, Operation, OutputReference, PaymentError, PublicKey, Result, Share,
-    TransactionId, Unspent,
+    Client, Difference, Height, Operation, OutputReference, PaymentError, Protection, PublicKey,
+    Result, Share, SigningKey, TransactionId, Unspent,
     idempotency::{Earlier, key_of, random_key},
     sending::checked_metadata,
     terms::check_future,
@@ -29,7 +29,10 @@ pub(super) struct Payment<'a> {
     pub(super) named: &'a [OutputReference],
     /// With the terms and the idempotency key.
     pub(super) metadata: String,
-    key: Option<IdempotencyKey>,
+    pub(super) key: Option<IdempotencyKey>,
+    pub(super) protection: Protection,
+    /// The payer, if the payment has a name: see [`Protection::apply`].
+    pub(super) comparer: Option<&'a SigningKey>,
 }
 
 impl<'a> Payment<'a> {
@@ -51,7 +54,14 @@ impl<'a> Payment<'a> {
             amount.is_none().then(|| format!("everything{}", outputs.collect::<String>()));
         let metadata = key
             .map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
-        Ok(Self { transfer, asset: transfer.asset, amount, named, metadata, key })
+        let asset = transfer.asset;
+        let protection = client.protection_for(&asset, &metadata, &transfer.seals)?;
+        Ok(Self { transfer, asset, amount, named, metadata, key, protection, comparer: None })
+    }
+
+    /// The same with the payer's private key, by which a repetition compares sealed values.
+    pub(super) fn signed_by(self, payer: &'a SigningKey) -> Self {
+        Self { comparer: self.transfer.has_idempotency_key().then_some(payer), ..self }
     }
 
     /// The metadata as the caller gave it.
@@ -62,7 +72,7 @@ impl<'a> Payment<'a> {
     /// The room for its inputs.
     pub(super) fn room(&self) -> Room {
         let owners = self.shares(1).into_iter().map(|share| share.condition.keys().len());
-        Room::beside(self.metadata.len(), owners.sum())
+        Room::beside(self.metadata.len() + self.protection.growth(&self.metadata), owners.sum())
     }
 
     /// The inputs and the outputs of its transaction.
@@ -109,10 +119,11 @@ impl<'a> Payment<'a> {
         if !is_paid || !rest.iter().all(is_change) {
             return Err(earlier.differs(Difference::Recipients));
         }
-        if !earlier.has_metadata(&self.metadata) {
+        let draft = cairn_seal::free_form("null", &self.metadata);
+        if !earlier.has_content(client, &draft, self.comparer) {
             return Err(earlier.differs(Difference::Metadata));
         }
-        Ok(Some(earlier))
+        earlier.with_readers(&draft, &self.protection).map(Some)
     }
 }
 

@@ -16,7 +16,7 @@ use crate::{
 
 impl Client {
     /// Chooses outputs for a transfer that these owners sign on their own machines, with
-    /// [`Prepared::sign`]. Two equal calls without a deadline give one transaction.
+    /// [`Prepared::sign`]. Two equal calls without a deadline, metadata or files give one transaction.
     ///
     /// # Errors
     /// [`PaymentError::OwnersAmbiguous`] if it is not known which owner gives how much.
@@ -32,7 +32,7 @@ impl Client {
         };
         let (spends, shares) = payment.paid_by(&spent)?;
         let prepared = build::prepare(payment.asset, &payment.metadata, &spends, &shares);
-        Ok(prepared.map_err(PaymentError::Build)?)
+        payment.protection.apply(prepared.map_err(PaymentError::Build)?, None)
     }
 
     /// The committed transaction of a transfer's idempotency key. Fails if that is another payment.
@@ -53,9 +53,10 @@ impl Transfer {
         client: &Client,
         payer: PublicKey,
     ) -> Result<Option<Template<'_>>> {
-        let Payment { amount, named, metadata, .. } = Payment::of(self, client, &[payer])?;
+        let Payment { amount, named, metadata, protection, .. } =
+            Payment::of(self, client, &[payer])?;
         let (key, content) = (self.idempotency_key.as_deref(), Content::Asset(self.asset));
-        let template = Template { key, content, metadata, shares: self.shares.clone() };
+        let template = Template { key, content, metadata, shares: self.shares.clone(), protection };
         Ok((amount.is_some() && named.is_empty()).then_some(template))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use cairn_ledger::{terms::Terms, transaction::Parsed};
+use cairn_ledger::{ids::PublicKey, terms::Terms, transaction::Parsed};
 
 use super::issuer::owners;
 use crate::{json::Json, names};
@@ -32,10 +32,27 @@ impl fmt::Display for Difference {
     }
 }
 
-/// Compares two CREATEs. Their metadata and the versions of their class may differ.
-pub(super) fn of_creations(file: &Parsed, ledger: &Parsed) -> Vec<Difference> {
-    let pairs = compared(file).into_iter().zip(compared(ledger));
+/// Compares two CREATEs. Their metadata and the versions of their class may differ. `data` is that of
+/// the ledger, with the sealed values that the file has too.
+pub(super) fn of_creations(file: &Parsed, ledger: &Parsed, data: Json) -> Vec<Difference> {
+    let mut theirs = compared(ledger);
+    theirs[0].1 = data;
+    // Erased data cannot differ.
+    let pairs = compared(file).into_iter().zip(theirs).skip(ledger.mark().is_some().into());
     pairs.flat_map(|((name, file), (_, ledger))| of_values(name, &file, &ledger)).collect()
+}
+
+/// A field that the ledger has in clear, or for other readers.
+pub(super) fn of_readers(path: &str, readers: &[PublicKey]) -> Difference {
+    let ledger = match readers {
+        [] => "in clear".to_owned(),
+        readers => format!("sealed for {}", names::all_shown(readers)),
+    };
+    Difference {
+        field: path.to_owned(),
+        file: "sealed for the named readers".into(),
+        ledger: Json::String(ledger),
+    }
 }
 
 pub(super) fn of_values(field: &str, file: &Json, ledger: &Json) -> Vec<Difference> {

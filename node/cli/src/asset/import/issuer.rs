@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cairn_base::exit::Failure;
+use cairn_client::{Protection, Repeatable, seal::free_form};
 use cairn_ledger::{
     condition::Condition,
     idempotency::IdempotencyKey,
@@ -17,6 +18,7 @@ use sha2::{Digest, Sha256};
 use super::{Arguments, faults::Faults};
 use crate::{
     asset::{json_text, recipient::Recipient},
+    client::failure,
     names,
 };
 
@@ -25,6 +27,7 @@ pub(super) struct Issuer<'a> {
     pub(super) key: SigningKey,
     /// The metadata without terms.
     pub(super) metadata: String,
+    pub(super) protection: Protection,
     arguments: &'a Arguments,
 }
 
@@ -38,7 +41,13 @@ pub(super) struct Draft<'a> {
 
 impl<'a> Issuer<'a> {
     pub(super) fn new(key: SigningKey, arguments: &'a Arguments) -> Result<Self, Failure> {
-        Ok(Self { key, metadata: json_text("--metadata", &arguments.metadata)?, arguments })
+        let metadata = json_text("--metadata", &arguments.metadata)?;
+        Ok(Self { key, metadata, protection: Protection::default(), arguments })
+    }
+
+    /// The data and the metadata of a row, in clear.
+    pub(super) fn content(&self, asset: &Asset) -> Vec<u8> {
+        free_form(&asset.data, &self.metadata)
     }
 
     /// The rows with a valid owner and amount. The others are added to `faults`.
@@ -54,13 +63,30 @@ impl<'a> Issuer<'a> {
         assets.iter().filter_map(draft).collect()
     }
 
-    pub(super) fn sign(&self, draft: &Draft<'_>, terms: &Terms) -> Result<Vec<u8>, Failure> {
+    pub(super) fn sign(&self, draft: &Draft<'_>, terms: &Terms) -> Result<Repeatable, Failure> {
         let Draft { asset: Asset { row, data, .. }, shares, copy } = draft;
-        let again = (*copy > 0).then(|| {
-            let entropy =
-                Sha256::new().chain_update("cairn asset import").chain_update(copy.to_be_bytes());
-            self.key.with_entropy(entropy.finalize().into())
+        let failed = |why: String| Failure::general(format!("row {row}: {why}"));
+        let clear = terms.add_to(&self.metadata).and_then(|metadata| {
+            build::prepare_create(data, &metadata, shares, &[self.key.public()])
         });
+        let (clear, again) =
+            (clear.map_err(|why| failed(why.to_string()))?, self.key_of_copy(*copy));
+        let made =
+            self.protection.repeatable(&clear, &[again.as_ref().unwrap_or(&self.key)], *copy);
+        made.map_err(|error| failed(failure(error).message))
+    }
+
+    /// Without salt, only the signature tells equal rows apart.
+    fn key_of_copy(&self, copy: u64) -> Option<SigningKey> {
+        let entropy =
+            Sha256::new().chain_update("cairn asset import").chain_update(copy.to_be_bytes());
+        (copy > 0).then(|| self.key.with_entropy(entropy.finalize().into()))
+    }
+
+    /// The transaction of a row in clear, and without salt.
+    pub(super) fn unsalted(&self, draft: &Draft<'_>, terms: &Terms) -> Result<Vec<u8>, Failure> {
+        let Draft { asset: Asset { row, data, .. }, shares, copy } = draft;
+        let again = self.key_of_copy(*copy);
         let key = again.as_ref().unwrap_or(&self.key);
         let made = terms.add_to(&self.metadata).and_then(|metadata| {
             let signed = build::create(data, &metadata, shares, key)?;

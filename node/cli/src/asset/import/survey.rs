@@ -1,11 +1,16 @@
 //! Checks each row, and finds what the ledger has for it, before anything is written.
 
 use cairn_base::exit::Failure;
+use cairn_client::{
+    Repeatable,
+    api::TransactionStatus,
+    seal::{Sealed, in_clear},
+};
 use cairn_ledger::{
     ids::TransactionId,
     json::Strictness,
     terms::Terms,
-    transaction::{self, Parsed, claimed_id},
+    transaction::{self, claimed_id},
 };
 
 use super::{
@@ -16,7 +21,9 @@ use super::{
     issuer::{Draft, Issuer},
 };
 use crate::{
+    asset::cells,
     client::{Client, failure},
+    json::Json,
     progress::Progress,
 };
 
@@ -37,6 +44,7 @@ pub(super) struct Survey<'a> {
     /// Without it, all rows count as new.
     pub(super) client: Option<&'a Client>,
     /// Whether to look for the very transaction of each row. Sending it shows the same.
+    /// Rows with salt are always looked for.
     pub(super) asks_for_ids: bool,
 }
 
@@ -49,11 +57,13 @@ impl Survey<'_> {
         let (progress, mut done) = (Progress::items("comparing", rows.len() as u64), 0);
         for window in rows.chunks_mut(WINDOW) {
             let holders = self.holders(window)?;
-            for ((draft, existing), holder) in window.iter_mut().zip(holders) {
-                let signed = self.issuer.sign(draft, self.terms)?;
-                let checked = match transaction::parse(signed.into(), Strictness::Strict) {
-                    Ok(own) => {
-                        *existing = self.existing(draft, &own, holder)?;
+            let writes =
+                window.iter().map(|it| self.write(&it.0)).collect::<Result<Vec<_>, _>>()?;
+            let found = self.committed(&writes)?.into_iter().zip(holders).zip(writes);
+            for ((draft, existing), ((same, holder), write)) in window.iter_mut().zip(found) {
+                let checked = match transaction::parse(write.signed.into(), Strictness::Strict) {
+                    Ok(_) => {
+                        *existing = self.existing(draft, same, holder)?;
                         // An asset of an earlier version need not fit the current schema.
                         let class = self.class.filter(|_| existing.is_none());
                         class.map_or(Ok(()), |class| class.check_data(&draft.asset.data))
@@ -89,35 +99,79 @@ impl Survey<'_> {
         Ok(holders)
     }
 
+    fn write(&self, draft: &Draft<'_>) -> Result<Repeatable, Failure> {
+        let mut write = self.issuer.sign(draft, self.terms)?;
+        if let Some(class) =
+            self.class.filter(|it| it.rules.unique.is_empty() && !self.seals(draft))
+        {
+            // Without salt, the row has another id under each version.
+            for version in 1..=class.rules.version {
+                write.ids.extend(claimed_id(&self.issuer.unsalted(draft, &class.terms(version))?));
+            }
+        }
+        Ok(write)
+    }
+
+    fn seals(&self, draft: &Draft<'_>) -> bool {
+        self.issuer.protection.seals(&self.issuer.content(draft.asset))
+    }
+
+    /// For each row, the asset that an earlier import has made of it.
+    fn committed(&self, writes: &[Repeatable]) -> Result<Vec<Option<TransactionId>>, Failure> {
+        let Some(client) = self.client.map(Client::library) else {
+            return Ok(vec![None; writes.len()]);
+        };
+        let mut reports = client.find_repeated(writes).map_err(failure)?;
+        for (report, write) in reports.iter_mut().zip(writes) {
+            if self.asks_for_ids
+                && write.ids.is_empty()
+                && let Some(id) = claimed_id(&write.signed)
+            {
+                *report = client
+                    .report(&id)
+                    .map_err(failure)?
+                    .filter(|it| it.status == TransactionStatus::Committed);
+            }
+        }
+        Ok(reports.into_iter().map(|report| report?.id).collect())
+    }
+
+    /// `same` was made of this very row, and `holder` has one of its unique values.
     fn existing(
         &self,
         draft: &Draft<'_>,
-        own: &Parsed,
+        same: Option<TransactionId>,
         holder: Option<TransactionId>,
     ) -> Result<Option<Existing>, Failure> {
-        let Some(client) = self.client else { return Ok(None) };
-        let equal = |id| Existing { id, differences: Vec::new() };
-        if let Some(id) = holder.filter(|id| *id != own.id()) {
-            let differences = differences::of_creations(own, &client.transaction(&id)?);
-            return Ok(Some(Existing { id, differences }));
-        }
-        let mut ids = Vec::from_iter(self.asks_for_ids.then(|| own.id()));
-        if let Some(class) = self.class {
-            if !class.rules.unique.is_empty() {
-                return Ok(holder.map(equal));
+        let (Some(client), Some(id)) = (self.client, same.or(holder)) else { return Ok(None) };
+        let mut differences = Vec::new();
+        if same.is_none() || self.seals(draft) {
+            let (theirs, own) =
+                (client.transaction(&id)?, self.issuer.unsalted(draft, self.terms)?);
+            let sealed = Sealed::read(theirs.bytes());
+            let (equal, is_certain) = sealed.compare(&own, Some(&self.issuer.key));
+            if !is_certain {
+                note!(
+                    "row {}: its sealed values cannot be compared with those of {id}",
+                    draft.asset.row
+                );
             }
-            // The version is part of the id, so the same row had another id under each earlier one.
-            for version in 1..class.rules.version {
-                ids.extend(claimed_id(&self.issuer.sign(draft, &class.terms(version))?));
+            let unmet =
+                self.issuer.protection.unmet(&own, &sealed).filter(|_| theirs.mark().is_none());
+            differences
+                .extend(unmet.map(|path| differences::of_readers(path, &sealed.readers(path))));
+            if same.is_none() {
+                let own =
+                    transaction::parse(own.into(), Strictness::Strict).map_err(Failure::general)?;
+                let clear =
+                    Json::parse(in_clear(theirs.bytes(), &equal).as_bytes()).unwrap_or_default();
+                differences.extend(differences::of_creations(
+                    &own,
+                    &theirs,
+                    cells::readable(&clear["asset"]["data"]),
+                ));
             }
         }
-        for id in ids {
-            let report = client.find(&format!("/api/v2/transactions/{id}"))?;
-            if report.map(|it| it.json()).transpose()?.is_some_and(|it| it["status"] == "committed")
-            {
-                return Ok(Some(equal(id)));
-            }
-        }
-        Ok(None)
+        Ok(Some(Existing { id, differences }))
     }
 }

@@ -1,0 +1,75 @@
+//! Transactions whose data was erased. Their id and signatures cannot be checked, so a validator could invent
+//! one. A second validator or a certified read has to confirm it.
+
+use cairn_api_types::Report;
+use cairn_ledger::{
+    erasure::mark_of,
+    execution::Outcome,
+    json::{self, Strictness, Value},
+    transaction::{claimed_id, parse_stored},
+};
+
+use crate::{
+    Client, Error, Fault, Notice, Parsed, Result, TransactionId,
+    http::{Request, Response},
+};
+
+impl Client {
+    /// Whether this client can ask for more than the word of one validator.
+    pub fn can_confirm(&self) -> bool {
+        self.is_certified() || self.urls().len() > 1
+    }
+
+    /// Whether a certified read, or the answers of two validators, pass a test. With one URL it is true.
+    pub(crate) fn is_confirmed(&self, path: &str, agrees: impl Fn(&Response) -> bool) -> bool {
+        if self.is_certified() {
+            return self.fetch(path).is_ok_and(|it| agrees(&it));
+        }
+        let request = Request { path, body: None };
+        let answers = self.in_turn().filter_map(|at| self.ask(at, &request, &mut false));
+        !self.can_confirm() || answers.filter(agrees).nth(1).is_some()
+    }
+
+    /// Accepts an erased transaction. The validator that confirms it may still have the data.
+    pub(crate) fn confirm_erased(&self, erased: Parsed) -> Result<Parsed> {
+        let id = erased.id();
+        let agrees = |answer: &Response| {
+            let other = answer.json::<Report>().ok().and_then(|it| stored_in(&it));
+            other.is_some_and(|it| kept(&it) == kept(&erased) && it.entries() == erased.entries())
+        };
+        let path = format!("/api/v2/transactions/{id}?min_height={}", self.seen_height());
+        match self.is_confirmed(&path, agrees) {
+            true => Ok(erased),
+            false => Err(Error::invalid(self.url(), Fault::UnconfirmedErasure(id))),
+        }
+    }
+
+    pub(crate) fn note_if_erased(&self, transaction: &Parsed) {
+        if let Some(mark) = transaction.mark() {
+            self.notify(&Notice::Erased { id: transaction.id(), erasure: mark.erasure });
+        }
+    }
+}
+
+/// The transaction in a report, if it has the erased form.
+pub(crate) fn erased_in(report: &Report) -> Option<Parsed> {
+    stored_in(report).filter(|it| it.mark().is_some())
+}
+
+/// The id of a transaction, if it has the erased form.
+pub(crate) fn erased_id(transaction: &[u8]) -> Option<TransactionId> {
+    mark_of(transaction, &Outcome::Committed).and_then(|_| claimed_id(transaction))
+}
+
+fn stored_in(report: &Report) -> Option<Parsed> {
+    parse_stored(report.transaction.as_ref()?.get().as_bytes().into()).ok()
+}
+
+/// The parts that an erasure does not change.
+fn kept(transaction: &Parsed) -> impl PartialEq {
+    let whole = json::parse(transaction.bytes(), Strictness::Lenient).unwrap_or(Value::Null);
+    let mut terms = transaction.terms().cloned().unwrap_or_default();
+    terms.files.clear();
+    let members = ["id", "operation", "inputs", "outputs"].map(|name| whole.get(name).cloned());
+    (members, transaction.asset(), terms)
+}

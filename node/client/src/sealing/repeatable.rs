@@ -1,0 +1,144 @@
+//! Writes that are the same each time. They are looked up before they are sent, so that a repetition gives no
+//! validator data that it has erased.
+
+use cairn_api_types::{
+    Report,
+    lookup::{LOOKUP_MAX, Lookup, LookupKey, LookupResult},
+};
+use cairn_ledger::{idempotency::IdempotencyKey, terms::Terms, transaction::claimed_id};
+use cairn_seal::{Derived, Fields, has_data, protect, with_terms};
+
+use super::{Protection, Salting};
+use crate::{
+    Client, Fault, Height, PaymentError, Prepared, Query, Result, SigningKey, TransactionId,
+    http::BodyKind,
+    idempotency::Earlier,
+    terms::{terms_in, text_of, value_of},
+};
+
+/// A write with derived salt, and all forms in which the ledger may have it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Repeatable {
+    /// The signed transaction.
+    pub signed: Vec<u8>,
+    /// The ids that count as this write. The one without salt is first.
+    pub ids: Vec<TransactionId>,
+    /// The idempotency keys that count as this write.
+    pub keys: Vec<IdempotencyKey>,
+    pub(crate) prepared: Prepared,
+    /// The draft in clear.
+    draft: Vec<u8>,
+}
+
+impl Protection {
+    /// Salts, seals and signs a draft. The secret is that of the first key that signs. `copy` tells equal writes
+    /// apart, from 0.
+    pub fn repeatable(
+        &self,
+        draft: &Prepared,
+        keys: &[&SigningKey],
+        copy: u64,
+    ) -> Result<Repeatable> {
+        let sign = |prepared: &Prepared| {
+            let mut prepared = prepared.clone();
+            prepared.sign(keys);
+            prepared.signed().ok_or(PaymentError::SignatureMissing)
+        };
+        let (signed, prepared, clear) = (sign(draft)?, draft.clone(), draft.to_json());
+        let unsalted =
+            Repeatable { signed, ids: Vec::new(), keys: Vec::new(), prepared, draft: clear };
+        let clear = &unsalted.draft;
+        if self.salting != Salting::On || !has_data(clear) {
+            return Ok(unsalted);
+        }
+        let signer = keys.iter().find(|key| keys.len() == 1 || draft.clone().sign(&[key]) > 0);
+        let signer = *signer.ok_or(PaymentError::NoKey)?;
+        let Derived { salt, idempotency_key } = Derived::of(clear, signer, copy);
+        let key = IdempotencyKey { payer: signer.public(), hash: idempotency_key };
+        let is_sealed = self.seals(clear);
+        let keyed = match is_sealed || creates_with_terms(clear) {
+            true => with_terms(draft, &key.add_to("null"))?,
+            false => draft.clone(),
+        };
+        let prepared = self.with_salt(keyed, salt, Some(signer))?;
+        let signed = sign(&prepared)?;
+        // A validator could guess a sealed value from the id without salt.
+        let ids = match is_sealed {
+            true => [None, claimed_id(&sign(&protect(draft, salt, &Fields::new(), None)?)?)],
+            false => [claimed_id(&unsalted.signed), claimed_id(&signed)],
+        };
+        let ids = ids.into_iter().flatten().collect();
+        Ok(Repeatable { signed, ids, keys: vec![key], prepared, ..unsalted })
+    }
+}
+
+impl Client {
+    /// The id and the block of each write that the ledger has, also if its data was erased. It sees every block
+    /// that was decided before the call.
+    pub fn find_repeated(&self, writes: &[Repeatable]) -> Result<Vec<Option<Report>>> {
+        let ids: Vec<_> = writes.iter().flat_map(|it| &it.ids).copied().collect();
+        let keys = writes.iter().flat_map(|it| &it.keys);
+        let keys: Vec<_> = keys.map(|it| LookupKey { payer: it.payer, key: it.hash }).collect();
+        if !keys.is_empty() {
+            self.current_height()?;
+        }
+        let (mut by_id, mut by_key) = (Vec::new(), Vec::new());
+        while by_id.len() < ids.len() || by_key.len() < keys.len() {
+            let asked = Lookup {
+                ids: ids[by_id.len()..].iter().take(LOOKUP_MAX).copied().collect(),
+                idempotency_keys: keys[by_key.len()..].iter().take(LOOKUP_MAX).copied().collect(),
+            };
+            let found = self.look_up(&asked)?;
+            by_id.extend(found.ids);
+            by_key.extend(found.idempotency_keys);
+        }
+        let (mut by_id, mut by_key) = (by_id.into_iter(), by_key.into_iter());
+        let first = |it: &Repeatable| {
+            let own = by_id.by_ref().take(it.ids.len()).chain(by_key.by_ref().take(it.keys.len()));
+            own.fold(None, Option::or)
+        };
+        Ok(writes.iter().map(first).collect())
+    }
+
+    /// The committed form of one write. Fails if that lacks a seal or a reader.
+    pub(crate) fn repeated(
+        &self,
+        write: &Repeatable,
+        protection: &Protection,
+    ) -> Result<Option<Earlier>> {
+        let found = self.find_repeated(std::slice::from_ref(write))?.pop().flatten();
+        let Some(id) = found.and_then(|it| it.id) else { return Ok(None) };
+        let answer = self.read(&format!("/api/v2/transactions/{id}"), Query::new(), Height(0))?;
+        let earlier = Earlier::shown(self, &answer.success()?, |it| {
+            write.ids.contains(&it.id())
+                || it.idempotency_key().is_some_and(|it| write.keys.contains(it))
+        })?;
+        earlier.with_readers(&write.draft, protection).map(Some)
+    }
+
+    fn look_up(&self, asked: &Lookup) -> Result<LookupResult> {
+        let body = serde_json::to_vec(asked).expect("it has only texts");
+        let path = format!("/api/v2/lookups?min_height={}", self.seen_height());
+        let answer = self.post(&path, BodyKind::Json, &body)?.success()?;
+        let found: LookupResult = answer.json()?;
+        let counts = [
+            (asked.ids.len(), found.ids.len()),
+            (asked.idempotency_keys.len(), found.idempotency_keys.len()),
+        ];
+        if let Some((sent, reports)) = counts.into_iter().find(|(sent, reports)| sent != reports) {
+            return Err(answer.invalid(Fault::ReportCount { sent, reports }));
+        }
+        self.advance_to(found.as_of);
+        Ok(found)
+    }
+}
+
+/// Deadline and version of the class change the id of such a write.
+fn creates_with_terms(draft: &[u8]) -> bool {
+    let terms = || {
+        let draft = value_of("draft", str::from_utf8(draft).ok()?).ok()?;
+        draft.get("asset")?.get("data").and(terms_in(&text_of(draft.get("metadata")?)))
+    };
+    terms().is_some_and(|terms| terms != Terms::default())
+}

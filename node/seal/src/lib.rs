@@ -1,0 +1,26 @@
+//! Salt, and fields that only named readers open. This crate has the formats of `docs/reference/sealing.md`, and
+//! makes no request.
+//!
+//! A writer builds its transaction in clear, and calls [`protect`] before it signs. That encrypts each field under
+//! a key of its own, wraps the key for each reader by HPKE, and binds both to the rest of the transaction. A reader
+//! gives the whole transaction to [`Sealed::read`].
+
+mod envelope;
+mod keys;
+mod opening;
+mod publication;
+mod salt;
+#[cfg(test)]
+mod tests;
+mod tree;
+mod writing;
+
+pub use self::{
+    envelope::{Reader, sealed_bytes_max},
+    keys::{ReaderFileError, ReaderKey, ReaderKeys},
+    opening::{Field, Grant, OpenError, Sealed, in_clear, may_be_sealed},
+    publication::Publication,
+    salt::{Derived, has_data, has_salt},
+    tree::{free_form, has_field},
+    writing::{Fields, SealError, protect, with_terms},
+};

@@ -1,0 +1,112 @@
+//! Finds and changes the fields of a transaction.
+
+use std::borrow::Cow;
+
+use cairn_ledger::{
+    ids::Hash,
+    json::{self, Spelling, Strictness, Value},
+};
+use sha3::{Digest, Sha3_256};
+
+use crate::envelope::is_envelope;
+
+pub(crate) const RESERVED: &str = "$cairn";
+
+/// JSON text with data and metadata in the places that they have in a transaction.
+pub fn free_form(data: &str, metadata: &str) -> Vec<u8> {
+    format!(r#"{{"asset":{{"data":{data}}},"metadata":{metadata}}}"#).into_bytes()
+}
+
+/// Whether a transaction has a field, such as `data.price`.
+pub fn has_field(transaction: &[u8], path: &str) -> bool {
+    field(&mut parse(transaction), path).is_some()
+}
+
+/// A text that is no JSON counts as null, which has no fields.
+pub(crate) fn parse(text: &[u8]) -> Value<'_> {
+    json::parse(text, Strictness::Strict).unwrap_or(Value::Null)
+}
+
+pub(crate) fn text(value: &Value<'_>, spelling: Spelling) -> String {
+    let mut text = Vec::new();
+    json::write_spelled(value, spelling, &mut text);
+    String::from_utf8(text).expect("JSON is UTF-8")
+}
+
+pub(crate) fn field<'v, 'a>(root: &'v mut Value<'a>, path: &str) -> Option<&'v mut Value<'a>> {
+    let names: Vec<_> = path.split('.').collect();
+    match names[..] {
+        ["metadata", RESERVED, ..] => None,
+        ["metadata", _, ..] => at(root, &names),
+        ["data", _, ..] => at(at(root, &["asset"])?, &names),
+        _ => None,
+    }
+}
+
+pub(crate) fn at<'v, 'a>(root: &'v mut Value<'a>, names: &[&str]) -> Option<&'v mut Value<'a>> {
+    names.iter().try_fold(root, |value, name| match value {
+        Value::Object(members) => members.iter_mut().find(|it| it.0 == *name).map(|it| &mut it.1),
+        _ => None,
+    })
+}
+
+/// Removes members of the object at a path.
+pub(crate) fn remove(root: &mut Value<'_>, path: &[&str], names: &[&str]) {
+    if let Some(Value::Object(members)) = at(root, path) {
+        members.retain(|(name, _)| !names.contains(&&**name));
+    }
+}
+
+/// Adds a nested member, unless it is there.
+pub(crate) fn add<'a>(root: &mut Value<'a>, path: &[&str], value: Value<'a>) {
+    if root.is_null() && !path.is_empty() {
+        *root = Value::Object(Vec::new());
+    }
+    match (root, path) {
+        (root @ Value::Null, []) => *root = value,
+        (Value::Object(members), [name, rest @ ..]) => {
+            let index = members.partition_point(|it| *it.0 < **name);
+            if members.get(index).is_none_or(|it| it.0 != *name) {
+                members.insert(index, (Cow::Owned((*name).to_owned()), Value::Null));
+            }
+            add(&mut members[index].1, rest, value);
+        }
+        _ => {}
+    }
+}
+
+/// The hash to which the envelopes of a transaction are bound, and the path and the text of each.
+pub(crate) fn context(mut transaction: Value<'_>) -> (Hash, Vec<(String, String)>) {
+    let mut envelopes = Vec::new();
+    for (path, names) in [("data", &["asset", "data"][..]), ("metadata", &["metadata"])] {
+        if let Some(part) = at(&mut transaction, names) {
+            take_envelopes(part, path, &mut envelopes);
+        }
+    }
+    remove(&mut transaction, &["metadata", RESERVED], &["until", "group"]);
+    (body_hash(transaction), envelopes)
+}
+
+fn take_envelopes(object: &mut Value<'_>, path: &str, taken: &mut Vec<(String, String)>) {
+    let Value::Object(members) = object else { return };
+    for (name, value) in members.iter_mut().filter(|it| it.0 != RESERVED) {
+        if is_envelope(value) {
+            taken.push((format!("{path}.{name}"), text(value, Spelling::Python)));
+            *value = Value::Null;
+        } else if value.as_object().is_some() {
+            take_envelopes(value, &format!("{path}.{name}"), taken);
+        }
+    }
+}
+
+pub(crate) fn body_hash(mut transaction: Value<'_>) -> Hash {
+    if let Some(id) = at(&mut transaction, &["id"]) {
+        *id = Value::Null;
+    }
+    if let Some(Value::Array(inputs)) = at(&mut transaction, &["inputs"]) {
+        for fulfillment in inputs.iter_mut().filter_map(|input| at(input, &["fulfillment"])) {
+            *fulfillment = Value::Null;
+        }
+    }
+    Hash(Sha3_256::digest(text(&transaction, Spelling::Python)).into())
+}
