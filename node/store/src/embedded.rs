@@ -68,8 +68,9 @@ use tokio::sync::watch;
 
 pub use self::chunks::IdRange;
 use self::{
-    block_files::BlockFiles, chunks::Chunks, index::Index, indexing::Indexer, last_spent::LastSpent, opening::Opened,
-    query_index::QueryIndex, renewal::Renewal, scrub::Scrub, state::State, state_files::StateFiles,
+    block_files::BlockFiles, chunks::Chunks, index::Index, indexing::Indexer,
+    last_spent::LastSpent, opening::Opened, query_index::QueryIndex, renewal::Renewal,
+    scrub::Scrub, state::State, state_files::StateFiles,
 };
 use super::{
     DamageCounts, DamagedBlocks, Findings, Maintenance, Snapshots, Store, StoreError, StoreWriter,
@@ -242,8 +243,8 @@ impl Embedded {
             work: Arc::clone(&work),
             findings: findings.clone(),
         });
-let is_pruned = blocks.log().pruned_to() > Height(0);
-let last_spent = LastSpent::open(state_files.directory.join("spent"), is_pruned);
+        let is_pruned = blocks.log().pruned_to() > Height(0);
+        let last_spent = LastSpent::open(state_files.directory.join("spent"), is_pruned);
         let chunks = Arc::new(Chunks::new(Arc::clone(&index), last_spent, options.chunk_bytes));
         let workers = Workers::default();
         Self {
@@ -254,7 +255,7 @@ let last_spent = LastSpent::open(state_files.directory.join("spent"), is_pruned)
             indexer,
             chunks,
             scrub,
-unswept: Mutex::default(),
+            unswept: Mutex::default(),
             tips,
             work,
             workers,
@@ -325,7 +326,7 @@ impl Store for Embedded {
     fn stop(&self) {
         self.work.update(|work| work.stopping = true);
         self.workers.join();
-self.chunks.last_spent.save();
+        self.chunks.last_spent.save();
     }
 }
 
@@ -347,8 +348,8 @@ impl StoreWriter for Embedded {
         let (rows, appended) =
             pool::join(block.body.len(), || Rows::of(block, changes), || self.blocks.append(block));
         appended?;
-self.blocks.cache(block, None);
-self.chunks.last_spent.add(&self.state.read().outputs, changes);
+        self.blocks.cache(block, None);
+        self.chunks.last_spent.add(&self.state.read().outputs, changes);
         self.state.write().apply(block, rows, changes);
         self.work.notify();
         self.tips.send_replace(block.header.height);
@@ -368,9 +369,9 @@ impl Maintenance for Embedded {
     fn scrub(&self) -> Result<(), StoreError> {
         self.scrub.run(&Pace::at_once());
         self.scrub.wait_for_repairs();
-self.index.check_replaceable()?;
+        self.index.check_replaceable()?;
         if self.blocks.genesis().validators().len() > 1 {
-let _rewriting = self.blocks.rewriting();
+            let _rewriting = self.blocks.rewriting();
             self.damaged().into_iter().try_for_each(|height| self.blocks.log().give_up(height))?;
         }
         Ok(())
@@ -386,7 +387,7 @@ let _rewriting = self.blocks.rewriting();
     }
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
-let may_be_erased = self.directory.requires(Protocol::V3, self.blocks.genesis());
+        let may_be_erased = self.directory.requires(Protocol::V3, self.blocks.genesis());
         if self.blocks.repair(block, may_be_erased, || self.state.read().tip.clone())? {
             // The index may wait for this block.
             self.work.notify();
@@ -395,26 +396,30 @@ let may_be_erased = self.directory.requires(Protocol::V3, self.blocks.genesis())
     }
 
     fn distrust(&self, height: Height) {
-self.blocks.distrust(height);
-}
+        self.blocks.distrust(height);
+    }
 
-    fn erase(&self, heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError> {
-self.erase_blocks(heights, edit)
-}
+    fn erase(
+        &self,
+        heights: &[Height],
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<(), StoreError> {
+        self.erase_blocks(heights, edit)
+    }
 
-fn prune(&self, to: Height) -> Result<Height, StoreError> {
-self.prune_blocks(to)
-}
+    fn prune(&self, to: Height) -> Result<Height, StoreError> {
+        self.prune_blocks(to)
+    }
 
-fn prunable_for(&self, bytes: u64) -> Height {
-self.height_for(bytes)
-}
+    fn prunable_for(&self, bytes: u64) -> Height {
+        self.height_for(bytes)
+    }
 
-fn block_bytes(&self) -> u64 {
-let (log, mut bytes) = (self.blocks.log(), 0);
-log.visit(log.kept(), |_, span| bytes += span.bytes());
-bytes
-}
+    fn block_bytes(&self) -> u64 {
+        let (log, mut bytes) = (self.blocks.log(), 0);
+        log.visit(log.kept(), |_, span| bytes += span.bytes());
+        bytes
+    }
 }
 
 impl Snapshots for Embedded {

@@ -28,7 +28,9 @@ pub(super) fn edited(
         });
     if !is_proven {
         let height = stored.header.height;
-        return Err(StoreError::Foreign(format!("erasing would change the hash of block {height}")));
+        return Err(StoreError::Foreign(format!(
+            "erasing would change the hash of block {height}"
+        )));
     }
     Ok(Some(block))
 }

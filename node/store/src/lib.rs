@@ -35,7 +35,7 @@ mod traits;
 pub mod testing;
 
 #[cfg(test)]
-mod contract;
+mod tests;
 
 #[cfg(test)]
 #[path = "../../tests/tikv/servers.rs"]

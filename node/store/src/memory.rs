@@ -3,7 +3,11 @@
 //! An `Arc<MemoryStore>` that outlives a simulated validator is its disk: after a restart the
 //! validator finds there what it committed.
 
-use std::{collections::{BTreeMap, HashMap}, ops::RangeInclusive, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashMap},
+    ops::RangeInclusive,
+    sync::Arc,
+};
 
 use cairn_ledger::{
     block::{Block, Place, Tip},
@@ -16,8 +20,8 @@ use parking_lot::RwLock;
 use tokio::sync::watch;
 
 use super::{
-    AssetRange, Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter, owners,
-erased::edited, pruned::Horizon, recent::size,     rows::Rows, whole_blocks,
+    AssetRange, Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter,
+    erased::edited, owners, pruned::Horizon, recent::size, rows::Rows, whole_blocks,
 };
 
 /// Blocks and state in maps.
@@ -51,7 +55,8 @@ impl MemoryStore {
             tables: RwLock::new(Tables {
                 tip,
                 state,
-                blocks: BTreeMap::new(), horizon: Horizon(Height(0)),
+                blocks: BTreeMap::new(),
+                horizon: Horizon(Height(0)),
                 unspent: HashMap::new(),
                 spent: HashMap::new(),
                 committed: HashMap::new(),
@@ -119,13 +124,13 @@ impl StoreReader for MemoryStore {
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         let tables = self.tables.read();
-tables.horizon.check(height)?;
-Ok(tables.blocks.get(&height).cloned())
+        tables.horizon.check(height)?;
+        Ok(tables.blocks.get(&height).cloned())
     }
 
-fn pruned_to(&self) -> Height {
-self.tables.read().horizon.0
-}
+    fn pruned_to(&self) -> Height {
+        self.tables.read().horizon.0
+    }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
         let tables = self.tables.read();
@@ -145,7 +150,7 @@ self.tables.read().horizon.0
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
         let tables = self.tables.read();
-tables.horizon.last(tables.assets.get(asset).and_then(|places| places.last().copied()))
+        tables.horizon.last(tables.assets.get(asset).and_then(|places| places.last().copied()))
     }
 
     fn outputs_of(
@@ -155,7 +160,7 @@ tables.horizon.last(tables.assets.get(asset).and_then(|places| places.last().cop
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
         let tables = self.tables.read();
-tables.horizon.spent(spent)?;
+        tables.horizon.spent(spent)?;
         let wanted = |at: &&OutputReference| match spent {
             Spent::Either => true,
             Spent::Yes => tables.spent.contains_key(*at),
@@ -176,8 +181,12 @@ tables.horizon.spent(spent)?;
         let outputs = tables.owners.get(owner).into_iter().flatten();
         let outputs = outputs.map(|at| (tables.committed[&at.transaction].height, *at));
         let within = outputs.filter(|(height, _)| heights.contains(height)).map(Ok);
-        let found = if newest_first { whole_blocks(within.rev(), least) } else { whole_blocks(within, least) };
-tables.horizon.between(&heights, newest_first, least, found?)
+        let found = if newest_first {
+            whole_blocks(within.rev(), least)
+        } else {
+            whole_blocks(within, least)
+        };
+        tables.horizon.between(&heights, newest_first, least, found?)
     }
 }
 
@@ -202,36 +211,40 @@ impl StoreWriter for MemoryStore {
 }
 
 impl Maintenance for MemoryStore {
-    fn erase(&self, heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError> {
-for height in heights {
-let Some(stored) = self.tables.read().blocks.get(height).cloned() else { continue };
-if let Some(block) = edited(&stored, edit)? {
-self.tables.write().blocks.entry(*height).and_modify(|it| *it = Arc::new(block));
-}
-}
-Ok(())
-}
+    fn erase(
+        &self,
+        heights: &[Height],
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<(), StoreError> {
+        for height in heights {
+            let Some(stored) = self.tables.read().blocks.get(height).cloned() else { continue };
+            if let Some(block) = edited(&stored, edit)? {
+                self.tables.write().blocks.entry(*height).and_modify(|it| *it = Arc::new(block));
+            }
+        }
+        Ok(())
+    }
 
-fn prune(&self, to: Height) -> Result<Height, StoreError> {
-let mut tables = self.tables.write();
-let to = to.min(Height(tables.tip.height.0.saturating_sub(1))).max(tables.horizon.0);
-tables.blocks.retain(|height, _| *height > to);
-tables.horizon = Horizon(to);
-Ok(to)
-}
+    fn prune(&self, to: Height) -> Result<Height, StoreError> {
+        let mut tables = self.tables.write();
+        let to = to.min(Height(tables.tip.height.0.saturating_sub(1))).max(tables.horizon.0);
+        tables.blocks.retain(|height, _| *height > to);
+        tables.horizon = Horizon(to);
+        Ok(to)
+    }
 
-fn prunable_for(&self, bytes: u64) -> Height {
-let (tables, mut sum) = (self.tables.read(), 0);
-let too_much = tables.blocks.values().rfind(|block| {
-sum += size(block) as u64;
-sum > bytes
-});
-too_much.map_or(tables.horizon.0, |block| block.header.height)
-}
+    fn prunable_for(&self, bytes: u64) -> Height {
+        let (tables, mut sum) = (self.tables.read(), 0);
+        let too_much = tables.blocks.values().rfind(|block| {
+            sum += size(block) as u64;
+            sum > bytes
+        });
+        too_much.map_or(tables.horizon.0, |block| block.header.height)
+    }
 
-fn block_bytes(&self) -> u64 {
-self.tables.read().blocks.values().map(|block| size(block) as u64).sum()
-}
+    fn block_bytes(&self) -> u64 {
+        self.tables.read().blocks.values().map(|block| size(block) as u64).sum()
+    }
 }
 
 impl Store for MemoryStore {
@@ -241,7 +254,7 @@ impl Store for MemoryStore {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::contract;
+    use crate::tests::contract;
 
     #[test]
     fn the_memory_store_fulfils_the_contract() {

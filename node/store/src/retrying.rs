@@ -140,8 +140,8 @@ impl StoreReader for RetryingStore {
     }
 
     fn pruned_to(&self) -> Height {
- self.store.pruned_to()
-}
+        self.store.pruned_to()
+    }
 
     fn unavailable_because(&self) -> Option<String> {
         self.store.unavailable_because()
@@ -177,24 +177,28 @@ impl Maintenance for RetryingStore {
     }
 
     fn distrust(&self, height: Height) {
-self.store.distrust(height);
-}
+        self.store.distrust(height);
+    }
 
-    fn erase(&self, heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError> {
-self.store.erase(heights, edit)
-}
+    fn erase(
+        &self,
+        heights: &[Height],
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<(), StoreError> {
+        self.store.erase(heights, edit)
+    }
 
-fn prune(&self, to: Height) -> Result<Height, StoreError> {
-self.store.prune(to)
-}
+    fn prune(&self, to: Height) -> Result<Height, StoreError> {
+        self.store.prune(to)
+    }
 
-fn prunable_for(&self, bytes: u64) -> Height {
-self.store.prunable_for(bytes)
-}
+    fn prunable_for(&self, bytes: u64) -> Height {
+        self.store.prunable_for(bytes)
+    }
 
-fn block_bytes(&self) -> u64 {
-self.store.block_bytes()
-}
+    fn block_bytes(&self) -> u64 {
+        self.store.block_bytes()
+    }
 }
 
 impl Store for RetryingStore {

@@ -9,7 +9,7 @@ use std::{ops::Range, sync::Arc};
 use cairn_ledger::{
     block::{Block, Place},
     encoding::{DecodeError, Reader, Writer},
-erasure,
+    erasure,
     execution::{self, Outcome},
     ids::{Height, OutputReference, TransactionId},
     rules::OutputRow,

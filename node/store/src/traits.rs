@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use crate::{AssetRange, DamageCounts, Located, Spent, StoreError, embedded::IdRange};
 
-/// A store for blocks and state. All calls may block for disk I/O. The tests in `contract.rs` check
+/// A store for blocks and state. All calls may block for disk I/O. The tests in `tests/contract.rs` check
 /// every implementation.
 pub trait Store: StoreReader + StoreWriter + Maintenance {
     /// Its snapshots for joining, if it gives and takes them.

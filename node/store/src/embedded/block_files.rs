@@ -4,7 +4,10 @@
 use std::{
     ops::Range,
     path::{Path, PathBuf},
-    sync::{Arc, atomic::{AtomicU64, Ordering}},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use cairn_ledger::{
@@ -20,12 +23,7 @@ use super::{
     replay::{Blocks, Decode},
     segments::{Log, pruned, with_ends},
 };
-use crate::{
-    Findings, Problem, StoreError, certified,
-    files::damaged_path,
-    pool,
-    recent::Recent,
-};
+use crate::{Findings, Problem, StoreError, certified, files::damaged_path, pool, recent::Recent};
 
 /// The blocks of one chain. A block is here shortly before it is part of the state, so readers
 /// compare its height with the tip first. It takes no lock of another part.
@@ -45,8 +43,8 @@ pub(super) struct BlockFiles {
 impl BlockFiles {
     pub(super) fn new(genesis: Arc<Genesis>, log: Log, damage: Damage, findings: Findings) -> Self {
         let (directory, damage) = (log.directory().to_owned(), Mutex::new(damage));
-let (recent, revision, rewriting) = Default::default();
-Self { genesis, directory, log, recent, revision, rewriting, damage, findings }
+        let (recent, revision, rewriting) = Default::default();
+        Self { genesis, directory, log, recent, revision, rewriting, damage, findings }
     }
 
     pub(super) fn genesis(&self) -> &Genesis {
@@ -159,13 +157,13 @@ Self { genesis, directory, log, recent, revision, rewriting, damage, findings }
         if let Some(block) = self.cached(height) {
             return Ok(Some(block));
         }
-self.check_trusted(height)?;
+        self.check_trusted(height)?;
         let block = self.of_block(height, || self.reader().read(height, decode))?;
         Ok(block.map(Arc::new))
     }
 
     pub(super) fn read_header(&self, height: Height) -> Result<Option<Header>, StoreError> {
-self.of_block(height, || self.log.record(height)?.map(|it| it.header()).transpose())
+        self.of_block(height, || self.log.record(height)?.map(|it| it.header()).transpose())
     }
 
     /// Reads a transaction, and only the sectors that contain it. `indexed` is its range in the body
@@ -227,7 +225,7 @@ self.of_block(height, || self.log.record(height)?.map(|it| it.header()).transpos
     pub(super) fn repair(
         &self,
         block: &Block,
-may_be_erased: bool,
+        may_be_erased: bool,
         tip: impl FnOnce() -> Tip,
     ) -> Result<bool, StoreError> {
         let height = block.header.height;
@@ -250,14 +248,14 @@ may_be_erased: bool,
             return Err(StoreError::Foreign(format!("block {height}: {alarm}")));
         }
         let bytes = block.encode(self.genesis.validators().len());
-let is_erasable = may_be_erased && block.header.federation.is_some();
-let bytes = if is_erasable { with_ends(block, &bytes) } else { bytes };
-let _rewriting = self.rewriting();
-if !self.lacks(height) {
-return Ok(false);
-}
+        let is_erasable = may_be_erased && block.header.federation.is_some();
+        let bytes = if is_erasable { with_ends(block, &bytes) } else { bytes };
+        let _rewriting = self.rewriting();
+        if !self.lacks(height) {
+            return Ok(false);
+        }
         self.log.write_again(height, &bytes)?;
-self.uncache(|it| it == height);
+        self.uncache(|it| it == height);
         self.damage.lock().remove(height);
         Ok(true)
     }

@@ -24,7 +24,7 @@ use parking_lot::{Mutex, RwLock};
 use super::{
     block_files::BlockFiles,
     index::{Index, RuleRows},
-last_spent::LastSpent,
+    last_spent::LastSpent,
     outputs::{self, Outputs},
     query_index::QueryIndex,
     state::State,
@@ -104,7 +104,7 @@ struct SpentSince {
 pub(super) struct Chunks {
     /// One entry for each height that peers are fetching, the last requested first.
     spent_since: Mutex<Vec<SpentSince>>,
-pub(super) last_spent: LastSpent,
+    pub(super) last_spent: LastSpent,
     /// The maximum size of a chunk.
     bytes_max: usize,
     index: Arc<QueryIndex>,
@@ -169,9 +169,11 @@ impl Chunks {
         committed: &[(TransactionId, TransactionStatus)],
     ) -> Result<Vec<u8>, StoreError> {
         let mut restored = Outputs::new([0; 2]);
-let is_wanted = |at: &&OutputReference| !registry::is_key(at) && status_of(committed, &at.transaction).is_some();
-let mut spent: Vec<_> = spent.iter().filter(is_wanted).copied().collect();
-let remembered = self.last_spent.restore(&mut spent);
+        let is_wanted = |at: &&OutputReference| {
+            !registry::is_key(at) && status_of(committed, &at.transaction).is_some()
+        };
+        let mut spent: Vec<_> = spent.iter().filter(is_wanted).copied().collect();
+        let remembered = self.last_spent.restore(&mut spent);
         for outputs in spent.chunk_by(|a, b| a.transaction == b.transaction) {
             let id = outputs[0].transaction;
             let Some(status) = status_of(committed, &id) else { continue };
@@ -281,7 +283,7 @@ let remembered = self.last_spent.restore(&mut spent);
     pub(super) fn forget_unused(&self) {
         if let Some(mut all) = self.spent_since.try_lock() {
             all.retain(|since| since.used.elapsed() < UNUSED_AFTER);
-self.last_spent.trim(!all.is_empty());
+            self.last_spent.trim(!all.is_empty());
         }
     }
 }

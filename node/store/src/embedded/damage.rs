@@ -49,7 +49,7 @@ impl Damage {
     /// Records that a damaged or absent block is stored.
     pub(super) fn remove(&mut self, height: Height) {
         self.absent.remove(&height);
-self.distrusted.remove(&height);
+        self.distrusted.remove(&height);
         self.repaired += u64::from(self.heights.remove(&height));
     }
 

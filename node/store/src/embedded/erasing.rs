@@ -43,8 +43,10 @@ impl Embedded {
                     Ok(payload) => payloads.extend(payload.map(|payload| (height, payload))),
                     Err(StoreError::Pruned { .. }) => has_pruned = true,
                     // It says that all other blocks are done, so it must not hide another error.
-Err(error @ StoreError::Damaged { .. }) => unfinished = unfinished.or(Some(error)),
-Err(error) => unfinished = Some(error),
+                    Err(error @ StoreError::Damaged { .. }) => {
+                        unfinished = unfinished.or(Some(error))
+                    }
+                    Err(error) => unfinished = Some(error),
                 }
             }
             // Blocks may have been pruned since the usage was taken.

@@ -34,7 +34,10 @@ use fjall::{
 };
 use parking_lot::Mutex;
 
-pub(super) use self::{partial::RuleRows, pruned::{History, OwnerRows}};
+pub(super) use self::{
+    partial::RuleRows,
+    pruned::{History, OwnerRows},
+};
 use super::pruning::irreplaceable;
 use crate::{
     AssetRange, Findings, Problem, StoreError,
@@ -93,17 +96,17 @@ impl std::fmt::Debug for Index {
 pub(super) struct IndexedBlock {
     pub(super) height: Height,
     pub(super) block: BlockId,
-coverage: Coverage,
+    coverage: Coverage,
 }
 
 impl IndexedBlock {
     fn encode(&self, chain: &ChainId) -> Vec<u8> {
         let mut writer = Writer::default();
         let (layout, to) = match self.coverage {
-Coverage::Whole => (LAYOUT, None),
-Coverage::Partial(to) => (LAYOUT_PARTIAL, Some(to)),
-Coverage::Pruned(to) => (LAYOUT_PRUNED, Some(to)),
-};
+            Coverage::Whole => (LAYOUT, None),
+            Coverage::Partial(to) => (LAYOUT_PARTIAL, Some(to)),
+            Coverage::Pruned(to) => (LAYOUT_PRUNED, Some(to)),
+        };
         writer.u8(layout).raw(&chain.0).u64(self.height.0).raw(&self.block.0);
         if let Some(to) = to {
             writer.u64(to.0);
@@ -118,12 +121,12 @@ Coverage::Pruned(to) => (LAYOUT_PRUNED, Some(to)),
             return Err(reader.malformed());
         }
         let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
-let coverage = match layout {
-LAYOUT => Coverage::Whole,
-LAYOUT_PARTIAL => Coverage::Partial(Height(reader.u64()?)),
-LAYOUT_PRUNED => Coverage::Pruned(Height(reader.u64()?)),
-_ => return Err(reader.malformed()),
-};
+        let coverage = match layout {
+            LAYOUT => Coverage::Whole,
+            LAYOUT_PARTIAL => Coverage::Partial(Height(reader.u64()?)),
+            LAYOUT_PRUNED => Coverage::Pruned(Height(reader.u64()?)),
+            _ => return Err(reader.malformed()),
+        };
         reader.finish()?;
         Ok(Self { height, block, coverage })
     }
@@ -141,26 +144,30 @@ impl Index {
     pub(super) fn open(
         path: &Path,
         chain: &ChainId,
-pruned_to: Height,
+        pruned_to: Height,
         findings: &Findings,
     ) -> Result<(Self, Option<IndexedBlock>), StoreError> {
-let is_pruned = pruned_to > Height(0);
-let is_enough = |last: IndexedBlock| last.height > pruned_to && !matches!(last.coverage, Coverage::Partial(_));
+        let is_pruned = pruned_to > Height(0);
+        let is_enough = |last: IndexedBlock| {
+            last.height > pruned_to && !matches!(last.coverage, Coverage::Partial(_))
+        };
         let why = if Self::damage_note(path).exists() {
             "it could not be read".to_owned()
         } else {
             // The tree is a library, which may panic on damaged files.
             match catch_unwind(AssertUnwindSafe(|| Self::try_open(path, chain))) {
-Ok(Ok((_, last))) if is_pruned && !last.is_some_and(is_enough) => "it is missing or too old".to_owned(),
+                Ok(Ok((_, last))) if is_pruned && !last.is_some_and(is_enough) => {
+                    "it is missing or too old".to_owned()
+                }
                 Ok(Ok(opened)) => return Ok(opened),
                 Ok(Err(full @ StoreError::Full { .. })) => return Err(full),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "it cannot be read".to_owned(),
             }
         };
-if is_pruned {
-return Err(irreplaceable(path, &why));
-}
+        if is_pruned {
+            return Err(irreplaceable(path, &why));
+        }
         tracing::warn!(target: "cairn_node::store::embedded::index", path = %path.display(), why, "rebuilds the query index from the blocks");
         findings.add(Problem::UnusableIndex, path, why);
         Ok((Self::reset(path, chain)?, None))
@@ -236,8 +243,8 @@ return Err(irreplaceable(path, &why));
             return Err(self.malformed(Reader::new("mark of a family", &[]).malformed()));
         }
         let coverage = marks.iter().map(|mark| mark.coverage).max().unwrap_or_default();
-let lowest = marks.into_iter().min_by_key(|mark| mark.height);
-Ok(lowest.map(|mark| IndexedBlock { coverage, ..mark }))
+        let lowest = marks.into_iter().min_by_key(|mark| mark.height);
+        Ok(lowest.map(|mark| IndexedBlock { coverage, ..mark }))
     }
 
     /// All files, with their checksums.
@@ -260,11 +267,11 @@ Ok(lowest.map(|mark| IndexedBlock { coverage, ..mark }))
     /// again.
     pub(super) fn write(&self, chain: &ChainId, blocks: &[Stored]) -> Result<(), StoreError> {
         let Some((block, last)) = blocks.last() else { return Ok(()) };
-let (height, coverage) = (last.height, *self.coverage.lock());
-self.write_marked(blocks, &IndexedBlock { height, block: *block, coverage }.encode(chain))
-}
+        let (height, coverage) = (last.height, *self.coverage.lock());
+        self.write_marked(blocks, &IndexedBlock { height, block: *block, coverage }.encode(chain))
+    }
 
-fn write_marked(&self, blocks: &[Stored], indexed_block: &[u8]) -> Result<(), StoreError> {
+    fn write_marked(&self, blocks: &[Stored], indexed_block: &[u8]) -> Result<(), StoreError> {
         let all = || blocks.iter().map(|(_, rows)| &**rows);
         let statuses = self.statuses(all())?;
         let statuses = statuses.into_iter().map(|(id, status)| (id.0, status.encode()));

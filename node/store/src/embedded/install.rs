@@ -91,7 +91,7 @@ impl Embedded {
 
     fn switch_to(&self, last: &Block, state: State) -> Result<(), StoreError> {
         let (header, height) = (&last.header, last.header.height);
-let _pruning = self.unswept.lock();
+        let _pruning = self.unswept.lock();
         let (mut renewal, mut writer) =
             (self.indexer.renewal.new_index.lock(), self.state_files.writer.lock());
         self.indexer.renewal.discard(&mut renewal);
@@ -100,7 +100,7 @@ let _pruning = self.unswept.lock();
         self.blocks.damage().absent.extend(skipped.map(Height));
         self.blocks.append(last)?;
         self.index.replace(&self.directory.join(DIRECTORY))?;
-self.blocks.set_pruned(Height(0))?;
+        self.blocks.set_pruned(Height(0))?;
         *self.state.write() = state;
         self.index.reopen()?;
         writer.skip_to(header);

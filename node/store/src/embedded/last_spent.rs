@@ -73,7 +73,8 @@ impl LastSpent {
 
     /// Forgets the oldest outputs.
     pub(super) fn trim(&self, is_serving: bool) {
-        let (mut kept, most) = (self.kept.lock(), if is_serving { SERVING_BYTES } else { IDLE_BYTES });
+        let (mut kept, most) =
+            (self.kept.lock(), if is_serving { SERVING_BYTES } else { IDLE_BYTES });
         while kept.bytes > most && kept.blocks.len() > 1 {
             kept.bytes -= kept.blocks.pop_back().map_or(0, |steps| steps.len());
         }

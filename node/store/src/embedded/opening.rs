@@ -26,7 +26,9 @@ use super::{
     damage::Damage,
     index::{Index, IndexedBlock},
     indexing::lower_priority,
-    install, pruning::irreplaceable, query_index,
+    install,
+    pruning::irreplaceable,
+    query_index,
     record::Framing,
     renewal,
     replay::{Blocks, Replay, Replayed},
@@ -35,7 +37,11 @@ use super::{
     snapshot::{self, SavedState, SnapshotWriter},
     state::State,
 };
-use crate::{DamagedBlocks, Findings, Problem, StoreError, files::{Directory, damaged_path, io_error, is_damage, remove_if_there}, pending::Pending};
+use crate::{
+    DamagedBlocks, Findings, Problem, StoreError,
+    files::{Directory, damaged_path, io_error, is_damage, remove_if_there},
+    pending::Pending,
+};
 
 /// The files of a store, and the state after its last block.
 pub(super) struct Opened {
@@ -83,24 +89,30 @@ impl Opened {
         for name in [renewal::DIRECTORY, install::DIRECTORY] {
             let _ = fs::remove_dir_all(directory.join(name));
         }
-let read = |pruned_to: &mut Height| {
-Parts::read(&directory, Arc::clone(&genesis), (damaged, options), pruned_to, findings)
-};
-let mut pruned_to = pruned::read(&directory.join("blocks"));
-let parts = match read(&mut pruned_to) {
-Err(error @ StoreError::Corrupt { .. }) if pruned_to > Height(0) && damaged == DamagedBlocks::Fetch => {
-forget_state(&directory, &error, findings)?;
-read(&mut Height(0))
-}
-parts => parts,
-};
-let Parts { blocks, index, state, writer } = parts?;
-Ok(Self { blocks, index, state, writer, directory })
-}
+        let read = |pruned_to: &mut Height| {
+            Parts::read(&directory, Arc::clone(&genesis), (damaged, options), pruned_to, findings)
+        };
+        let mut pruned_to = pruned::read(&directory.join("blocks"));
+        let parts = match read(&mut pruned_to) {
+            Err(error @ StoreError::Corrupt { .. })
+                if pruned_to > Height(0) && damaged == DamagedBlocks::Fetch =>
+            {
+                forget_state(&directory, &error, findings)?;
+                read(&mut Height(0))
+            }
+            parts => parts,
+        };
+        let Parts { blocks, index, state, writer } = parts?;
+        Ok(Self { blocks, index, state, writer, directory })
+    }
 }
 
 /// Removes the snapshot and the index of a pruned store. Its blocks stay.
-fn forget_state(directory: &Directory, error: &StoreError, findings: &Findings) -> Result<(), StoreError> {
+fn forget_state(
+    directory: &Directory,
+    error: &StoreError,
+    findings: &Findings,
+) -> Result<(), StoreError> {
     tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
     findings.add(Problem::IrreplaceableFile, damaged_path(error, directory.path()), error);
     Index::remove(&directory.join(query_index::DIRECTORY))?;
@@ -120,29 +132,37 @@ struct Parts {
 }
 
 impl Parts {
-/// Raises `pruned_to` if the index knows of more pruned blocks.
-fn read(directory: &Directory, genesis: Arc<Genesis>, (damaged, options): (DamagedBlocks, Options), pruned_to: &mut Height, findings: &Findings) -> Result<Self, StoreError> {
-let chain = genesis.chain();
-let (blocks, snapshots) = (directory.join("blocks"), directory.join(snapshot::DIRECTORY));
-let index_path = directory.join(query_index::DIRECTORY);
-if *pruned_to > Height(0) && damaged == DamagedBlocks::Refuse {
-// The index is the only one that there is, and its files may have been put back.
-remove_if_there(&Index::damage_note(&index_path))?;
-}
-let (saved, opened) = read_derived(&snapshots, &chain, || Index::open(&index_path, &chain, *pruned_to, findings));
-let (index, indexed_block) = opened?;
-*pruned_to = index.pruned_to().max(*pruned_to);
-let pruned_to = *pruned_to;
-let saved = match saved {
-Ok(saved) if pruned_to == Height(0) || saved.end.height > pruned_to => saved,
-Ok(_) => return Err(irreplaceable(&snapshots, &"it is missing or too old")),
-Err(error) if pruned_to == Height(0) => {
-snapshot::discard(&snapshots, &error.to_string(), findings);
-SavedState::nothing(&chain, seed())
-}
-Err(error) if is_damage(&error) => return Err(irreplaceable(&snapshots, &error)),
-Err(error) => return Err(io_error("reading", &snapshots)(error)),
-};
+    /// Raises `pruned_to` if the index knows of more pruned blocks.
+    fn read(
+        directory: &Directory,
+        genesis: Arc<Genesis>,
+        (damaged, options): (DamagedBlocks, Options),
+        pruned_to: &mut Height,
+        findings: &Findings,
+    ) -> Result<Self, StoreError> {
+        let chain = genesis.chain();
+        let (blocks, snapshots) = (directory.join("blocks"), directory.join(snapshot::DIRECTORY));
+        let index_path = directory.join(query_index::DIRECTORY);
+        if *pruned_to > Height(0) && damaged == DamagedBlocks::Refuse {
+            // The index is the only one that there is, and its files may have been put back.
+            remove_if_there(&Index::damage_note(&index_path))?;
+        }
+        let (saved, opened) = read_derived(&snapshots, &chain, || {
+            Index::open(&index_path, &chain, *pruned_to, findings)
+        });
+        let (index, indexed_block) = opened?;
+        *pruned_to = index.pruned_to().max(*pruned_to);
+        let pruned_to = *pruned_to;
+        let saved = match saved {
+            Ok(saved) if pruned_to == Height(0) || saved.end.height > pruned_to => saved,
+            Ok(_) => return Err(irreplaceable(&snapshots, &"it is missing or too old")),
+            Err(error) if pruned_to == Height(0) => {
+                snapshot::discard(&snapshots, &error.to_string(), findings);
+                SavedState::nothing(&chain, seed())
+            }
+            Err(error) if is_damage(&error) => return Err(irreplaceable(&snapshots, &error)),
+            Err(error) => return Err(io_error("reading", &snapshots)(error)),
+        };
         let index = Some(index);
         let mut opening = Opening {
             genesis,
@@ -153,7 +173,7 @@ Err(error) => return Err(io_error("reading", &snapshots)(error)),
             saved,
             index,
             indexed_block,
-is_pruned: pruned_to > Height(0),
+            is_pruned: pruned_to > Height(0),
             findings: findings.clone(),
         };
         let committed = indexed_block
@@ -172,14 +192,18 @@ is_pruned: pruned_to > Height(0),
             damaged.into_iter().chain(missing).partition(|height| Some(*height) < partial_to);
         let Opening { genesis, index, .. } = opening;
         let blocks = BlockFiles::new(genesis, log, Damage::of(damaged, absent), findings.clone());
-blocks.set_pruned(pruned_to)?;
-let state = State { tip, header, hash, outputs, pending };
+        blocks.set_pruned(pruned_to)?;
+        let state = State { tip, header, hash, outputs, pending };
         Ok(Self { blocks, index, state, writer })
     }
 }
 
 /// Reads the snapshot and opens the index in parallel, because both may take long.
-fn read_derived<I: Send>(snapshots: &Path, chain: &ChainId, open_index: impl FnOnce() -> I + Send) -> (io::Result<SavedState>, I) {
+fn read_derived<I: Send>(
+    snapshots: &Path,
+    chain: &ChainId,
+    open_index: impl FnOnce() -> I + Send,
+) -> (io::Result<SavedState>, I) {
     let (saved, opened) = thread::scope(|scope| {
         let index = scope.spawn(|| {
             lower_priority();
@@ -205,7 +229,7 @@ struct Opening {
     saved: SavedState,
     index: Option<Index>,
     indexed_block: Option<IndexedBlock>,
-is_pruned: bool,
+    is_pruned: bool,
     findings: Findings,
 }
 
@@ -231,7 +255,7 @@ impl Opening {
         }
         let end = &self.saved.end;
         if end.height > Height(0) && !blocks.has(end.height, end.block)? {
-self.check_replaceable(&self.snapshots)?;
+            self.check_replaceable(&self.snapshots)?;
             self.saved = SavedState::nothing(&chain, seed());
         }
         let has_snapshot = self.saved.end.height > Height(0);
@@ -275,16 +299,16 @@ self.check_replaceable(&self.snapshots)?;
         Ok((replayed, writer))
     }
 
-fn check_replaceable(&self, path: &Path) -> Result<(), StoreError> {
-match self.is_pruned {
-true => Err(irreplaceable(path, &"it does not match the stored blocks")),
-false => Ok(()),
-}
-}
+    fn check_replaceable(&self, path: &Path) -> Result<(), StoreError> {
+        match self.is_pruned {
+            true => Err(irreplaceable(path, &"it does not match the stored blocks")),
+            false => Ok(()),
+        }
+    }
 
     /// Replaces the index by an empty one.
     fn reset_index(&mut self) -> Result<(), StoreError> {
-self.check_replaceable(&self.index_path)?;
+        self.check_replaceable(&self.index_path)?;
         // The index is closed before its files are removed.
         (self.indexed_block, self.index) = (None, None);
         self.index = Some(Index::reset(&self.index_path, &self.genesis.chain())?);

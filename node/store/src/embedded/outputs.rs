@@ -343,7 +343,10 @@ impl Outputs {
     }
 
     /// The same for those of some outputs that are unspent.
-    pub(super) fn encode_these<'a>(&self, wanted: impl Iterator<Item = &'a OutputReference>) -> Vec<u8> {
+    pub(super) fn encode_these<'a>(
+        &self,
+        wanted: impl Iterator<Item = &'a OutputReference>,
+    ) -> Vec<u8> {
         let mut writer = Writer::default();
         for at in wanted {
             let shard = &self.shards[shard_of(at)];

@@ -7,9 +7,7 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use cairn_ledger::{
-    ids::{Height, OutputReference},
-};
+use cairn_ledger::ids::{Height, OutputReference};
 
 use super::{
     Embedded,
@@ -122,7 +120,9 @@ impl Embedded {
             outputs::split(&steps, |at, _| unspent.push(at)).expect("they were just written");
             for slice in unspent.chunks(SLICE_ROWS) {
                 self.index.read(|state, index| {
-                    for (at, row) in slice.iter().filter_map(|it| Some((it, state.outputs.get(it)?))) {
+                    for (at, row) in
+                        slice.iter().filter_map(|it| Some((it, state.outputs.get(it)?)))
+                    {
                         let place = state.status(index, &at.transaction)?.map(|it| it.place());
                         if let Some(place) = place.filter(|it| it.height <= last) {
                             rows.add(place, at, &row);
@@ -164,7 +164,12 @@ impl Embedded {
         loop {
             self.check_running()?;
             after = self.index.read(|state, index| {
-                index.pruned_keys(family, (after, SLICE_ROWS), |at| is_unspent(state, at), &mut keys)
+                index.pruned_keys(
+                    family,
+                    (after, SLICE_ROWS),
+                    |at| is_unspent(state, at),
+                    &mut keys,
+                )
             })?;
             if keys.len() >= BATCH_ROWS || after.is_none() && !keys.is_empty() {
                 self.write_index(|index| index.remove_rows(family, std::mem::take(&mut keys)))?;

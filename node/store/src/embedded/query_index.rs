@@ -11,7 +11,10 @@ use std::{
 use cairn_ledger::ids::Height;
 use parking_lot::{RwLock, RwLockReadGuard};
 
-use super::{Work, backfill::Backfill, block_files::BlockFiles, index::Index, pruning::irreplaceable, state::State};
+use super::{
+    Work, backfill::Backfill, block_files::BlockFiles, index::Index, pruning::irreplaceable,
+    state::State,
+};
 use crate::{
     Findings, StoreError,
     files::{io_error, sync_directory},
@@ -66,7 +69,7 @@ impl QueryIndex {
             }
         }
         self.work.notify();
-self.check_replaceable()?;
+        self.check_replaceable()?;
         Err(StoreError::Unreachable("the query index is being rebuilt".to_owned()))
     }
 
@@ -127,11 +130,11 @@ self.check_replaceable()?;
         // All readers have finished, and the tree is closed, before it is opened again.
         *self.open.write() = None;
         let (chain, pruned_to) = (self.blocks.chain(), self.blocks.log().pruned_to());
-let opened = Index::open(&self.path, &chain, pruned_to, &self.findings);
-if matches!(opened, Err(StoreError::Corrupt { .. })) {
-self.write_damage_note();
-}
-let (index, indexed_block) = opened?;
+        let opened = Index::open(&self.path, &chain, pruned_to, &self.findings);
+        if matches!(opened, Err(StoreError::Corrupt { .. })) {
+            self.write_damage_note();
+        }
+        let (index, indexed_block) = opened?;
         let indexed = indexed_block.map_or(Height(0), |indexed_block| indexed_block.height);
         let mut state = self.state.write();
         if state.pending.indexed() != indexed {

@@ -16,7 +16,7 @@ use crate::{
     AssetRange, Located, Spent, StoreError, StoreReader,
     pending::TransactionStatus,
     pool::{self, AllCores},
-pruned::Horizon,
+    pruned::Horizon,
     whole_blocks,
 };
 
@@ -56,7 +56,7 @@ impl StoreReader for Embedded {
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-let revision = self.blocks.revision();
+        let revision = self.blocks.revision();
         let block = self.committed_block(height, Block::decode)?;
         Ok(block.inspect(|block| self.blocks.cache(block, Some(revision))))
     }
@@ -90,17 +90,17 @@ let revision = self.blocks.revision();
                 Some(rows) => rows.body(place.index),
                 None => index.body(place)?,
             };
-Horizon(index.pruned_to()).check(place.height)?;
+            Horizon(index.pruned_to()).check(place.height)?;
             Ok((within, index.partial_to()))
         })?;
-if partial_to < Some(place.height) {
-let Some(within) = within else { return Ok(None) };
-if let Some(bytes) = self.blocks.read_transaction(place, within)? {
-return Ok(Some(bytes));
-}
-}
-let block = self.block_to_index(place.height)?;
-Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()))
+        if partial_to < Some(place.height) {
+            let Some(within) = within else { return Ok(None) };
+            if let Some(bytes) = self.blocks.read_transaction(place, within)? {
+                return Ok(Some(bytes));
+            }
+        }
+        let block = self.block_to_index(place.height)?;
+        Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()))
     }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
@@ -119,7 +119,7 @@ Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()))
             let transfers = index.transfers_along(asset, indexed, range);
             let pending = state.pending.transfers(asset).map(Ok);
             let found = range.select(made.map(Ok).into_iter().chain(transfers).chain(pending))?;
-Horizon(index.pruned_to()).along(made, range, found)
+            Horizon(index.pruned_to()).along(made, range, found)
         })
     }
 
@@ -132,7 +132,7 @@ Horizon(index.pruned_to()).along(made, range, found)
                 Some(place) => place.map(Some),
                 None => state.creation(index, asset),
             }?;
-Horizon(index.pruned_to()).last(found)
+            Horizon(index.pruned_to()).last(found)
         })
     }
 
@@ -154,7 +154,7 @@ Horizon(index.pruned_to()).last(found)
                 (Spent::No, Ok(at)) => state.outputs.contains(at),
             };
             let found = all.filter(wanted).take(most).collect();
-Horizon(index.pruned_to()).spent(spent).and(found)
+            Horizon(index.pruned_to()).spent(spent).and(found)
         })
     }
 
@@ -170,23 +170,23 @@ Horizon(index.pruned_to()).spent(spent).and(found)
             let indexed = index.outputs(owner, &indexed);
             let pending = state.pending.outputs(owner);
             let pending = pending.filter(|(height, _)| heights.contains(height)).map(Ok);
-let found =             if newest_first {
+            let found = if newest_first {
                 whole_blocks(pending.rev().chain(indexed.rev()), least)
             } else {
                 whole_blocks(indexed.chain(pending), least)
             }?;
-Horizon(index.pruned_to()).between(&heights, newest_first, least, found)
+            Horizon(index.pruned_to()).between(&heights, newest_first, least, found)
         })
     }
 
-fn pruned_to(&self) -> Height {
-self.blocks.log().pruned_to()
-}
+    fn pruned_to(&self) -> Height {
+        self.blocks.log().pruned_to()
+    }
 
     fn unavailable_because(&self) -> Option<String> {
-let is_closed = self.index.current().is_none();
-let lost = is_closed.then(|| self.index.check_replaceable().err()).flatten();
-lost.or_else(|| self.state.read().unindexed()).map(|error| error.to_string())
+        let is_closed = self.index.current().is_none();
+        let lost = is_closed.then(|| self.index.check_replaceable().err()).flatten();
+        lost.or_else(|| self.state.read().unindexed()).map(|error| error.to_string())
     }
 
     fn incomplete_because(&self) -> Option<String> {

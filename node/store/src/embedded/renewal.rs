@@ -50,12 +50,12 @@ pub(super) struct Renewal {
 impl Renewal {
     /// Adds some blocks to the new index. When it has as many as the old one, it takes its place.
     pub(super) fn advance(&self, renewal: &mut Option<NewIndex>) {
-// The scrub may have asked for it while the first blocks were being pruned.
-let is_pruned = self.blocks.log().pruned_to() > Height(0);
-if is_pruned {
-self.current.write_damage_note();
-}
-let added = if is_pruned { Ok(None) } else { self.add_blocks(renewal) };
+        // The scrub may have asked for it while the first blocks were being pruned.
+        let is_pruned = self.blocks.log().pruned_to() > Height(0);
+        if is_pruned {
+            self.current.write_damage_note();
+        }
+        let added = if is_pruned { Ok(None) } else { self.add_blocks(renewal) };
         if !matches!(added, Ok(Some(_))) {
             self.discard(renewal);
         }

@@ -155,13 +155,18 @@ impl Scan<'_> {
             let at = u64::from(sector) * SECTOR as u64;
             read_padded(&file, at, length).map_err(io_error("reading", &path))
         };
-let length = file.metadata().map_err(io_error("looking at", &path))?.len();
-// Erased transactions may be longer, so a packed segment may be larger than others.
-let end = if is_packed(length) { length - length % SECTOR as u64 } else { self.segment_bytes.max(length) };
-let record = |progress: &Progress, sector, first: &[u8]| {
-let fits = |span: &Span| u64::from(span.end()) * SECTOR as u64 <= end.max(self.segment_bytes);
-self.record(progress, segment, sector, first).filter(|(_, span)| fits(span))
-};
+        let length = file.metadata().map_err(io_error("looking at", &path))?.len();
+        // Erased transactions may be longer, so a packed segment may be larger than others.
+        let end = if is_packed(length) {
+            length - length % SECTOR as u64
+        } else {
+            self.segment_bytes.max(length)
+        };
+        let record = |progress: &Progress, sector, first: &[u8]| {
+            let fits =
+                |span: &Span| u64::from(span.end()) * SECTOR as u64 <= end.max(self.segment_bytes);
+            self.record(progress, segment, sector, first).filter(|(_, span)| fits(span))
+        };
         let mut sector = from;
         loop {
             let left = end.saturating_sub(u64::from(sector) * SECTOR as u64);
@@ -238,7 +243,8 @@ self.record(progress, segment, sector, first).filter(|(_, span)| fits(span))
                 damage = Some(damaged(Span { segment, sector, sectors: 0 }, next))
             }
         }
-let is_closed = |segment: u32| lengths.get(segment as usize).is_some_and(|it| is_packed(*it));
+        let is_closed =
+            |segment: u32| lengths.get(segment as usize).is_some_and(|it| is_packed(*it));
         if let Some((height, last)) = last {
             match self.state_of_last(height, last)? {
                 Sector::Whole => {}
@@ -258,8 +264,8 @@ let is_closed = |segment: u32| lengths.get(segment as usize).is_some_and(|it| is
             (segment, sector) = (self.empty_after(end.segment, lengths)?, 0);
             torn.clear();
         } else if is_closed(segment) {
-(segment, sector) = (self.empty_after(end.segment, lengths)?, 0);
-}
+            (segment, sector) = (self.empty_after(end.segment, lengths)?, 0);
+        }
         let committed = usize::try_from(committed.0).expect("spans fit memory");
         let nowhere = Span { segment: end.segment, sector: end.sector, sectors: 0 };
         spans.resize(spans.len().max(committed), nowhere);

@@ -17,8 +17,9 @@ use cairn_ledger::ids::Height;
 use parking_lot::RwLock;
 
 use super::{
-    Work, block_files::BlockFiles, index::Index, indexing::lower_priority, pruning::irreplaceable, query_index::QueryIndex,
-    segments::segment_path, snapshot::Part, state::State, state_files::StateFiles,
+    Work, block_files::BlockFiles, index::Index, indexing::lower_priority, pruning::irreplaceable,
+    query_index::QueryIndex, segments::segment_path, snapshot::Part, state::State,
+    state_files::StateFiles,
 };
 use crate::{
     Findings, Problem, StoreError,
@@ -138,7 +139,7 @@ impl Scrub {
         for restored in [
             self.blocks.log().leave_lost_segment(),
             self.blocks.log().restore_moved(),
-self.blocks.restore_pruned(),
+            self.blocks.restore_pruned(),
             label,
             header,
         ] {
@@ -170,7 +171,7 @@ self.blocks.restore_pruned(),
                     self.blocks.found_damaged(height, &error);
                     0
                 }
-Err(StoreError::Pruned { .. }) => continue,
+                Err(StoreError::Pruned { .. }) => continue,
                 Err(error) => return self.not_repaired(&error),
             };
             self.blocks.damage().scrubbed += 1;
@@ -213,13 +214,13 @@ Err(StoreError::Pruned { .. }) => continue,
             }),
         };
         let Some((path, why)) = damaged.filter(|(_, why)| is_damage(why)) else { return };
-if self.blocks.log().pruned_to() > Height(0) {
-let error = irreplaceable(&path, &why);
-tracing::error!(target: "cairn_node::store::embedded::scrub", %error, "the query index of a pruned store is damaged");
-self.findings.add(Problem::IrreplaceableFile, path, why);
-self.blocks.damage().found += u64::from(!self.index.has_damage_note());
-self.index.write_damage_note();
-} else         if self.work.lock().renewal.is_none() {
+        if self.blocks.log().pruned_to() > Height(0) {
+            let error = irreplaceable(&path, &why);
+            tracing::error!(target: "cairn_node::store::embedded::scrub", %error, "the query index of a pruned store is damaged");
+            self.findings.add(Problem::IrreplaceableFile, path, why);
+            self.blocks.damage().found += u64::from(!self.index.has_damage_note());
+            self.index.write_damage_note();
+        } else if self.work.lock().renewal.is_none() {
             self.replaces(Problem::DamagedIndexFile, &path, &why);
             self.work.lock().renewal = Some(Height(1));
             self.work.notify();

@@ -179,8 +179,8 @@ impl Log {
                 *first = *span;
             }
         }
-packing::relocate(directory, &framing, &mut known.spans)?;
-let absent_to = known.absent_to;
+        packing::relocate(directory, &framing, &mut known.spans)?;
+        let absent_to = known.absent_to;
         let scan = Scan { directory, framing: &framing, segment_bytes };
         let Found { spans, segment, sector, torn, missing, damage } = scan.run(known)?;
         match damage {
@@ -193,7 +193,7 @@ let absent_to = known.absent_to;
             }
             None => {}
         }
-remove_if_there(&directory.join(packing::DRAFT))?;
+        remove_if_there(&directory.join(packing::DRAFT))?;
         for span in torn {
             let problem = Problem::TornBlock { sector: span.sector, sectors: span.sectors };
             findings.add(problem, segment_path(directory, span.segment), "");
@@ -208,7 +208,9 @@ remove_if_there(&directory.join(packing::DRAFT))?;
             segment_bytes,
             spans: RwLock::new(spans),
             moved: Mutex::new(moved),
-names: RwLock::default(), pruned_to: AtomicU64::default(), zeros_from: Mutex::default(),
+            names: RwLock::default(),
+            pruned_to: AtomicU64::default(),
+            zeros_from: Mutex::default(),
             tail: Mutex::new(Tail {
                 segment,
                 file: Arc::new(file),
@@ -241,10 +243,10 @@ names: RwLock::default(), pruned_to: AtomicU64::default(), zeros_from: Mutex::de
     /// them again, unless other blocks were appended at these heights.
     pub(super) fn truncate(&self, height: Height) {
         self.spans.write().truncate(usize::try_from(height.0).expect("spans fit memory"));
-let forgotten = self.moved().split_off(&height.next());
-if !forgotten.is_empty() {
-self.forget_moved(&forgotten);
-}
+        let forgotten = self.moved().split_off(&height.next());
+        if !forgotten.is_empty() {
+            self.forget_moved(&forgotten);
+        }
     }
 
     /// Writes and syncs the record of a block above the last one. Blocks in between are missing.
@@ -252,7 +254,7 @@ self.forget_moved(&forgotten);
     /// be synced, so that a later sync would succeed.
     pub(super) fn append(&self, height: Height, payload: &[&[u8]]) -> Result<(), StoreError> {
         let mut tail = self.tail.lock();
-let span = self.write(&mut tail, height, payload)?;
+        let span = self.write(&mut tail, height, payload)?;
         let mut spans = self.spans.write();
         spans.resize(index_of(height), Span { sectors: 0, ..span });
         spans.push(span);
@@ -262,9 +264,9 @@ let span = self.write(&mut tail, height, payload)?;
     /// Writes and syncs the record of a damaged or missing block.
     pub(super) fn write_again(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
         let mut tail = self.tail.lock();
-let span = self.write(&mut tail, height, &[payload])?;
-self.spans.write()[index_of(height)] = span;
-drop(tail);
+        let span = self.write(&mut tail, height, &[payload])?;
+        self.spans.write()[index_of(height)] = span;
+        drop(tail);
         self.change_place(height, span)
     }
 
@@ -277,8 +279,8 @@ drop(tail);
     }
 
     fn change_place(&self, height: Height, span: Span) -> Result<(), StoreError> {
-self.spans.write()[index_of(height)] = span;
-self.zeros_from.lock().clear();
+        self.spans.write()[index_of(height)] = span;
+        self.zeros_from.lock().clear();
         let path = moved_path(&self.directory);
         let mut moved = self.moved.lock();
         moved.insert(height, span);
@@ -293,8 +295,8 @@ self.zeros_from.lock().clear();
 
     /// The size of all segments in use.
     pub(super) fn bytes(&self) -> u64 {
-let last = self.last_segment() as usize;
-lengths(&self.directory).unwrap_or_default().iter().take(last + 1).sum()
+        let last = self.last_segment() as usize;
+        lengths(&self.directory).unwrap_or_default().iter().take(last + 1).sum()
     }
 
     /// Continues in the next segment if the file of the last one was removed or replaced, because
@@ -350,7 +352,12 @@ lengths(&self.directory).unwrap_or_default().iter().take(last + 1).sum()
         replace(&path, |file| file.write_all(&entries)).map(|()| path)
     }
 
-    fn write(&self, tail: &mut Tail, height: Height, payload: &[&[u8]]) -> Result<Span, StoreError> {
+    fn write(
+        &self,
+        tail: &mut Tail,
+        height: Height,
+        payload: &[&[u8]],
+    ) -> Result<Span, StoreError> {
         tail.check(&self.directory)?;
         let payload = Payload::new(height, payload);
         let sectors = u32::try_from(payload.sectors()).expect("a record fits a segment");

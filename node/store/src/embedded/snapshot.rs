@@ -376,7 +376,17 @@ impl SnapshotWriter {
         let (height, header) = (saved.end.height, saved.end.header.clone());
         let (directory, delta_bytes) = (directory.to_owned(), saved.delta_bytes);
         let (deltas, parts) = (Deltas::Unbegun, saved.parts.clone());
-        Self { directory, chain: *chain, height, header, deltas, snapshot: Height(0), parts, delta_bytes, findings }
+        Self {
+            directory,
+            chain: *chain,
+            height,
+            header,
+            deltas,
+            snapshot: Height(0),
+            parts,
+            delta_bytes,
+            findings,
+        }
     }
 
     /// Continues after a state that is not on the disk. The caller writes a snapshot next.
@@ -507,7 +517,7 @@ impl SnapshotWriter {
         })?;
         self.parts.retain(|part| part.path >= first && part.path != snapshot.path);
         self.parts.insert(0, snapshot);
-self.snapshot = self.height;
+        self.snapshot = self.height;
         let remove = || {
             let paths = delta_paths(&self.directory)?;
             paths.iter().filter(|path| **path < first).try_for_each(fs::remove_file)

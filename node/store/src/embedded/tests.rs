@@ -24,11 +24,11 @@ use super::{
 };
 use crate::{
     Spent, StoreReader,
-    contract::{self, Scenario},
     files::io_error,
     memory::MemoryStore,
     retrying::RetryingStore,
     testing::{Federation, create, key, transfer},
+    tests::contract::{self, Scenario},
 };
 
 const OPTIONS: Options = Options {
@@ -375,7 +375,8 @@ fn an_index_with_families_of_different_heights_is_completed() {
         fs::remove_dir_all(&put_back).unwrap();
         copy_all(&families(&kept[0].0).join(&name), &put_back);
         let (index, indexed_block) =
-            Index::open(&copy.0.join("index"), &genesis.chain(), Height(0), &Findings::ignored()).unwrap();
+            Index::open(&copy.0.join("index"), &genesis.chain(), Height(0), &Findings::ignored())
+                .unwrap();
         drop(index);
         // The first one contains the names of the others.
         let behind = if name == "0" { Height(4) } else { Height(2) };

@@ -16,10 +16,10 @@ use parking_lot::Mutex;
 use self::memory_keys::MemoryKeys;
 use super::*;
 use crate::{
-    contract::{self, Scenario},
     memory::MemoryStore,
     rows::Rows,
     testing::{Federation, Signed, create, key, transfer},
+    tests::contract::{self, Scenario},
 };
 
 const OPTIONS: Options =

@@ -24,10 +24,10 @@ impl Index {
     /// The height up to which it has only committed transactions and spenders; `None` if it has all
     /// rows of the blocks that are not pruned.
     pub(in crate::embedded) fn partial_to(&self) -> Option<Height> {
-match *self.coverage.lock() {
-Coverage::Partial(to) => Some(to),
-Coverage::Whole | Coverage::Pruned(_) => None,
-}
+        match *self.coverage.lock() {
+            Coverage::Partial(to) => Some(to),
+            Coverage::Whole | Coverage::Pruned(_) => None,
+        }
     }
 
     /// The approximate number of spent outputs.
@@ -105,7 +105,8 @@ Coverage::Whole | Coverage::Pruned(_) => None,
         }
         statuses.finish().and_then(|()| spent.finish()).map_err(writing)?;
         let (height, block) = (last.height, last.id());
-        let mark = IndexedBlock { height, block, coverage: Coverage::Partial(height) }.encode(&last.chain);
+        let mark =
+            IndexedBlock { height, block, coverage: Coverage::Partial(height) }.encode(&last.chain);
         let no_rows = iter::empty::<([u8; 0], [u8; 0])>;
         self.families().into_iter().try_for_each(|family| self.take_in(family, no_rows(), &mark))
     }

@@ -116,11 +116,12 @@ impl Index {
             let (key, value) = guard.into_inner().map_err(|error| self.unreadable(error))?;
             let is_pruned = match family {
                 _ if *key == *MARK => Ok(false),
-                History::Bodies => Reader::new("height of a block", &key).u64().map(|it| it <= to.0),
-                History::Assets => assets::decode(&key).map(|place| place.height <= to),
-                History::Owners => {
-                    owners::decode(&key, &value).map(|(height, at)| height <= to && !is_unspent(&at))
+                History::Bodies => {
+                    Reader::new("height of a block", &key).u64().map(|it| it <= to.0)
                 }
+                History::Assets => assets::decode(&key).map(|place| place.height <= to),
+                History::Owners => owners::decode(&key, &value)
+                    .map(|(height, at)| height <= to && !is_unspent(&at)),
             };
             if is_pruned.map_err(|error| self.malformed(error))? {
                 // A copy, because the key may hold a whole block of the tree in memory.
@@ -158,7 +159,8 @@ impl Index {
     /// a merge until the next one, which can double its size.
     pub(in crate::embedded) fn remove_files_before(&self, version: u64) -> Result<(), StoreError> {
         self.families().into_iter().try_for_each(|family| {
-            let removed = family.tree.get_version_history_lock().maintenance(family.path(), version);
+            let removed =
+                family.tree.get_version_history_lock().maintenance(family.path(), version);
             removed.map_err(|error| failed("clearing", &self.path, error.into()))
         })
     }

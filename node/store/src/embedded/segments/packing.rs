@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     StoreError,
-embedded::record::Sector,
+    embedded::record::Sector,
     files::{io_error, remove_if_there, sync_directory},
 };
 
@@ -264,7 +264,8 @@ pub(super) fn relocate(
     let mut found = BTreeMap::new();
     for (&segment, &(end, hash)) in &packed {
         let path = segment_path(directory, segment);
-        if hash != 0 && !read_back(&path, end, HASH_BYTES).is_ok_and(|it| it == hash.to_be_bytes()) {
+        if hash != 0 && !read_back(&path, end, HASH_BYTES).is_ok_and(|it| it == hash.to_be_bytes())
+        {
             let records = walk(&path, framing, segment, end);
             found.insert(segment, records.map_err(io_error("reading", &path))?);
         }

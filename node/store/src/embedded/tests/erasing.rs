@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use super::{damage::open_fetching, *};
-use crate::contract::erase_in;
+use crate::tests::contract::erase_in;
 
 const SECRET: &str = "confidential";
 
@@ -28,7 +28,8 @@ fn erased(block: &Block) -> Block {
 
 fn files_with_secret(store: &Embedded) -> Vec<PathBuf> {
     store.blocks.log().finish_preparing();
-    let has_it = |path: &PathBuf| String::from_utf8_lossy(&fs::read(path).unwrap()).contains(SECRET);
+    let has_it =
+        |path: &PathBuf| String::from_utf8_lossy(&fs::read(path).unwrap()).contains(SECRET);
     files(store.blocks.directory()).into_iter().filter(has_it).collect()
 }
 
@@ -127,7 +128,8 @@ fn commits_and_reads_go_on_during_erasures() {
     blocks.extend(added);
     erase_all(&store).unwrap();
     check_erased(&store, &blocks);
-    let unused: u64 = store.blocks.log().usage().unwrap().values().map(|it| it.length - it.bytes).sum();
+    let unused: u64 =
+        store.blocks.log().usage().unwrap().values().map(|it| it.length - it.bytes).sum();
     assert!(unused < 3 * OPTIONS.segment_bytes, "{unused}");
     drop(store);
     check_erased(&open(&scratch.0, &federation).unwrap(), &blocks);

@@ -18,7 +18,11 @@ pub(super) fn snapshot_of(store: &Embedded, height: u64) -> Shards {
 }
 
 /// A store that has installed the snapshot after a block of the scenario.
-pub(super) fn joined(scenario: &Scenario, source: &Embedded, height: usize) -> (Scratch, Arc<Embedded>) {
+pub(super) fn joined(
+    scenario: &Scenario,
+    source: &Embedded,
+    height: usize,
+) -> (Scratch, Arc<Embedded>) {
     let scratch = Scratch::new();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     let (last, root) = (&scenario.blocks[height - 1], scenario.blocks[height].header.state_root);

@@ -1,4 +1,4 @@
-//! Contract tests that every implementation of [`super::Store`] must pass.
+//! Contract tests that every implementation of [`crate::Store`] must pass.
 
 mod removal;
 mod terms;
@@ -22,26 +22,28 @@ use cairn_ledger::{
     state::{Changes, StateHash},
 };
 
-pub(super) use self::{removal::erase_in, terms::TermsChain};
-use super::{AssetRange, Located, Spent, Store};
-use crate::testing::{Federation, Signed, create, create_once, key, transfer};
+pub(crate) use self::{removal::erase_in, terms::TermsChain};
+use crate::{
+    AssetRange, Located, Spent, Store,
+    testing::{Federation, Signed, create, create_once, key, transfer},
+};
 
 /// Opens the same store again after it was stopped.
-pub(super) type Reopen = Box<dyn Fn(Arc<dyn Store>) -> Arc<dyn Store>>;
+pub(crate) type Reopen = Box<dyn Fn(Arc<dyn Store>) -> Arc<dyn Store>>;
 
 /// Creates an empty store of a chain.
-pub(super) type Make<'a> = &'a dyn Fn(&Arc<Genesis>) -> (Arc<dyn Store>, Reopen);
+pub(crate) type Make<'a> = &'a dyn Fn(&Arc<Genesis>) -> (Arc<dyn Store>, Reopen);
 
 /// Runs all tests, each on a new store.
-pub(super) fn suite(make: Make<'_>) {
+pub(crate) fn suite(make: Make<'_>) {
     an_empty_store_is_at_genesis(make);
     reads_are_the_same_after_reopening(make);
     the_latest_refusal_counts_until_it_is_committed(make);
     elections_are_stored_like_assets(make);
     an_idempotency_key_stays_used(make);
     terms::terms_are_enforced_after_reopening_and_a_scrub(make);
-removal::erasing_changes_only_the_data(make);
-removal::a_pruned_store_gives_whole_answers_or_none(make);
+    removal::erasing_changes_only_the_data(make);
+    removal::a_pruned_store_gives_whole_answers_or_none(make);
     readers_see_complete_blocks(make);
     a_block_that_does_not_follow_panics(make);
 }
@@ -73,9 +75,9 @@ fn an_empty_store_is_at_genesis(make: Make<'_>) {
 
 /// Two assets. One is divided and transferred, then transferred twice within a block. Its last
 /// output is spent twice.
-pub(super) struct Scenario {
-    pub(super) federation: Federation,
-    pub(super) blocks: Vec<Arc<Block>>,
+pub(crate) struct Scenario {
+    pub(crate) federation: Federation,
+    pub(crate) blocks: Vec<Arc<Block>>,
     first: Signed,
     second: Signed,
     split: Signed,
@@ -85,7 +87,7 @@ pub(super) struct Scenario {
 }
 
 impl Scenario {
-    pub(super) fn run(federation: Federation, store: &dyn Store) -> Self {
+    pub(crate) fn run(federation: Federation, store: &dyn Store) -> Self {
         let (alice, bob, carol) = (key(1), key(2), key(3));
         let [a, b, c] = [&alice, &bob, &carol].map(|key| key.public());
         let first = create(&alice, "first", &[(&[a], 10), (&[a, b], 5)]);
@@ -105,7 +107,7 @@ impl Scenario {
     }
 
     /// Checks that every kind of read returns the data of the scenario.
-    pub(super) fn check(&self, store: &dyn Store) {
+    pub(crate) fn check(&self, store: &dyn Store) {
         let (tip, state) = store.tip();
         let last = self.blocks.last().unwrap();
         assert_eq!(tip, Tip::after(&last.header, state.root()));

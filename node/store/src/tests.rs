@@ -1,0 +1,3 @@
+//! The tests that all stores share.
+
+pub(crate) mod contract;
