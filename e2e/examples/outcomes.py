@@ -46,7 +46,9 @@ def check_refusals(said: str, causes: list[str]) -> None:
 
 
 def diamonds(genesis: str) -> None:
-    check_refusals(run(f"{EXAMPLES}/diamonds/run.sh"), ["CLASS_ISSUER", "CLASS_UNIQUE"])
+    check_refusals(
+        run(f"{EXAMPLES}/diamonds/run.sh"), ["CLASS_ISSUER", "CLASS_UNIQUE", "reader"]
+    )
     equal(cairn("query assets --class diamond --count")["count"], 5)
     rough, cut = (
         cairn("asset show diamond/R-1001"),
@@ -66,13 +68,33 @@ def diamonds(genesis: str) -> None:
     )
     equal(delivery["height"], payment["height"])
 
-    [certificate] = cut["statements"]
+    certificate, appraisal = sorted(
+        cut["statements"], key=lambda it: it["created"]["height"]
+    )
     equal(
         (certificate["issuers"], certificate["data"]["clarity"]),
         ([key("laboratory")], "VS1"),
     )
     verify = f"verify file --transaction {certificate['id']} --genesis"
     equal(cairn(verify, genesis, f"{EXAMPLES}/diamonds/report.txt")["valid"], True)
+    privacy(appraisal, genesis)
+
+
+def privacy(appraisal: Any, genesis: str) -> None:
+    readers = ["buyer", "cutter", "regulator"]
+    slots = appraisal["data"]["value"]["readers"]
+    equal({it["reader"] for it in slots}, set(map(key, readers)))
+    for reader in readers:
+        [field] = cairn(f"open {appraisal['id']} --key {reader}.key")["fields"]
+        equal(field["value"], 9400)
+
+    status = cairn("erasure status")
+    equal((status["complete"], status["erasure"]["signers"]), (True, [key("cutter")]))
+    [customer] = [it["transaction_id"] for it in status["erasure"]["targets"]]
+    receipt = run("cairn", "asset", "receipt", customer)
+    assert key("cutter") in receipt and "Sample Customer" not in receipt, receipt
+    Path("receipt.json").write_text(receipt)
+    equal(cairn("verify receipt receipt.json --genesis", genesis)["valid"], True)
 
 
 def energy() -> None:

@@ -4,7 +4,7 @@ set -euo pipefail
 here=$(dirname "$0")
 # shellcheck disable=SC1091
 source "$here/../parties.sh"
-parties registry mine-a mine-b cutter laboratory bank buyer forger
+parties registry mine-a mine-b cutter laboratory bank buyer regulator forger
 
 step "A registry says who may issue passports, what is in one, and that no serial number occurs twice"
 cairn class create diamond --issuer mine-a --issuer mine-b --issuer cutter \
@@ -39,6 +39,21 @@ step "The stone is sold: stone and money change hands together, or not at all"
 cairn swap offer --give diamond/P-1001-A --get usd:9000 --with buyer --until 1h --key cutter.key >offer.json
 cairn swap accept offer.json --give usd:9000 --get diamond/P-1001-A --yes --key buyer.key
 
-step "The passport shows issuer, parent, certificate and owner"
+step "The laboratory appraises the stone. Only buyer, seller and regulator can read the value"
+for reader in buyer cutter regulator bank; do cairn reader publish --key "$reader.key"; done
+cairn class create appraisal --issuer laboratory --seal data.value --for regulator --key registry.key
+appraisal=$(cairn attest asset diamond/P-1001-A --class appraisal --data '{"value": 9400, "currency": "USD"}' \
+  --seal value --for buyer,cutter --key laboratory.key | field committed)
+for reader in buyer cutter regulator; do cairn open "$appraisal" --key "$reader.key"; done
+refused cairn open "$appraisal" --key bank.key
+
+step "The seller records its customer, and erases the record when the customer asks"
+cairn class create customer --salted --erasable-by issuer --key cutter.key
+customer=$(cairn attest key buyer --class customer --key cutter.key \
+  --data '{"name": "Sample Customer", "address": "1 Example Street"}' | field committed)
+cairn erase "$customer" --yes --wait --key cutter.key
+cairn tx show "$customer"
+
+step "The passport shows issuer, parent, certificate, sealed appraisal and owner"
 cairn asset show diamond/P-1001-A
 cairn balance --owner buyer
