@@ -1,6 +1,6 @@
 // The keys that readers publish. No validator can substitute one, or hide a rotation alone.
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
-import { InvalidAnswer, SealError } from './errors.js'
+import { InvalidAnswer, SealError, unlessPruned } from './errors.js'
 import { route } from './http.js'
 import { canonical } from './json.js'
 import { keyBytes, type PublicKey } from './keys.js'
@@ -19,7 +19,7 @@ export async function readerKey(client: Reads, reader: PublicKey): Promise<strin
 
 /** The statement that publishes the newest key, or `undefined` if that is the current one. */
 export async function nextPublication(client: Reads, reader: PublicKey, keys: ReaderKeys, replace = false) {
-  const { number, key } = await lastPublished(client, reader)
+  const { number, key } = await lastPublished(client, reader, replace)
   if (key === keys.newest) return undefined
   if (key && !keys.has(key) && !replace) {
     const message = `these keys lack the published ${key}: use its file, or replace it if it is lost`
@@ -29,14 +29,15 @@ export async function nextPublication(client: Reads, reader: PublicKey, keys: Re
   return { data: { reader_key: keys.newest }, terms }
 }
 
-/** An erased publication has no key. */
-async function lastPublished(client: Reads, reader: PublicKey): Promise<{ number: number; key?: string }> {
+/** An erased or pruned publication has no key. */
+async function lastPublished(client: Reads, reader: PublicKey, mayBePruned = false) {
   keyBytes(reader)
   const chain = await client.chainForTerms()
   const number = await agreed(client, `the reader key of ${reader}`, (at) => count(at, reader))
   if (number === 0) return { number }
   const read = (at: Reads) => published(at, chain, reader, number)
-  return { number, key: await agreed(client, `that ${reader} has no key`, read, (it) => (it ? PROVEN : null)) }
+  const key = agreed(client, `that ${reader} has no key`, read, (it) => (it ? PROVEN : null))
+  return { number, key: await (mayBePruned ? unlessPruned(key) : key) }
 }
 
 async function published(client: Reads, chain: string, reader: PublicKey, number: number): Promise<string | undefined> {

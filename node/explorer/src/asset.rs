@@ -45,7 +45,9 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let indexed = api.read_accounts(height, move |accounts| {
         Ok((accounts.supply(&id)?, accounts.holders(&id, first_holder, holdings::OWNERS_MAX)?))
     });
-    let (supply, holders) = reader::available(indexed.await)?.unzip();
+    let indexed = indexed.await;
+    let has_accounts = !matches!(indexed, Err(ApiError::Pruned(_) | ApiError::NoAccounts));
+    let (supply, holders) = if has_accounts { reader::available(indexed)? } else { None }.unzip();
     reader::page(api, height, move |reader| {
         let made = assets::made(reader.query(), &id, height)?.ok_or(ApiError::NotFound)?;
         let asset = reader.created(&id)?;
@@ -65,7 +67,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
                     section { h2 { "Data" } (reader.data(&id, &asset.data, asset.erased.as_ref())) (sealed::grants(reader, &id)?) (attestations::files(&asset.files)) }
                     section {
                         h2 { "Owners" }
-                        @if supply.is_none() { (reader::not_indexed("Issued and retired amounts")) }
+                        @if supply.is_none() && has_accounts { (reader::not_indexed("Issued and retired amounts")) }
                         @if let Some(supply) = supply.flatten().filter(|it| it.issued > 1) { (amounts(&supply)) }
                         (holdings::largest(reader, &asset, from)?.unwrap_or_else(|| holdings::oldest(reader, id, holders)))
                     }
@@ -132,13 +134,16 @@ fn class_and_issuer(
     class: &AssetClass,
 ) -> Result<Markup, ApiError> {
     let AssetClass { name, version } = class;
-    let declared = reader.created(&classes::version(reader, name, Some(*version))?.0.id)?;
+    let declared = match reader.created(&classes::version(reader, name, Some(*version))?.0.id) {
+        Err(ApiError::Pruned(_)) => html! { "in a block that this node has pruned" },
+        found => html! { "by " (reader.keys(&found?.issuers)) },
+    };
     let (_, current) = classes::version(reader, name, None)?;
     Ok(html! {
         dt { "Class" }
         dd {
             (layout::class(name)) " " a href={ "/explorer/classes/" (name) "?version=" (version) } { "version " (version) }
-            ", declared by " (reader.keys(&declared.issuers))
+            ", declared " (declared)
         }
         dt { "Issuer" }
         dd {

@@ -19,8 +19,10 @@ def reader_key(session: Session, reader: str) -> Flow[str]:
     return key
 
 
-def last_published(session: Session, reader: str) -> Flow[tuple[int, str | None]]:
-    """The number and the key of the last publication. An erased one has no key."""
+def last_published(
+    session: Session, reader: str, may_be_pruned: bool = False
+) -> Flow[tuple[int, str | None]]:
+    """The number and the key of the last publication. An erased or pruned one has no key."""
     base58.decode(reader)
     chain = yield from session.chain_for_terms()
     number = yield from session.agreed(lambda at: _count(at, reader), f"the reader key of {reader}")
@@ -36,9 +38,13 @@ def last_published(session: Session, reader: str) -> Flow[tuple[int, str | None]
             raise ValueError(f"{found.id} publishes no reader key of {reader}")
         return checked_id((found.data or {})["reader_key"])
 
-    return number, (
-        yield from session.agreed(published, f"that {reader} has no key", lambda it: it and PROVEN)
-    )
+    try:
+        key = yield from session.agreed(published, f"that {reader} has no key", lambda it: it and PROVEN)
+    except Pruned:
+        if not may_be_pruned:
+            raise
+        key = None
+    return number, key
 
 
 def terms_of(chain: str, reader: str, number: int) -> Json:
