@@ -66,3 +66,43 @@ fn erase_covered(block: &mut Block, erasures: &[CommittedErasure]) -> bool {
     }
     has_changed
 }
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::erasure::{Erasure, Ground, Mark, Target};
+    use cairn_store::{
+        Maintenance,
+        memory::MemoryStore,
+        testing::{Federation, create, key},
+    };
+
+    use super::*;
+
+    #[test]
+    fn a_copy_loses_the_erased_text_whether_the_store_has_its_block_or_not() {
+        let data = std::env::temp_dir().join(format!("cairn-erased-copies-{}", std::process::id()));
+        let federation = Federation::newest(1);
+        let store = MemoryStore::new(&federation.genesis);
+        let history = History::read(&store, &federation.genesis, &data).unwrap();
+        let notes = ["first name", "second name", "third name"];
+        let assets = notes.map(|note| create(&key(1), note, &[(&[key(1).public()], 1)]));
+        let block = federation.commit(&store, &assets.each_ref().map(|it| Arc::clone(&it.bytes)));
+        assert!(history.copies.as_ref().unwrap().write_block(&block));
+        let found = || {
+            let file = std::fs::read(data.join("federation/1")).unwrap();
+            notes.map(|note| String::from_utf8_lossy(&file).contains(note))
+        };
+
+        let mark = Mark { erasure: assets[2].id, height: Height(2), time_ms: 1 };
+        store.erase(&[Height(1)], &mut |block| _ = block.erase(0, mark).unwrap()).unwrap();
+        history.refresh_copies(&store, &[Height(1)].into()).unwrap();
+        assert_eq!(found(), [false, true, true]);
+
+        let targets = vec![Target::new(assets[1].id, assets[1].id)];
+        let erasure = Erasure::split(Ground::Election, targets, None).remove(0);
+        let committed = CommittedErasure { mark, index: 0, signers: Vec::new(), erasure };
+        history.erase_in_copies(Height(1), &[committed]).unwrap();
+        assert_eq!(found(), [false, false, true]);
+        std::fs::remove_dir_all(data).unwrap();
+    }
+}

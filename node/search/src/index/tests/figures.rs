@@ -126,7 +126,7 @@ const QUESTIONS: [Question; 8] = [
 #[ignore = "takes minutes, and is read rather than checked"]
 fn figures() {
     let assets = std::env::var("CAIRN_SEARCH_ASSETS").map_or(100_000, |text| text.parse().unwrap());
-    let (federation, scratch) = (Federation::new(1), Scratch::new());
+    let (federation, scratch) = (Federation::newest(1), Scratch::new());
     let store = Embedded::open(
         &scratch.0.join("data"),
         Arc::clone(&federation.genesis),
@@ -177,6 +177,24 @@ fn figures() {
     }
     times.print("two words, one of which is in every row");
     println!("{}", resident());
+    measure_erasure(&*store, &search);
+}
+
+/// Erases every hundredth asset, which touches all segments.
+fn measure_erasure(store: &dyn Store, search: &Search) {
+    let height = store.tip().0.height;
+    let mark = cairn_ledger::erasure::Mark { erasure: TransactionId([1; 32]), height, time_ms: 1 };
+    let (heights, mut places): (Vec<_>, _) = ((1..=height.0).map(Height).collect(), Vec::new());
+    let erased = store.erase(&heights, &mut |block| {
+        for index in (0..block.header.transactions).step_by(100) {
+            block.erase(index, mark).unwrap();
+            places.push(Place { height: block.header.height, index });
+        }
+    });
+    erased.unwrap();
+    let clock = Stopwatch::start();
+    assert!(search.purge(places, Duration::from_secs(3600)));
+    println!("every hundredth asset left the index in {:.1} s", clock.seconds());
 }
 
 fn percentiles(times: &mut [Duration]) -> String {
