@@ -105,21 +105,22 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
         assert_eq!(reports(node, "relies on the backup", has_pruned).at_risk_because, None);
     }
 
-    // No node has the blocks that these two need next.
+    // No node has the blocks that it needs next.
     restart_pruning(&mut federation.nodes[3]);
-    observer.start();
     run(&shell, &format!("asset transfer --asset coin/a --to {bob}:3 --key alice.key"));
     run(&shell, &format!("escrow claim {} --key bob.key", text(&escrow, "transaction_id")));
     run(&shell, r#"asset create --class coin --data {"name":"b"} --key alice.key"#);
     assert_eq!(run(&shell, &format!("asset list --owner {bob}"))["amount"], "5");
     all_vote(&federation.nodes);
 
-    // The new consensus key of an empty volume changes the validators.
+    // Two empty volumes join. The new consensus key of the validator begins an epoch.
+    observer.start();
     federation.nodes[2].kill();
     empty(&federation.nodes[2]);
     federation.nodes[2].start();
     federation.nodes[3].commits();
     all_vote(&federation.nodes);
+    reports(&observer, "does without the old blocks", has_pruned);
     federation.nodes[0].kill();
     gets(&observer, &federation.nodes[2].commits());
     federation.nodes[0].start_and_serve();
