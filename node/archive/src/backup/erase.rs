@@ -14,7 +14,7 @@ use super::{
     damage::damaged,
     erasure_cache::{self as cache, IdPrefix, prefix},
     manifest::{BLOCKS, BlocksFile},
-    reader::{content, pairs, unpack},
+    reader::{content, pairs, summary, unpack},
 };
 use crate::{
     Error,
@@ -97,13 +97,17 @@ impl Writer<'_, '_> {
             names.keys().filter(|it| it.rsplit('.').next() == Some("part")).cloned().collect();
         let files = if names.is_empty() { Vec::new() } else { BlocksFile::found_in(place)? };
         for file in files.into_iter().filter(|it| names.contains_key(&it.name)) {
-            let has_data = match unpack(place, &file).and_then(|it| self.decode(&file, &it)) {
+            let records = unpack(place, &file);
+            // Commands that run at once each write a replacement.
+            let listed = self.manifest.file_with(file.first).map(|it| &it.sha256);
+            let is_duplicate = records.as_ref().is_ok_and(|it| Some(&summary(it).1) == listed);
+            let has_data = match records.and_then(|it| self.decode(&file, &it)) {
                 Ok(mut blocks) => apply(erasures, &mut blocks),
                 Err(error) => error.into_damage().map(|_| true)?,
             };
             if has_data && file.last > self.manifest.height {
                 place.notify(Notice::ErasedDataUnlisted(&file.name));
-            } else if has_data {
+            } else if has_data || is_duplicate {
                 found.push(file.name);
             }
         }
