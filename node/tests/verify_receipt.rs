@@ -63,6 +63,9 @@ fn every_vector_is_judged_as_it_is_written_down() {
         let said = verify(&[file, "--genesis", genesis, "--output", "json"], b"");
         let mut expected = case["verdict"].clone();
         expected["file"] = file.into();
+        if file.starts_with("erased") {
+            expected["without_data"] = true.into();
+        }
         assert_eq!((said.code, said.json(), said.err.as_str()), (0, expected, ""));
     }
     let broken: Vec<Value> = serde_json::from_str(&read("broken.json")).unwrap();

@@ -18,7 +18,7 @@ use std::{
 use cairn_ledger::{
     block::{self, Block, Body, FederationLink, Header, HeaderFault, Tip},
     election::Electorate,
-    execution::{self, Candidate, Decisions, Outcome, candidates},
+    execution::{self, Candidate, Decisions, Outcome, candidates, replayed},
     federation::{FederationTip, is_named},
     ids::{BlockId, Height, Position, TransactionId},
     limits::{BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX},
@@ -108,6 +108,14 @@ pub enum CommitError {
         /// The block.
         height: Height,
         /// The difference.
+        what: String,
+    },
+    /// The sender of a certified block has erased data that the rules need. Fetch it from another peer.
+    #[error("block {height} lacks data that no erasure can remove: {what}")]
+    FalseErasure {
+        /// The block.
+        height: Height,
+        /// The difference from its header.
         what: String,
     },
 }
@@ -494,7 +502,9 @@ impl Executor {
         if tip.block != *id {
             return Ok(None);
         }
-        Ok(self.store.block(tip.height)?.map(|block| block.body.clone()))
+        // No voter takes an erased transaction.
+        let whole = self.store.block(tip.height)?.filter(|block| block.marks().next().is_none());
+        Ok(whole.map(|block| block.body.clone()))
     }
 
     /// Stores the decided block as it was executed for the vote. After a restart, it may have to be
@@ -542,11 +552,16 @@ impl Executor {
         // The voters have accepted its time.
         block::follows(&tip, header, header.time_ms)
             .map_err(|fault| diverged(fault.to_string()))?;
-        let executed = match is_recovery(header) {
-            true => self.execute_recovery(&synced.body).map_err(diverged)?,
-            false => self.execute(candidates(&synced.body, known), Subject::Given(header))?,
+        // The certificate proves no mark, so with one a difference may be the sender's doing.
+        let differs = |what: String| match synced.marks().next() {
+            Some(_) => CommitError::FalseErasure { height: header.height, what },
+            None => diverged(what),
         };
-        executed.matches(header).map_err(|fault| diverged(fault.to_string()))?;
+        let executed = match is_recovery(header) {
+            true => self.execute_recovery(&synced.body).map_err(differs)?,
+            false => self.execute(replayed(synced, known), Subject::Given(header))?,
+        };
+        executed.matches(header).map_err(|fault| differs(fault.to_string()))?;
         self.store_block(header.clone(), synced.certificate.clone(), self.accept(executed))
     }
 

@@ -2,7 +2,8 @@
 //!
 //! For each block the audit verifies the certificate, parses every transaction, verifies its
 //! signatures, executes it on the state after the previous block, and compares the result with the
-//! signed header.
+//! signed header. Of an [erased](crate::erasure) transaction it checks the mark, the inputs and the amounts, but
+//! neither id nor signatures nor schema.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -11,14 +12,16 @@ use std::{
 };
 
 use crate::{
-    block::{self, Block, BlockReference, HeaderFault, Tip},
+    block::{self, Block, BlockReference, HeaderFault, Place, Tip},
     election::Electorate,
     encoding::DecodeError,
-    execution::{Candidate, candidates, committed, execute_at},
+    erasure::{Claims, FalseMark, Mark},
+    execution::{Candidate, committed, execute_at, replayed},
     federation::FederationTip,
     genesis::Genesis,
     ids::{OutputReference, TransactionId},
     protocol::Protocol,
+    refusal::Refusal,
     rules::{OutputState, Reads, View},
     state::{Changes, StateHash},
     transaction::Parsed,
@@ -48,6 +51,9 @@ pub enum AuditError {
         /// What is wrong with the header.
         fault: HeaderFault,
     },
+    /// Data is missing without an erasure.
+    #[error(transparent)]
+    Mark(#[from] FalseMark),
 }
 
 /// Counts of what was verified so far.
@@ -63,6 +69,19 @@ pub struct Totals {
     pub signatures: u64,
 }
 
+/// Counts of what could not be checked again, because data is erased. [`Totals`] includes these transactions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ErasedTotals {
+    /// Number of committed transactions whose id, signatures and schema only the certificate proves.
+    pub committed: u64,
+    /// Number of refusals that only the certificate proves.
+    pub refused: u64,
+    /// Number of committed erasures.
+    pub erasures: u64,
+    /// Number of marks without proof, whose erasure a recovery may have taken back.
+    pub abandoned: u64,
+}
+
 /// Verifies blocks in height order. Keeps the whole state in memory.
 #[derive(Debug)]
 pub struct Audit {
@@ -74,6 +93,8 @@ pub struct Audit {
     committed: HashSet<TransactionId>,
     outputs: HashMap<OutputReference, OutputState>,
     totals: Totals,
+    erased: ErasedTotals,
+    claims: Claims,
 }
 
 impl Audit {
@@ -89,6 +110,8 @@ impl Audit {
             committed: HashSet::new(),
             outputs: HashMap::new(),
             totals: Totals::default(),
+            erased: ErasedTotals::default(),
+            claims: Claims::default(),
         }
     }
 
@@ -105,6 +128,16 @@ impl Audit {
     /// Counts of what was verified so far.
     pub fn totals(&self) -> Totals {
         self.totals
+    }
+
+    /// Counts of what could not be checked again.
+    pub fn erased(&self) -> ErasedTotals {
+        ErasedTotals { erasures: self.claims.erasures() as u64, abandoned: self.claims.abandoned() as u64, ..self.erased }
+    }
+
+    /// The marks that name an erasure above the last block. While there is one, missing data is unexplained.
+    pub fn open_marks(&self) -> impl Iterator<Item = (Place, Mark)> {
+        self.claims.open()
     }
 
     /// The rules of the next block.
@@ -129,7 +162,8 @@ impl Audit {
             .verify_header(header, self.federation.set())
             .map_err(|error| AuditError::Certificate { height, error })?;
 
-        let candidates = candidates(&block.body, |_| None);
+        self.claims.note(&block)?;
+        let candidates = replayed(&block, |_| None);
         let read = |reads: &Reads| Ok::<_, Infallible>(self.view(reads.clone()));
         let Ok(execution) =
             execute_at(read, &self.state, &self.electorate, header.time_ms, &candidates);
@@ -145,7 +179,14 @@ impl Audit {
         self.totals.blocks += 1;
         self.totals.committed += execution.changes.committed.len() as u64;
         self.totals.refused += (candidates.len() - execution.changes.committed.len()) as u64;
-        self.totals.signatures += candidates.iter().map(signatures).sum::<u64>();
+        for candidate in &candidates {
+            match candidate {
+                Candidate::Admitted(it) if it.is_erased => self.erased.committed += 1,
+                Candidate::Admitted(it) => self.totals.signatures += it.signatures() as u64,
+                Candidate::Refused { refusal: Refusal::Certified(_), .. } => self.erased.refused += 1,
+                Candidate::Refused { .. } => {}
+            }
+        }
         let changes = execution.changes;
         self.committed.extend(changes.committed.iter().map(|(id, _)| *id));
         for (at, row) in &changes.created {
@@ -201,20 +242,13 @@ impl Audit {
     }
 }
 
-fn signatures(candidate: &Candidate) -> u64 {
-    match candidate {
-        Candidate::Admitted(transaction) => transaction.signatures() as u64,
-        Candidate::Refused { .. } => 0,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::{
         block::{Body, seal},
         execution::{
-            execute, reads_of,
+            candidates, execute, reads_of,
             tests::{create, key, transfer},
         },
         genesis::tests::founders,

@@ -11,11 +11,12 @@ use sha2::{Digest, Sha256};
 use crate::{
     cores::OneCore,
     encoding::{DecodeError, Reader, Writer},
+    erasure::mark_of,
     execution::{Candidate, Execution, Outcome},
     ids::{BlockId, ChainId, Hash, Height, Position, TransactionId},
     limits::{
         BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX, CLOCK_DRIFT_MS_MAX, REFUSAL_BYTES_MAX,
-        TRANSACTION_BYTES_MAX, VALIDATORS_MAX,
+        STORED_BLOCK_BYTES_MAX, STORED_TRANSACTION_BYTES_MAX, TRANSACTION_BYTES_MAX, VALIDATORS_MAX,
     },
     merkle,
     recovery::is_recovery,
@@ -24,8 +25,8 @@ use crate::{
     vote::Certificate,
 };
 
-pub(crate) use leaf::{DataSpans, PartHashes};
-pub use leaf::{Parts, leaf, leaf_of_parts};
+pub(crate) use leaf::{DataSpans, PartHashes, data_spans, with_metadata};
+pub use leaf::{Parts, leaf, leaf_in, leaf_of_parts};
 pub use lineage::{BlockReference, Lineage};
 pub use summary::{matches_on, seal_on};
 
@@ -236,7 +237,7 @@ pub type Body = Vec<Arc<[u8]>>;
 pub struct Block {
     /// The header that was voted on.
     pub header: Header,
-    /// The transactions.
+    /// The transactions, of which some may be [erased](crate::erasure).
     pub body: Body,
     /// The outcome of each transaction.
     pub outcomes: Vec<Outcome>,
@@ -338,9 +339,9 @@ impl Block {
         }
         let (mut body, mut size) = (Body::with_capacity(count), 0);
         for _ in 0..count {
-            let transaction = reader.bytes(TRANSACTION_BYTES_MAX)?;
+            let transaction = reader.bytes(STORED_TRANSACTION_BYTES_MAX)?;
             size += transaction.len();
-            if size > BLOCK_BYTES_MAX {
+            if size > STORED_BLOCK_BYTES_MAX {
                 return Err(malformed);
             }
             body.push(transaction.into());
@@ -350,7 +351,10 @@ impl Block {
             outcomes.push(read_outcome(&mut reader)?);
         }
         reader.finish()?;
-        if count_committed(&outcomes) != header.committed {
+        let sizes = || whole_sizes(body.iter(), &outcomes);
+        let is_too_large = size > BLOCK_BYTES_MAX && sizes().sum::<usize>() > BLOCK_BYTES_MAX
+            || body.iter().any(|it| it.len() > TRANSACTION_BYTES_MAX) && sizes().max() > Some(TRANSACTION_BYTES_MAX);
+        if is_too_large || count_committed(&outcomes) != header.committed {
             return Err(malformed);
         }
         Ok(Self { header, body, outcomes, certificate })
@@ -369,9 +373,9 @@ impl Block {
     pub const HEAD_BYTES: usize = BLOCK_TAG.len() + Header::BYTES_MAX + 4;
     /// The leaves of the Merkle tree, in order.
     pub fn leaves(&self) -> Vec<Hash> {
-        let leaf = if self.header.federation.is_some() { leaf_of_parts } else { leaf };
+        let link = self.header.federation.as_ref();
         let pairs = self.body.iter().zip(&self.outcomes);
-        (0..).zip(pairs).map(|(index, (bytes, outcome))| leaf(index, bytes, outcome)).collect()
+        (0..).zip(pairs).map(|(index, (bytes, outcome))| leaf_in(link, index, bytes, outcome)).collect()
     }
 }
 
@@ -383,6 +387,12 @@ pub fn front(bytes: &[u8]) -> Result<Header, DecodeError> {
     let mut reader = Reader::new("front of a block", bytes);
     tag(&mut reader, BLOCK_TAG)?;
     Header::read(&mut reader)
+}
+
+/// The sizes of the transactions that are not erased. The others have met the limits before they grew.
+fn whole_sizes<'a>(body: impl Iterator<Item = &'a Arc<[u8]>>, outcomes: &[Outcome]) -> impl Iterator<Item = usize> {
+    let whole = body.zip(outcomes).filter(|(bytes, outcome)| mark_of(bytes, outcome).is_none());
+    whole.map(|(bytes, _)| bytes.len())
 }
 
 fn count_committed(outcomes: &[Outcome]) -> u32 {

@@ -3,15 +3,18 @@
 //! A CREATE declares a version of a class in its `asset.data`. A version never changes. The first one takes
 //! the name, and the administrators of each sign the next.
 
+mod privacy;
 mod schema;
 
+pub use privacy::{ErasureRule, SealedField};
 pub use schema::Schema;
 
 use crate::{
+    erasure::Ground,
     field::Field,
     ids::PublicKey,
     json::{self, Strictness, Value},
-    limits::{CLASS_KEYS_MAX, CONDITION_KEYS_MAX, NAME_BYTES_MAX, UNIQUE_FIELDS_MAX},
+    limits::{CLASS_KEYS_MAX, CONDITION_KEYS_MAX, NAME_BYTES_MAX, SEALED_FIELDS_MAX, UNIQUE_FIELDS_MAX},
     refusal::Refusal,
     terms::ClassReference,
 };
@@ -37,6 +40,12 @@ pub struct Class {
     pub unique: Vec<String>,
     /// Whether more of an asset can be issued.
     pub reissuable: bool,
+    /// Whether every transaction with data needs salt.
+    pub salted: bool,
+    /// The fields that must be sealed.
+    pub sealed: Vec<SealedField>,
+    /// Who may erase.
+    pub erasure: ErasureRule,
 }
 
 impl Class {
@@ -60,12 +69,13 @@ impl Class {
             "data_schema",
             "metadata_schema",
             "unique",
-            "reissuable",
+            "reissuable", "salted", "sealed", "erasure",
         ])?;
         data.optional("description", |it| it.text())?;
         let administrators =
             data.required("administrators")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
         let threshold = data.optional("threshold", |it| it.integer(1..=administrators.len()))?;
+        let sealed = data.optional("sealed", |it| it.list(SEALED_FIELDS_MAX, SealedField::read))?;
         let class = Self {
             name: read_name(data.required("name")?)?,
             version: read_version(data.required("version")?)?,
@@ -76,13 +86,32 @@ impl Class {
             metadata_schema: data.optional("metadata_schema", Schema::read)?,
             unique: data.optional("unique", read_unique)?.unwrap_or_default(),
             reissuable: data.optional("reissuable", |it| it.boolean())?.unwrap_or(false),
+            salted: data.optional("salted", |it| it.boolean())?.unwrap_or(false),
+            sealed: sealed.unwrap_or_default(),
+            erasure: data.optional("erasure", ErasureRule::read)?.unwrap_or_default(),
         };
         if let Some(schema) = &class.data_schema
             && !class.unique.iter().all(|name| schema.allows_member(name))
         {
             return Err(data.required("unique")?.must_be("fields that `data_schema` allows"));
         }
+        let mut sealed = class.sealed.iter().filter_map(|it| it.names_in("asset.data")?.next());
+        if sealed.any(|name| class.unique.iter().any(|it| it == name)) {
+            let expected = "without unique fields, whose values stay as hashes that can be guessed";
+            return Err(data.required("sealed")?.must_be(expected));
+        }
+        if class.reissuable && class.erasure.allows(Ground::Owner) {
+            let expected = "without `owner` in a reissuable class: nobody can show that they own all shares";
+            return Err(data.required("erasure")?.must_be(expected));
+        }
         Ok(class)
+    }
+
+    /// Checks the sealed fields in the value of `root`, and all others against `schema`.
+    pub(crate) fn check(&self, root: &str, value: &Value<'_>, schema: Option<&Schema>) -> Result<(), Refusal> {
+        let envelopes = self.sealed.iter().filter_map(|it| it.envelope(root, value).transpose());
+        let envelopes = envelopes.collect::<Result<Vec<_>, _>>()?;
+        schema.map_or(Ok(()), |schema| schema.check_except(value, root, &envelopes))
     }
 
     /// What the CREATE of an asset says about this version.
@@ -124,10 +153,14 @@ pub(crate) fn read_version(field: Field<'_>) -> Result<u32, Refusal> {
     field.integer(1..=u32::MAX - 1)
 }
 
+fn is_member_name(name: &str) -> bool {
+    !name.is_empty() && !name.starts_with('$') && !name.contains(['.', '\0'])
+}
+
 pub(crate) fn read_unique(field: Field<'_>) -> Result<Vec<String>, Refusal> {
     let mut names = field.list(UNIQUE_FIELDS_MAX, |it| {
         let name = it.text()?;
-        let is_valid = !name.is_empty() && !name.starts_with('$') && !name.contains(['.', '\0']);
+        let is_valid = is_member_name(&name);
         is_valid.then_some(name).ok_or_else(|| it.must_be("a field at the top of `asset.data`"))
     })?;
     names.sort_unstable();

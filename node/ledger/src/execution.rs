@@ -6,10 +6,13 @@ mod changes;
 use std::{collections::HashSet, sync::Arc};
 
 use crate::{
+    block::Block,
     election::Electorate,
+    erasure::refused_id,
     federation::ObserverChange,
     ids::{OutputReference, PublicKey, TransactionId},
     json::Strictness,
+    protocol::Protocol,
     refusal::{RecordedRefusal, Refusal},
     registry::Registry,
     rules::{self, Checker, OutputRow, OutputState, Reads, Time, View},
@@ -52,6 +55,36 @@ pub fn candidates(
     let mut checked = check(&new).into_iter();
     let mut next = || checked.next().expect("check returns one result per new transaction");
     known.into_iter().map(|known| known.map_or_else(&mut next, Candidate::Admitted)).collect()
+}
+
+/// The same for a certified block, whose transactions may be erased. Never use it for a proposal.
+///
+/// A committed one is executed without its data. A refused one keeps its recorded outcome, and so do the refused
+/// members of groups in that block, because it may have been one of them.
+pub fn replayed(block: &Block, known: impl Fn(&[u8]) -> Option<Arc<Admitted>>) -> Vec<Candidate> {
+    let (mut all, mut lacks_refused) = (candidates(&block.body, known), false);
+    let certified = |at: usize| {
+        let (bytes, outcome) = (Arc::clone(&block.body[at]), &block.outcomes[at]);
+        match outcome {
+            Outcome::Committed => Admitted::erased(&bytes).map(|it| Candidate::Admitted(it.into())),
+            Outcome::Refused(why) => {
+                let (claimed_id, refusal) = (refused_id(&bytes, outcome), Refusal::Certified(why.clone()));
+                Some(Candidate::Refused { bytes, claimed_id, refusal })
+            }
+        }
+    };
+    for at in block.marks().map(|(index, _)| index as usize) {
+        let Some(candidate) = certified(at) else { continue };
+        lacks_refused |= candidate.admitted().is_none();
+        all[at] = candidate;
+    }
+    for (at, candidate) in all.iter_mut().enumerate().filter(|_| lacks_refused) {
+        let group = candidate.admitted().and_then(Parsed::group);
+        if let Some(recorded) = group.and_then(|_| certified(at)) {
+            *candidate = recorded;
+        }
+    }
+    all
 }
 
 fn check(new: &[Arc<[u8]>]) -> Vec<Candidate> {
@@ -126,18 +159,22 @@ pub fn execute(
 
 fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> Decisions {
     let mut block = BlockExecution { view, ..BlockExecution::default() };
+    let protocol = checker.electorate.rules();
     block.decisions.outcomes.reserve(transactions.len());
     while let rest @ [next, ..] = &transactions[block.decisions.outcomes.len()..] {
         if let Some(members) = group::leading(rest.iter().map_while(Candidate::admitted)) {
             for (member, result) in members.iter().zip(checker.check_group(&block.view, &members)) {
-                block.decide(member, result);
+                block.decide(member, result, protocol);
             }
             continue;
         }
         match next {
+            Candidate::Refused { refusal: Refusal::Certified(why), .. } => {
+                block.decisions.outcomes.push(Outcome::Refused(why.clone()));
+            }
             Candidate::Refused { bytes, refusal, .. } => {
                 let refusal = rules::refusal_of(bytes, refusal.clone(), checker.electorate);
-                block.decisions.outcomes.push(Outcome::Refused(refusal.record()));
+                block.decisions.outcomes.push(Outcome::Refused(refusal.record_in(protocol)));
             }
             Candidate::Admitted(transaction) => {
                 let result = checker.check(&block.view, transaction);
@@ -146,7 +183,7 @@ fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> 
                 {
                     checker.registry.forget_policy();
                 }
-                block.decide(transaction, result);
+                block.decide(transaction, result, protocol);
             }
         }
     }
@@ -207,10 +244,10 @@ impl BlockExecution {
         Ok(())
     }
 
-    fn decide(&mut self, transaction: &Parsed, result: Result<(), Refusal>) {
+    fn decide(&mut self, transaction: &Parsed, result: Result<(), Refusal>, protocol: Protocol) {
         match result {
             Ok(()) => self.commit(transaction),
-            Err(refusal) => self.decisions.outcomes.push(Outcome::Refused(refusal.record())),
+            Err(why) => self.decisions.outcomes.push(Outcome::Refused(why.record_in(protocol))),
         }
     }
 

@@ -32,7 +32,8 @@
 //!     voting power.
 //! 13. [`receipt`]: an offline proof that a transaction was decided. The crate `cairn-verifier`
 //!     verifies it. [`trust`]: the recoveries and the checkpoint that a person has confirmed.
-//! 14. [`audit`]: verifies a whole ledger, from the first block to the last.
+//! 14. [`erasure`]: how data leaves a block that still verifies.
+//! 15. [`audit`]: verifies a whole ledger, from the first block to the last.
 
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
 #![warn(clippy::wildcard_enum_match_arm)]
@@ -56,13 +57,13 @@ pub mod cores;
 pub mod delegation;
 pub mod election;
 pub mod encoding;
+pub mod erasure;
 pub mod execution;
 pub mod federation;
 mod field;
 pub mod genesis;
 pub mod idempotency;
 pub mod ids;
-pub mod json;
 pub mod limits;
 pub mod merkle;
 pub mod policy;
@@ -81,3 +82,5 @@ pub mod trust;
 pub mod upgrade;
 pub mod validator_set;
 pub mod vote;
+
+pub use cairn_json as json;

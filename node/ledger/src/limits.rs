@@ -3,8 +3,7 @@
 /// Maximum size of a transaction, in bytes as received. It bounds the cost of parsing.
 pub const TRANSACTION_BYTES_MAX: usize = 64 * 1024;
 
-/// Maximum nesting depth of JSON. The parser is recursive; deeper input is refused.
-pub const JSON_DEPTH_MAX: usize = 64;
+pub use crate::json::JSON_DEPTH_MAX;
 
 /// Maximum number of inputs of a transaction. Each costs at least one signature verification.
 pub const INPUTS_MAX: usize = 256;
@@ -34,6 +33,27 @@ pub const CLASS_KEYS_MAX: usize = 128;
 
 /// Maximum number of unique fields of a class. Each value stays in the registry for ever.
 pub const UNIQUE_FIELDS_MAX: usize = 8;
+
+/// Maximum number of fields that a class demands to be sealed.
+pub const SEALED_FIELDS_MAX: usize = 16;
+
+/// Maximum number of readers in the envelope of a sealed field.
+pub const READERS_MAX: usize = 32;
+
+/// Maximum number of targets of an erasure. So many fit into a transaction.
+pub const ERASURE_TARGETS_MAX: usize = 512;
+
+/// Maximum number of erasures for which one vote counts. Each of them lists all.
+pub const ERASURE_PARTS_MAX: usize = 64;
+
+/// Maximum number of bytes by which an erased form is longer than its transaction.
+pub const ERASED_EXCESS_MAX: usize = 960;
+
+/// Maximum size of a transaction in a stored block, where it may be erased.
+pub const STORED_TRANSACTION_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + ERASED_EXCESS_MAX;
+
+/// Maximum size of a stored block's transactions together.
+pub const STORED_BLOCK_BYTES_MAX: usize = BLOCK_BYTES_MAX + BLOCK_TRANSACTIONS_MAX * ERASED_EXCESS_MAX;
 
 /// Maximum number of files that one transaction attaches.
 pub const FILES_MAX: usize = 16;
@@ -79,10 +99,12 @@ const _: () = assert!(TRANSACTION_BYTES_MAX + 64 <= BATCH_BYTES_MAX);
 // A block consists of whole batches, so it must have space for at least one.
 const _: () = assert!(BATCH_TRANSACTIONS_MAX <= BLOCK_TRANSACTIONS_MAX);
 const _: () = assert!(BATCH_BYTES_MAX <= BLOCK_BYTES_MAX);
-// A full block fits into one message: transactions, an outcome each, header and certificate.
+// A full block fits into one message: transactions, an outcome each, header and certificate. The erased form of a
+// refused copy is so short that the text of its refusal fits into the excess.
+const _: () = assert!(320 + REFUSAL_BYTES_MAX <= ERASED_EXCESS_MAX);
 const _: () = assert!(
-    BLOCK_BYTES_MAX
-        + BLOCK_TRANSACTIONS_MAX * (REFUSAL_BYTES_MAX + 16)
+    STORED_BLOCK_BYTES_MAX
+        + BLOCK_TRANSACTIONS_MAX * 16
         + VALIDATORS_MAX * 128
         + 4096
         <= FRAME_BYTES_MAX

@@ -70,7 +70,6 @@ impl Policy {
         chain: ChainId,
         key: &dyn Sign,
     ) -> Result<Vec<u8>, BuildError> {
-        let terms = Terms { chain: Some(chain), declares: Some(kind), ..Terms::default() };
-        build::statement(&self.to_json(), &terms.add_to("null")?, key)
+        build::statement(&self.to_json(), &Terms::declaring(kind, chain).add_to("null")?, key)
     }
 }

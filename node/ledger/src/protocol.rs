@@ -93,6 +93,11 @@ impl Protocol {
         self >= Self::V3
     }
 
+    /// Transactions can have salt, erasures are declared, and recorded refusals quote no free-form data.
+    pub fn has_erasure(self) -> bool {
+        self >= Self::V3
+    }
+
     /// Members admit observers, which all validators serve.
     pub fn has_observers(self) -> bool {
         self >= Self::V3

@@ -12,6 +12,8 @@
 //! | `chain_id` | the id of the chain, hexadecimal; it names the genesis to verify against |
 //! | `transaction` | the transaction as it was received, byte for byte |
 //! | `encoding` | how `transaction` is written: `text`, or `hex` for bytes that are not UTF-8 |
+//! | `data_hash` | of an erased transaction: the hash of its data, for which `transaction` has null |
+//! | `kept_hash` | format 3: the hash of what an erasure keeps, if it keeps anything |
 //! | `index` | the position of the transaction in the block, from 0 |
 //! | `outcome` | `"committed"`, or `{"refused": {"number": …, "text": …}}` |
 //! | `path` | the sibling hashes from the leaf to the root, hexadecimal |
@@ -29,7 +31,8 @@ use std::sync::Arc;
 
 use self::changes::{Signatures, Step};
 use crate::{
-    block::{Block, Header},
+    block::{Block, Header, PartHashes, Parts},
+    erasure::form::Form,
     execution::Outcome,
     genesis::Genesis,
     ids::{ChainId, Hash},
@@ -44,6 +47,8 @@ pub use changes::SetChange;
 pub struct Receipt {
     chain: ChainId,
     transaction: Arc<[u8]>,
+    data_hash: Option<Hash>,
+    kept_hash: Option<Hash>,
     index: u32,
     outcome: Outcome,
     path: Vec<Hash>,
@@ -84,9 +89,12 @@ impl Receipt {
             Some(trusted) if !names_voters => signatures.known_to(trusted),
             _ => signatures,
         };
+        let erased = link.and_then(|_| Form::read(&transaction, &outcome));
         Some(Self {
             chain: voters.chain(),
-            transaction,
+            kept_hash: link.and_then(|it| PartHashes::in_block(it, &transaction, &outcome).kept),
+            data_hash: erased.as_ref().map(|form| form.erased.data_hash),
+            transaction: erased.map_or(transaction, |it| Parts::of(&it.text, &outcome).rest.into()),
             index,
             outcome,
             path: merkle::path(&block.leaves(), at),
@@ -114,6 +122,10 @@ mod file {
         chain_id: ChainId,
         transaction: String,
         encoding: EncodingField,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        data_hash: Option<Hash>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        kept_hash: Option<Hash>,
         index: u32,
         outcome: OutcomeField<'a>,
         path: &'a [Hash],
@@ -180,6 +192,8 @@ mod file {
                 chain_id: receipt.chain,
                 transaction,
                 encoding,
+                data_hash: receipt.data_hash,
+                kept_hash: receipt.kept_hash,
                 index: receipt.index,
                 outcome,
                 path: &receipt.path,

@@ -8,6 +8,7 @@ use crate::{
     ids::{ChainId, Height, PublicKey, TransactionId},
     json::{JsonError, truncated},
     limits::{INPUTS_MAX, OUTPUTS_MAX, REFUSAL_BYTES_MAX, TRANSACTION_BYTES_MAX},
+    protocol::Protocol,
     transaction::RESERVED,
 };
 
@@ -251,6 +252,9 @@ pub enum Refusal {
         /// The rest of the sentence.
         why: String,
     },
+    /// A certified block has this refusal, and the data from which it followed is erased.
+    #[error("{}", .0.text)]
+    Certified(RecordedRefusal),
 }
 
 /// The number and code of every refusal that a block may record. Numbers are never reused and codes
@@ -336,6 +340,13 @@ const CODES: &[(u16, &str)] = &[
     (78, "OBSERVER_EXISTS"),
     (79, "OBSERVER_UNKNOWN"),
     (80, "OBSERVER_LIMIT"),
+    (81, "CLASS_SALT"),
+    (82, "CLASS_SEALED"),
+    (83, "ERASURE_GROUND"),
+    (84, "ERASURE_SIGNER"),
+    (85, "ERASURE_TARGET"),
+    (86, "ERASURE_VOTER"),
+    (87, "ERASURE_QUORUM"),
 ];
 
 fn code_of(number: u16) -> &'static str {
@@ -388,6 +399,7 @@ impl Refusal {
             | Self::ProposalRate(_)
             | Self::IdempotencyKeyUsed(_)
             | Self::BodyDuplicate(_)
+            | Self::Certified(_)
             | Self::Rule { .. } => "ValidationError",
         }
     }
@@ -450,6 +462,7 @@ impl Refusal {
             Self::IdempotencyKeyUsed(_) => 49,
             Self::BodyDuplicate(_) => 50,
             Self::Rule { rule, .. } => *rule as u16,
+            Self::Certified(recorded) => recorded.number,
         }
     }
 
@@ -503,6 +516,27 @@ impl Refusal {
             text: truncated(&text, REFUSAL_BYTES_MAX).to_owned(),
         }
     }
+
+    /// The same by a protocol. The text is part of the leaf and can never be erased, so from protocol 3 on it
+    /// quotes neither values nor names from the transaction.
+    pub fn record_in(&self, rules: Protocol) -> RecordedRefusal {
+        if !rules.has_erasure() {
+            return self.record();
+        }
+        if let Self::Rule { rule: rule @ Rule::ClassSchema, field, why } = self {
+            let root = if field.starts_with("metadata") { "metadata" } else { "asset.data" };
+            return rule.at(root, format_args!("has a value that {why}")).record();
+        }
+        let quotes = matches!(
+            self,
+            Self::Json(JsonError::DuplicateKey { .. }) | Self::IdMismatch { .. } | Self::Schema { .. } | Self::KeyName { .. } | Self::KeyFormat(_) | Self::AmountFormat(_)
+        );
+        if !quotes {
+            return self.record();
+        }
+        let text = format!("{}: the transaction is malformed ({})", self.class(), self.code());
+        RecordedRefusal { number: self.number(), text }
+    }
 }
 
 /// A refusal as a block records it.
@@ -522,6 +556,11 @@ impl RecordedRefusal {
     /// The stable code of the number; `UNKNOWN` for a number of a newer version.
     pub fn code(&self) -> &'static str {
         code_of(self.number)
+    }
+
+    /// The committed transaction with the same idempotency key or body. These texts are part of the protocol.
+    pub(crate) fn repeats(&self) -> Option<TransactionId> {
+        self.text.split('`').nth(1).filter(|_| matches!(self.number, 49 | 50))?.parse().ok()
     }
 }
 

@@ -6,9 +6,10 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | an idempotency key, the hash of a body, a unique value, a vote for a policy | the transaction that used it |
+//! | an idempotency key, the hash of a body, a unique value, a vote for a policy or an erasure | the transaction that used it |
 //! | a version of a class, the number of a policy | its declaration; further entries have the length and the text |
 //! | an asset | the key of its class's version, or that it is a statement or a declaration |
+//! | an asset of a class | the shares that its CREATE has made, unless it is one; for a statement the key of its version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 
 use std::{collections::HashMap, rc::Rc};
@@ -27,6 +28,7 @@ pub type Entry = (OutputReference, TransactionId);
 /// The indexes of keys. Those of escrows and texts are the first of a range.
 const ESCROW: u32 = 1 << 31;
 const TEXT: u32 = 3 << 30;
+const DETAIL: u32 = u32::MAX - 3;
 const LENGTH: u32 = u32::MAX - 2;
 const KIND: u32 = u32::MAX - 1;
 pub(crate) const HASHED: u32 = u32::MAX;
@@ -75,6 +77,15 @@ pub fn vote_key(policy: &str, member: &PublicKey) -> OutputReference {
     hashed(&[b"cairn/policy-vote/1", policy.as_bytes(), &member.0])
 }
 
+pub(crate) fn erasure_vote_key(parts: &[Hash], member: &PublicKey) -> OutputReference {
+    let parts: Vec<u8> = parts.iter().flat_map(|it| it.0).collect();
+    hashed(&[b"cairn/erasure-vote/1", &parts, &member.0])
+}
+
+pub(crate) fn detail_key(asset: TransactionId) -> OutputReference {
+    OutputReference { transaction: asset, index: DETAIL }
+}
+
 pub(crate) fn kind_key(asset: TransactionId) -> OutputReference {
     OutputReference { transaction: asset, index: KIND }
 }
@@ -83,7 +94,7 @@ fn escrow_key(output: OutputReference) -> OutputReference {
     OutputReference { index: ESCROW | output.index, ..output }
 }
 
-fn padded(bytes: &[u8]) -> TransactionId {
+pub(crate) fn padded(bytes: &[u8]) -> TransactionId {
     let mut value = [0; 32];
     value[..bytes.len()].copy_from_slice(bytes);
     TransactionId(value)
@@ -168,15 +179,21 @@ impl Registry<'_> {
 
     /// The value of an entry.
     pub fn get(&mut self, view: &View, key: OutputReference) -> Option<TransactionId> {
-        let value = |state: &OutputState| match state {
+        match self.state(view, key)? {
             OutputState::Spent(value) => Some(*value),
             OutputState::Unknown | OutputState::Unspent(_) => None,
-        };
-        if let Some(state) = view.outputs.get(&key).or_else(|| self.loaded.get(&key)) {
-            return value(state);
         }
-        self.load(vec![key]);
-        self.loaded.get(&key).and_then(value)
+    }
+
+    /// The row of an entry or an output.
+    pub(crate) fn state<'s>(&'s mut self, view: &'s View, at: OutputReference) -> Option<&'s OutputState> {
+        if let Some(state) = view.outputs.get(&at) {
+            return Some(state);
+        }
+        if !self.loaded.contains_key(&at) {
+            self.load(vec![at]);
+        }
+        self.loaded.get(&at)
     }
 
     fn load(&mut self, outputs: Vec<OutputReference>) {
@@ -239,6 +256,26 @@ impl Registry<'_> {
             Some(transaction) => self
                 .class(view, OutputReference { transaction, index: HASHED })
                 .map_or(Kind::Declaration, Kind::OfClass),
+        }
+    }
+
+    /// The version of the class with which an asset or a statement was created.
+    pub fn class_of(&mut self, view: &View, asset: TransactionId) -> Option<Rc<Class>> {
+        match self.kind(view, asset) {
+            Kind::OfClass(class) => Some(class),
+            Kind::Statement => {
+                let transaction = self.get(view, detail_key(asset))?;
+                self.class(view, OutputReference { transaction, index: HASHED })
+            }
+            Kind::Plain | Kind::Declaration => None,
+        }
+    }
+
+    /// The number of shares with which an asset of a class was created.
+    pub(crate) fn created_shares(&mut self, view: &View, asset: TransactionId) -> u64 {
+        match self.get(view, kind_key(asset)) {
+            Some(STATEMENT) => 1,
+            Some(_) | None => self.get(view, detail_key(asset)).map_or(1, number_in),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Validation against the state: which rows a transaction needs, then the checks on these rows.
 
 mod creation;
+mod erasures;
 mod groups;
 mod transfer;
 
@@ -13,8 +14,11 @@ use crate::{
     refusal::{Refusal, Rule},
     registry::{self, Registry},
     terms::Subject,
-    transaction::{Operation, Parsed, refusal_in_protocol_1, refusal_without_reserved_name},
+    transaction::{Declaration, Operation, Parsed, refusal_in_protocol_1, refusal_without_reserved_name},
 };
+
+/// The field that has the signers of a CREATE.
+pub(crate) const SIGNERS: &str = "inputs[0].owners_before";
 
 /// An unspent output as the state stores it: the fields that checking a spender needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +74,9 @@ pub fn reads(transaction: &Parsed, electorate: &Electorate, reads: &mut Reads) {
         reads.outputs.extend(reserved.exclusive_keys());
         if let Some(Subject::Asset(asset)) = reserved.terms.about {
             reads.transactions.push(asset);
+        }
+        if let Some(Declaration::Erasure(erasure)) = transaction.declaration() {
+            erasures::reads(erasure, reads);
         }
     }
     if !transaction.operation().makes_asset() && electorate.rules().has_terms() {
@@ -170,7 +177,7 @@ impl Checker<'_, '_> {
     /// blocks only grow: so `EXPIRED` proves that its body was never committed, and never will be.
     fn check_open(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         let (electorate, terms) = (self.electorate, transaction.terms());
-        if (terms.is_some() || transaction.needs_protocol_2 && electorate.is_protocol_1())
+        if (transaction.has_reserved_name() || transaction.needs_protocol_2 && electorate.is_protocol_1())
             && let Some(refusal) = refusal_in_earlier_protocol(transaction.bytes(), electorate)
         {
             return Err(refusal);

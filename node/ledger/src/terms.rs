@@ -11,7 +11,7 @@ use crate::{
     transaction::{RESERVED, build::BuildError},
 };
 
-/// The members of `metadata.$cairn`, except the [idempotency key](crate::idempotency). `Deserialize` is for
+/// The members of `metadata.$cairn`, except the salt and the [idempotency key](crate::idempotency). `Deserialize` is for
 /// displays, and checks less than the rules do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -109,6 +109,10 @@ pub enum Declares {
     Policy,
     /// A member's [`crate::federation::ObserverChange`].
     Observer,
+    /// An [`crate::erasure::Erasure`].
+    Erasure,
+    /// The vote of a member for erasures.
+    ErasureVote,
 }
 
 /// A file that is kept outside the ledger.
@@ -123,6 +127,10 @@ pub struct File {
 }
 
 impl Terms {
+    pub(crate) fn declaring(kind: Declares, chain: ChainId) -> Self {
+        Self { chain: Some(chain), declares: Some(kind), ..Self::default() }
+    }
+
     /// Whether the output is something to own. That of a statement or a declaration is not.
     pub fn has_shares(&self) -> bool {
         self.about.is_none() && self.declares.is_none()
@@ -138,6 +146,15 @@ impl Terms {
         }
         add_members(metadata, &serde_json::to_string(self).expect("all names are texts"))
     }
+}
+
+/// Adds salt to metadata, which is JSON text: `null` or an object. It is erased with the data, so that id and
+/// signatures then confirm no guess.
+///
+/// # Errors
+/// When the metadata is not JSON.
+pub fn add_salt(metadata: &str, salt: [u8; 32]) -> Result<String, BuildError> {
+    add_members(metadata, &format!(r#"{{"salt":"{}"}}"#, Hash(salt)))
 }
 
 /// Adds the members of a JSON object to the reserved member of metadata.

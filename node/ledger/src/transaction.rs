@@ -17,19 +17,21 @@ mod scan;
 mod schema;
 mod spelling;
 mod sponge;
+mod stored;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
 use crate::{
-    block::{DataSpans, PartHashes},
+    block::{DataSpans, PartHashes, data_spans},
     condition::{Condition, Fingerprint},
+    erasure::{Mark, form::KeptHashes, mark_of},
     execution::Outcome,
     idempotency::IdempotencyKey,
     ids::{Hash, OutputReference, PublicKey, TransactionId},
     json::{self, Spelling, Strictness, Value},
-    limits::TRANSACTION_BYTES_MAX,
+    limits::{STORED_TRANSACTION_BYTES_MAX, TRANSACTION_BYTES_MAX},
     refusal::Refusal,
     registry::Entry,
     signature::{self, Claim},
@@ -42,8 +44,9 @@ pub use proposal::Proposal;
 pub(crate) use proposal::Registration;
 pub(crate) use protocol_1::refusal_in_protocol_1;
 pub use reserved::Declaration;
-pub(crate) use reserved::{RESERVED, Reserved, refusal_without_reserved_name};
+pub(crate) use reserved::{RESERVED, Reserved, is_only_salt, refusal_without_reserved_name};
 pub use spelling::{RespelledNumber, respelled_number, written_output_index};
+pub use stored::{parse_all_stored, parse_stored};
 
 /// Number of transactions that are parsed together. Their hashes are computed in parallel in the
 /// lanes of SIMD registers, and their texts fit into the processor's cache.
@@ -73,7 +76,7 @@ pub struct Output {
 }
 
 /// A transaction whose id, shape and conditions are valid. Its signatures are not verified. Only
-/// [`parse`] and [`parse_all`] create it.
+/// [`parse`], [`parse_stored`] and their plurals create it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parsed {
     bytes: Arc<[u8]>,
@@ -91,6 +94,8 @@ pub struct Parsed {
     reserved: Option<Box<Reserved>>,
     strictness: Strictness,
     unsigned_input: Option<usize>,
+    is_salted: bool,
+    pub(crate) is_erased: bool,
     /// Whether [`refusal_in_protocol_1`] refuses it.
     pub(crate) needs_protocol_2: bool,
 }
@@ -104,6 +109,31 @@ struct OwnedClaim {
 }
 
 impl Parsed {
+    #[inline]
+    fn of(bytes: &Arc<[u8]>, (id, operation): (TransactionId, Operation), body: body::TransactionBody, strictness: Strictness) -> Self {
+        Self {
+            bytes: Arc::clone(bytes),
+            id,
+            operation,
+            asset: body.asset.unwrap_or(id),
+            inputs: body.inputs,
+            outputs: body.outputs,
+            claims: body.claims,
+            messages: Vec::new(),
+            data_spans: None,
+            proposed_power: None,
+            reserved: None,
+            strictness,
+            unsigned_input: None,
+            is_salted: false,
+            is_erased: false,
+            needs_protocol_2: false,
+        }
+    }
+    fn set_reserved(&mut self, reserved: Reserved) {
+        self.asset = reserved.terms.issue.unwrap_or(self.asset);
+        self.reserved = Some(Box::new(reserved));
+    }
     /// The bytes as received: JSON text of at most [`crate::limits::TRANSACTION_BYTES_MAX`].
     pub fn bytes(&self) -> &Arc<[u8]> {
         &self.bytes
@@ -137,9 +167,30 @@ impl Parsed {
     pub fn idempotency_key(&self) -> Option<&IdempotencyKey> {
         self.reserved()?.idempotency_key.as_ref()
     }
-    /// The terms in its metadata; `None` without `$cairn`.
+    /// The terms in its metadata; `None` without `$cairn`, or if that has only salt.
     pub fn terms(&self) -> Option<&Terms> {
         Some(&self.reserved()?.terms)
+    }
+    /// Whether it has salt. An erased transaction has none.
+    pub fn is_salted(&self) -> bool {
+        self.is_salted
+    }
+    /// Its mark, if its data is erased.
+    pub fn mark(&self) -> Option<Mark> {
+        mark_of(&self.bytes, &Outcome::Committed)
+    }
+    pub(crate) fn has_reserved_name(&self) -> bool {
+        self.is_salted || self.reserved.is_some()
+    }
+    /// The metadata and the hashes of its erased form.
+    pub(crate) fn kept(&self) -> (&[u8], KeptHashes) {
+        match self.reserved() {
+            Some(reserved) => (&reserved.kept_metadata, reserved.kept_hashes()),
+            None => (b"null", KeptHashes::default()),
+        }
+    }
+    pub(crate) fn kept_hash(&self) -> Option<Hash> {
+        self.reserved().and_then(|it| it.kept_hashes().hash_with(&it.kept_metadata))
     }
     /// Its position in a group.
     pub fn group(&self) -> Option<GroupMember> {
@@ -193,15 +244,13 @@ impl Parsed {
         self.unsigned_input
     }
     fn part_hashes(&self) -> PartHashes {
-        match &self.data_spans {
-            Some(spans) => PartHashes::at(&self.bytes, spans),
-            None => PartHashes::of(&self.bytes, &Outcome::Committed),
-        }
+        let spans = self.data_spans.clone().unwrap_or_else(|| data_spans(&self.bytes));
+        PartHashes::at(&self.bytes, &spans, self.kept_hash())
     }
 }
 
 /// A transaction whose signatures are valid. Only [`admit`] creates it, so the type proves the
-/// verification.
+/// verification. In the [replay](crate::execution::replayed) of an erased one, the certificate stands for that.
 #[derive(Clone, Debug)]
 pub struct Admitted(Parsed, PartHashes);
 
@@ -317,11 +366,12 @@ fn check(
 ) -> Result<Parsed, Refusal> {
     let (value, scanned) = (&document.value, document.scanned);
     let operation = scanned.as_ref().map_or_else(|| schema::check(value), |it| Ok(it.operation))?;
-    let reserved = match free_form::check_names(value) {
-        Ok(()) => None,
-        Err(_) => free_form::check_other_names(value).map(|()| reserved::member(value))?,
-    };
-    let (body::TransactionBody { asset, inputs, outputs, claims }, data_spans) = match scanned {
+    let reserved = reserved::member(value);
+    match reserved {
+        Some(_) => free_form::check_other_names(value)?,
+        None => free_form::check_names(value)?,
+    }
+    let (body, data_spans) = match scanned {
         Some(scanned) => (scanned.body, Some(scanned.data_spans)),
         None => (body::read(value, operation, strictness)?, None),
     };
@@ -332,26 +382,15 @@ fn check(
         | Operation::ChainMigrationElection
         | Operation::Vote => None,
     };
-    let mut parsed = Parsed {
-        bytes: Arc::clone(bytes),
-        id,
-        operation,
-        asset: asset.unwrap_or(id),
-        inputs,
-        outputs,
-        claims,
-        messages: Vec::new(),
-        data_spans,
-        proposed_power,
-        reserved: None,
-        strictness,
-        unsigned_input: None,
-        needs_protocol_2: free_form::check_languages(value).is_err(),
-    };
+    let mut parsed = Parsed::of(bytes, (id, operation), body, strictness);
+    parsed.data_spans = data_spans;
+    parsed.proposed_power = proposed_power;
+    parsed.needs_protocol_2 = free_form::check_languages(value).is_err();
     if let Some(reserved) = reserved {
-        let reserved = Reserved::read(reserved, value, &parsed, signing)?;
-        parsed.asset = reserved.terms.issue.unwrap_or(parsed.asset);
-        parsed.reserved = Some(Box::new(reserved));
+        parsed.is_salted = reserved::has_salt(reserved)?;
+        if !(is_only_salt(reserved) && matches!(operation, Operation::Create | Operation::Transfer)) {
+            parsed.set_reserved(Reserved::read(reserved, value, &parsed, signing)?);
+        }
     }
     Ok(parsed)
 }
@@ -410,6 +449,7 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
             let bad = own.zip(&transaction.claims).fold(None, |first, (holds, claim)| {
                 if holds { first } else { first.or(Some(claim.input)) }
             });
+            let bad = bad.or(transaction.is_erased.then_some(0));
             if bad.is_none() {
                 let parts = transaction.part_hashes();
                 Ok(Admitted(transaction, parts))
@@ -431,7 +471,7 @@ pub fn operation_of(bytes: &[u8]) -> Option<Operation> {
 /// The `id` that bytes claim to have, if it can be read. The bytes need not be a valid transaction;
 /// the id identifies them to their submitter.
 pub fn claimed_id(bytes: &[u8]) -> Option<TransactionId> {
-    if bytes.len() > TRANSACTION_BYTES_MAX {
+    if bytes.len() > STORED_TRANSACTION_BYTES_MAX {
         return None;
     }
     json::parse(bytes, Strictness::Lenient).ok()?.get("id")?.as_str()?.parse().ok()

@@ -14,7 +14,7 @@ use cairn_ledger::{
     idempotency::IdempotencyKey,
     ids::{BlockId, Hash, Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads},
-    transaction::Admitted,
+    transaction::{Admitted, parse_stored},
     vote::VoteKind,
 };
 use cairn_mesh::Peer;
@@ -233,14 +233,19 @@ impl Invariants {
             let found = store.block(*height).unwrap().map(|block| block.header.id());
             assert_eq!(found, Some(*block), "validator {who} at {height}");
         }
-        self.terms.iter().for_each(|model| model.check_supply(store));
+        if let Some(model) = &self.terms {
+            model.check_supply(store);
+            model.check_marks(store);
+        }
         let transactions: Vec<_> = self.committed.iter().copied().collect();
         for id in &transactions {
             let Some(Located::Committed(place)) = store.locate(id).unwrap() else {
                 panic!("validator {who} does not find {id}");
             };
             let bytes = store.transaction(place).unwrap().expect("it is there");
-            assert_eq!(self.known(&bytes).unwrap().id(), *id, "validator {who}");
+            let found =
+                self.known(&bytes).map_or_else(|| parse_stored(bytes).unwrap().id(), |it| it.id());
+            assert_eq!(found, *id, "validator {who}");
         }
         let outputs: Vec<_> = self.unspent.keys().copied().collect();
         let view = store.view(&Reads { transactions, outputs }).unwrap();

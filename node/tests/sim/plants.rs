@@ -109,7 +109,7 @@ impl Planted {
     ];
 
     /// Those that need clients that use terms.
-    pub(crate) const IN_TERMS: [plants::Plant; 12] = [
+    pub(crate) const IN_TERMS: [plants::Plant; 16] = [
         plants::Plant::AnyChain,
         plants::Plant::DeadlineIgnored,
         plants::Plant::ExpiredBeforeDuplicate,
@@ -122,6 +122,10 @@ impl Planted {
         plants::Plant::EscrowAnyTime,
         plants::Plant::RetiredStays,
         plants::Plant::PolicyWithoutQuorum,
+        plants::Plant::AnybodyErases,
+        plants::Plant::ErasureOfAnyAsset,
+        plants::Plant::ErasureWithoutQuorum,
+        plants::Plant::ErasedUniqueForgotten,
     ];
 
     /// The validators of the block after `tip`. `own` is this one with its newest key.

@@ -1,4 +1,4 @@
-//! The seeds whose clients use terms: deadlines, classes, issues, groups, escrow, statements and policies.
+//! The seeds whose clients use terms: deadlines, classes, issues, groups, escrow, statements, policies and erasures.
 //! `market` makes their transactions, and `model` judges the outcome of each.
 
 #[path = "terms/market.rs"]
@@ -17,7 +17,7 @@ use crate::{plants::Planted, run_seeds, world};
 pub(crate) const TERMS: u64 = 3_000_000;
 
 /// What the runs must contain, apart from refusals.
-const EVENTS: [&str; 24] = [
+const EVENTS: [&str; 29] = [
     "asset",
     "asset of a class",
     "asset with a parent",
@@ -25,10 +25,15 @@ const EVENTS: [&str; 24] = [
     "block dated back",
     "class",
     "deadline",
+    "erased",
+    "erased block served",
+    "erased refusal",
     "escrow",
     "escrow claimed",
     "escrow refunded",
     "escrow spent by both",
+    "false mark served",
+    "forged erasure served",
     "group",
     "group with a replaced member",
     "issue",
@@ -50,7 +55,8 @@ const REFUSALS: &str =
     CLASS_ISSUER CLASS_MAKER CLASS_MISMATCH CLASS_REQUIRED CLASS_SCHEMA CLASS_UNIQUE CLASS_UNKNOWN
     CLASS_VERSION DOUBLE_SPEND ESCROW_EXPIRED ESCROW_LOCKED EXPIRED GROUP_CONFLICT GROUP_INCOMPLETE
     GROUP_REFUSED NOT_TRANSFERABLE OUTPUT_RETIRED PARENT_NOT_RETIRED POLICY_NUMBER POLICY_QUORUM
-    POLICY_VOTER SIG_INVALID SUBJECT_UNKNOWN SUPPLY_FIXED TX_DUPLICATE";
+    POLICY_VOTER SIG_INVALID SUBJECT_UNKNOWN SUPPLY_FIXED TX_DUPLICATE
+    ERASURE_GROUND ERASURE_QUORUM ERASURE_SIGNER ERASURE_TARGET ERASURE_VOTER";
 
 #[test]
 fn terms_hold_under_conflicts_wrong_clocks_and_lies() {
@@ -62,7 +68,8 @@ fn terms_hold_under_conflicts_wrong_clocks_and_lies() {
     });
     let counts = counts.into_inner();
     println!("{counts:?}");
-    let expected = EVENTS.into_iter().chain(REFUSALS.split_whitespace());
+    let grounds = cairn_ledger::erasure::Ground::ALL.map(|it| it.name());
+    let expected = EVENTS.into_iter().chain(grounds).chain(REFUSALS.split_whitespace());
     let missing: Vec<_> = expected.filter(|event| !counts.contains_key(event)).collect();
     assert!(missing.is_empty(), "no run has {missing:?}");
 }

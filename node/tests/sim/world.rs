@@ -173,7 +173,7 @@ fn run_in(
         evidence: world.invariants.evidence,
         transcript: world.network.transcript(),
         changes: world.changes.made,
-        terms: world.invariants.terms.map(|model| model.events).unwrap_or_default(),
+        terms: world.invariants.terms.map(Model::finish).unwrap_or_default(),
     }
 }
 
@@ -321,6 +321,7 @@ impl World {
                 }
                 let count = self.network.random.pick(&[1, 2, 5]);
                 let mut blocks = self.nodes[usize::from(of)].blocks_from(height, count);
+                self.erase_served(of, &mut blocks);
                 if self.invariants.byzantine == Some(of) {
                     blocks.iter_mut().for_each(|block| byzantine::serve(block, &mut self.network));
                 }

@@ -11,6 +11,8 @@ const NODE_PREFIX: u8 = 1;
 /// Domain tags of a transaction's leaf, in protocol 1 and from protocol 2 on.
 const TAG: &[u8] = b"cairn/leaf/1";
 const TAG_2: &[u8] = b"cairn/leaf/2";
+/// Domain tag of a leaf that also commits to what an erasure keeps.
+const TAG_3: &[u8] = b"cairn/leaf/3";
 
 /// The leaf hash of a transaction in protocol 1: prefix, tag, index, the transaction with its length
 /// (u32), outcome.
@@ -20,16 +22,17 @@ pub(crate) fn leaf(index: u32, transaction: &[u8], outcome: &Outcome) -> [u8; 32
     finish(leaf.chain_update(length(transaction)).chain_update(transaction), outcome)
 }
 
-/// The leaf hash from protocol 2 on: prefix, tag, index, the hashes of both parts, outcome.
+/// The leaf hash from protocol 2 on: prefix, tag, index, the hashes of the parts, outcome.
 pub(crate) fn leaf_of_parts(
     index: u32,
     rest: &[u8],
-    data_hash: &[u8; 32],
+    (data_hash, kept_hash): (&[u8; 32], Option<&[u8; 32]>),
     outcome: &Outcome,
 ) -> [u8; 32] {
-    let leaf = Sha256::new().chain_update([LEAF_PREFIX]).chain_update(TAG_2);
+    let (tag, kept_hash) = kept_hash.map_or((TAG_2, &[][..]), |hash| (TAG_3, hash));
+    let leaf = Sha256::new().chain_update([LEAF_PREFIX]).chain_update(tag);
     let leaf = leaf.chain_update(index.to_be_bytes()).chain_update(Sha256::digest(rest));
-    finish(leaf.chain_update(data_hash), outcome)
+    finish(leaf.chain_update(data_hash).chain_update(kept_hash), outcome)
 }
 
 fn finish(leaf: Sha256, outcome: &Outcome) -> [u8; 32] {

@@ -27,13 +27,13 @@ pub(crate) fn leaf(receipt: &Receipt) -> Result<[u8; 32], VerifyError> {
         }
         Some(hash) => *hash,
     };
-    Ok(merkle::leaf_of_parts(*index, &rest, &hash, outcome))
+    Ok(merkle::leaf_of_parts(*index, &rest, (&hash, receipt.kept_hash.as_ref()), outcome))
 }
 
 /// The same receipt with a hash in place of the free-form data. It proves the same, apart from that
 /// data. Of a refused transaction nothing is left but the reason.
 ///
-/// The hash has no salt: data that can be guessed, such as a date of birth, can be found by trying.
+/// Unless the transaction has salt, data that can be guessed, such as a date of birth, can be found by trying.
 ///
 /// # Errors
 /// When the receipt cannot be read, or has format 1, which does not allow this.

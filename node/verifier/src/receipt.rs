@@ -12,6 +12,8 @@ use crate::{
 const FORMATS: std::ops::RangeInclusive<u16> = 1..=3;
 /// Maximum size of a transaction, in bytes.
 const TRANSACTION_BYTES_MAX: usize = 64 * 1024;
+/// Without its data it can be longer: `null` takes the place of `{}`.
+const REST_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + 2;
 /// Maximum length of the text of a refusal, in bytes.
 const REFUSAL_BYTES_MAX: usize = 512;
 /// Refusals with lower numbers are found before the transaction's id is checked.
@@ -38,6 +40,8 @@ pub(crate) struct Receipt {
     pub(crate) transaction: Vec<u8>,
     /// Stands for the free-form data, if the receipt lacks it. Not in format 1.
     pub(crate) data_hash: Option<[u8; 32]>,
+    /// The hash of what an erasure keeps of that data. Only in format 3.
+    pub(crate) kept_hash: Option<[u8; 32]>,
     pub(crate) index: u32,
     pub(crate) outcome: Outcome,
     pub(crate) path: Vec<[u8; 32]>,
@@ -57,6 +61,7 @@ impl Receipt {
             transaction,
             encoding,
             data_hash,
+            kept_hash,
             index,
             outcome,
             path,
@@ -70,6 +75,7 @@ impl Receipt {
             "transaction",
             "encoding",
             "data_hash",
+            "kept_hash",
             "index",
             "outcome",
             "path",
@@ -93,6 +99,10 @@ impl Receipt {
         if let Some(data_hash) = data_hash.as_ref().filter(|_| number == 1) {
             return Err(data_hash.wrong("format 1 lacks this field"));
         }
+        let kept_hash = kept_hash.optional();
+        if let Some(kept_hash) = kept_hash.as_ref().filter(|_| number < 3) {
+            return Err(kept_hash.wrong("only format 3 has this field"));
+        }
         let voters = match number {
             3 => Some(voters.digits()?),
             _ => match voters.optional() {
@@ -103,8 +113,9 @@ impl Receipt {
         Ok(Self {
             format: number,
             chain_id: chain_id.bytes()?,
-            transaction: read_transaction(&transaction, &encoding)?,
+            transaction: read_transaction(&transaction, &encoding, data_hash.is_some())?,
             data_hash: data_hash.as_ref().map(Field::bytes).transpose()?,
+            kept_hash: kept_hash.as_ref().map(Field::bytes).transpose()?,
             index: index.number()?,
             outcome: read_outcome(outcome)?,
             path: path.list()?.iter().map(Field::bytes).collect::<Result<_, _>>()?,
@@ -127,7 +138,7 @@ pub(crate) fn read_change(change: Field) -> Result<Change, VerifyError> {
     })
 }
 
-fn read_transaction(transaction: &Field, encoding: &Field) -> Result<Vec<u8>, VerifyError> {
+fn read_transaction(transaction: &Field, encoding: &Field, is_rest: bool) -> Result<Vec<u8>, VerifyError> {
     let text = transaction.text("must be the transaction as it was received, as text")?;
     let bytes = match encoding.text("must be `text` or `hex`")? {
         "text" => text.as_bytes().to_vec(),
@@ -141,7 +152,7 @@ fn read_transaction(transaction: &Field, encoding: &Field) -> Result<Vec<u8>, Ve
     if encoding.text("")? == "hex" && std::str::from_utf8(&bytes).is_ok() {
         return Err(encoding.wrong("must be `text`, because the transaction is UTF-8"));
     }
-    if bytes.len() > TRANSACTION_BYTES_MAX {
+    if bytes.len() > if is_rest { REST_BYTES_MAX } else { TRANSACTION_BYTES_MAX } {
         return Err(transaction.wrong("must have at most 65536 bytes"));
     }
     Ok(bytes)

@@ -9,6 +9,11 @@ use std::{fs, path::PathBuf};
 
 use cairn_ledger::{
     block::Block,
+    erasure::Mark,
+    execution::Outcome,
+    ids::Height,
+    refusal::Refusal,
+    transaction::build::{self, Share},
     vote::{VoteKind, vote_sign_bytes},
 };
 use cairn_verifier::verdict;
@@ -23,12 +28,16 @@ fn directory() -> PathBuf {
 fn vector_files() -> Vec<(&'static str, String)> {
     let ((chain, block), (heavy, heavy_block)) = (four(), weighted());
     let (changing, last, after_change) = changed();
+    let (erasing, whole, erased) = erased();
     let receipts = [
         ("committed.json", "genesis.json", &chain, &block, chain.receipt(&block, 0)),
         ("refused.json", "genesis.json", &chain, &block, chain.receipt(&block, 1)),
         ("malformed.json", "genesis.json", &chain, &block, chain.receipt(&block, 2)),
         ("weighted.json", WEIGHTED, &heavy, &heavy_block, heavy.receipt(&heavy_block, 0)),
         ("changed.json", CHANGED, &changing, &last, after_change),
+        ("terms.json", ERASED, &erasing, &whole, erasing.receipt(&whole, 0)),
+        ("erased.json", ERASED, &erasing, &erased, erasing.receipt(&erased, 0)),
+        ("erased-refused.json", ERASED, &erasing, &erased, erasing.receipt(&erased, 1)),
     ];
     let Recovered { genesis, trust, checkpoint, receipt: recovered, .. } = recovered();
     let mut proven: Vec<Value> = receipts.iter().map(proof).collect();
@@ -43,6 +52,7 @@ fn vector_files() -> Vec<(&'static str, String)> {
         ("genesis.json", chain.genesis.to_json()),
         (WEIGHTED, heavy.genesis.to_json()),
         (CHANGED, changing.genesis.to_json()),
+        (ERASED, erasing.genesis.to_json()),
         (RECOVERED, genesis),
         (TRUST, trust),
         (CHECKPOINT, checkpoint),
@@ -60,6 +70,40 @@ const CHANGED: &str = "genesis-changed.json";
 const RECOVERED: &str = "genesis-recovered.json";
 const TRUST: &str = "trust-recovered.json";
 const CHECKPOINT: &str = "trust-checkpoint.json";
+const ERASED: &str = "genesis-erased.json";
+
+/// A block with a transaction that has terms, and a refused copy of it: before and after their erasure.
+fn erased() -> (Chain, Block, Block) {
+    let chain = Chain::of_protocol(3, "registry", &[1; 4]);
+    let metadata = json!({"$cairn": {"chain": chain.genesis.chain(), "salt": "5a".repeat(32)}});
+    let (key, id) = (&chain.keys[0], Default::default());
+    let bytes = build::create(
+        r#"{"customer":"4711"}"#,
+        &metadata.to_string(),
+        &[Share::to(key.public(), 1)],
+        key,
+    )
+    .unwrap();
+    let copy = Refusal::Duplicate(cairn_ledger::transaction::claimed_id(&bytes).unwrap());
+    let outcomes = [Outcome::Committed, Outcome::Refused(copy.record())];
+    let whole = chain.decided(&outcomes.map(|it| (bytes.as_slice().into(), it)), &[0, 1, 2]);
+    let mut erased = whole.clone();
+    for index in 0..2 {
+        erased.erase(index, Mark { erasure: id, height: Height(13), time_ms: 0 }).unwrap();
+        let reduced = cairn_verifier::without_data(chain.receipt(&whole, index).as_bytes());
+        let [before, after] = [reduced.unwrap(), chain.receipt(&erased, index)]
+            .map(|it| it.parse::<Value>().unwrap());
+        assert_eq!(before, after);
+    }
+    (chain, whole, erased)
+}
+
+fn without_kept_hash() -> Value {
+    let (chain, _, block) = erased();
+    let mut receipt: Value = chain.receipt(&block, 0).parse().unwrap();
+    receipt.as_object_mut().unwrap().remove("kept_hash");
+    case("terms without their hash", ERASED, "receipt.path", format!("{receipt:#}\n"))
+}
 
 /// The files of a chain of protocol 3 with three changes of a power, a recovery that replaces no key,
 /// and two registrations.
@@ -133,6 +177,7 @@ fn broken() -> Vec<Value> {
     broken.extend(of_others());
     broken.extend(spoilt_changes());
     broken.extend(recovered().invalid);
+    broken.push(without_kept_hash());
     broken.extend(forged_data());
     broken
 }

@@ -116,6 +116,40 @@ fn headers_that_do_not_follow_are_not_voted_for() {
 }
 
 #[test]
+fn erased_data_is_taken_only_from_a_certified_block_that_does_not_need_it() {
+    use cairn_ledger::{
+        erasure::Mark,
+        upgrade::{Consent, Upgrade},
+    };
+    let federation = Federation::new(1);
+    let member = federation.member(0);
+    let consents = vec![Consent::new(federation.genesis.chain(), 2, true, &member)];
+    let bytes = Upgrade { protocol: 2, consents }.transaction(Height(0), &member).into();
+    let upgrade = Signed { id: TransactionId::default(), bytes };
+    let (mut builder, mut behind) = (executor(&federation), executor(&federation));
+    builder.take(prepare(&[entry(1, &[&asset("name"), &upgrade])], |_| None));
+    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
+    let stored = builder.commit(&header, federation.certify(&header)).unwrap();
+    let mut block = Block::clone(&stored.block);
+    block.erase(0, Mark { erasure: upgrade.id, height: Height(9), time_ms: 9 }).unwrap();
+    behind.offer_body(header.id(), block.body.clone());
+    assert!(matches!(behind.examine(&header, 1000).unwrap(), Verdict::Mismatch(_)));
+
+    let (mut censored, parts) =
+        (block.clone(), block::Parts::of(&upgrade.bytes, &Outcome::Committed));
+    let data_hash =
+        cairn_ledger::ids::Hash(<sha2::Sha256 as sha2::Digest>::digest(&parts.data).into());
+    let mark = format!(
+        r#","erased":{{"erasure":"{data_hash}","height":9,"time_ms":9,"data_hash":"{data_hash}"}}}}"#
+    );
+    censored.body[1] = [&parts.rest[..parts.rest.len() - 1], mark.as_bytes()].concat().into();
+    assert_eq!(censored.leaves(), stored.block.leaves());
+    assert!(matches!(behind.commit_synced(&censored), Err(CommitError::FalseErasure { .. })));
+    let synced = behind.commit_synced(&block).unwrap();
+    assert_eq!((&*synced.block, synced.tip, synced.ids), (&block, stored.tip, stored.ids));
+}
+
+#[test]
 fn nothing_to_cut_without_a_transaction() {
     let federation = Federation::new(4);
     let mut builder = executor(&federation);

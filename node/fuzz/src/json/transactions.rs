@@ -132,6 +132,7 @@ fn check_prepared(input: &[u8]) {
 /// Returns the id of a transaction that the strict rules accept.
 fn check_signed(input: &[u8]) -> Result<TransactionId, Refusal> {
     transaction::assert_scanner_agrees(input);
+    transaction::parse_stored(input.into()).ok();
     let parse = |strictness| bounded(input, || transaction::parse(input.into(), strictness));
     let lenient = parse(Strictness::Lenient);
     let strict = parse(Strictness::Strict)?;
@@ -148,8 +149,22 @@ fn check_signed(input: &[u8]) -> Result<TransactionId, Refusal> {
     let total: u128 = strict.outputs().iter().map(|output| u128::from(output.amount)).sum();
     assert!((1..=u128::from(AMOUNT_MAX)).contains(&total), "the outputs have {total}");
     check_parts(input);
+    check_erased(&strict);
     check_signatures(strict);
     Ok(id)
+}
+
+/// The erased form has the same leaf and entries, and cannot be sent.
+fn check_erased(whole: &Parsed) {
+    use cairn_ledger::{block::leaf_of_parts, erasure};
+    let mark = erasure::Mark { erasure: whole.id(), height: Default::default(), time_ms: 0 };
+    assert_eq!(whole.mark(), None);
+    let Ok(bytes) = erasure::erased_form(whole.bytes(), &Outcome::Committed, mark) else { return };
+    let leaf = |bytes: &[u8]| leaf_of_parts(0, bytes, &Outcome::Committed);
+    assert_eq!(leaf(&bytes), leaf(whole.bytes()));
+    assert!(transaction::parse(bytes.clone(), Strictness::Strict).is_err());
+    let erased = transaction::parse_stored(bytes).expect("an erased form can be read");
+    assert_eq!((erased.mark(), erased.entries()), (Some(mark), whole.entries()));
 }
 
 /// A leaf finds the free-form data with `serde_json`, and must find what the ledger's parser does.

@@ -6,12 +6,22 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
-use super::write_outcome;
-use crate::{encoding::Writer, execution::Outcome, ids::Hash, merkle};
+use super::{FederationLink, write_outcome};
+use crate::{encoding::Writer, erasure::{form::Form, refused_id}, execution::Outcome, ids::Hash, json::{self, Strictness}, merkle, transaction::{RESERVED, is_only_salt, parse}};
 
 /// Domain tags of a leaf, in protocol 1 and from protocol 2 on.
 const TAG: &[u8] = b"cairn/leaf/1";
 const TAG_2: &[u8] = b"cairn/leaf/2";
+/// Domain tag of a leaf that also commits to what an erasure keeps.
+const TAG_3: &[u8] = b"cairn/leaf/3";
+
+/// The Merkle leaf of a transaction, whole or erased, in a block whose header has this link.
+pub fn leaf_in(link: Option<&FederationLink>, index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
+    match link {
+        Some(link) => PartHashes::in_block(link, bytes, outcome).leaf(index, outcome),
+        None => leaf(index, bytes, outcome),
+    }
+}
 
 /// The Merkle leaf of a transaction in protocol 1: the hash over RFC 6962's leaf prefix, domain tag,
 /// index, length-prefixed bytes, and outcome (kind; for refusals also number and length-prefixed text).
@@ -26,7 +36,7 @@ pub fn leaf(index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
     Hash(hash.chain_update(back.finish()).finalize().into())
 }
 
-/// The Merkle leaf of a transaction from protocol 2 on. It commits to the [`Parts`] of the transaction
+/// The Merkle leaf in protocol 2, and of a committed transaction in later ones. It commits to the [`Parts`]
 /// by a hash each, so that a receipt is valid without the data.
 pub fn leaf_of_parts(index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
     PartHashes::of(bytes, outcome).leaf(index, outcome)
@@ -59,38 +69,84 @@ impl Parts {
 /// The positions of `asset.data` and `metadata` in a transaction. That of a missing member is empty.
 pub(crate) type DataSpans = [Range<usize>; 2];
 
-/// The SHA-256 of each of the [`Parts`].
+/// The SHA-256 of each of the [`Parts`], and a hash of what an erasure keeps of the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PartHashes {
     rest: [u8; 32],
-    data: [u8; 32],
+    pub(crate) data: Hash,
+    pub(crate) kept: Option<Hash>,
 }
 
 impl PartHashes {
+    /// The hashes of a whole or an erased transaction.
     pub(crate) fn of(transaction: &[u8], outcome: &Outcome) -> Self {
-        if *outcome == Outcome::Committed {
-            return Self::at(transaction, &data_spans(transaction));
+        let form = Form::read(transaction, outcome);
+        if *outcome != Outcome::Committed {
+            let whole = || Hash(Sha256::digest(transaction).into());
+            let data = form.map_or_else(whole, |form| form.erased.data_hash);
+            return Self { rest: Sha256::digest([]).into(), data, kept: None };
         }
-        Self { rest: Sha256::digest([]).into(), data: Sha256::digest(transaction).into() }
+        form.and_then(Self::of_erased).unwrap_or_else(|| {
+            let spans = data_spans(transaction);
+            Self::at(transaction, &spans, kept_hash(transaction, &transaction[spans[1].clone()]))
+        })
+    }
+
+    /// The same in a block with this link. From protocol 3 on a refused copy keeps its id, so that nobody can
+    /// pass it off as the target of an erasure.
+    pub(crate) fn in_block(link: &FederationLink, transaction: &[u8], outcome: &Outcome) -> Self {
+        let mut hashes = Self::of(transaction, outcome);
+        if *outcome != Outcome::Committed && link.lineage.is_some() {
+            hashes.kept = refused_id(transaction, outcome).map(|id| Hash(blake3::hash(&id.0).into()));
+        }
+        hashes
+    }
+
+    /// `None` if it has data, which the leaf would not cover.
+    fn of_erased(Form { text, erased }: Form) -> Option<Self> {
+        let spans = data_spans(&text);
+        let [data, metadata] = spans.clone().map(|span| &text[span]);
+        let hashes = Self::at(&text, &spans, erased.kept.hash_with(metadata));
+        matches!(data, b"" | b"null").then_some(Self { data: erased.data_hash, ..hashes })
     }
 
     /// The hashes of a committed transaction.
-    pub(crate) fn at(transaction: &[u8], spans: &DataSpans) -> Self {
+    pub(crate) fn at(transaction: &[u8], spans: &DataSpans, kept: Option<Hash>) -> Self {
         let (mut rest, mut data) = (Sha256::new(), Sha256::new());
         write_rest(transaction, spans, |piece| rest.update(piece));
         write_data(transaction, spans, |piece| data.update(piece));
-        Self { rest: rest.finalize().into(), data: data.finalize().into() }
+        Self { rest: rest.finalize().into(), data: Hash(data.finalize().into()), kept }
     }
 
     pub(crate) fn leaf(&self, index: u32, outcome: &Outcome) -> Hash {
-        let mut leaf = Writer::with_capacity(96);
-        leaf.u8(merkle::LEAF_PREFIX).raw(TAG_2).u32(index).raw(&self.rest).raw(&self.data);
+        let (mut leaf, tag) = (Writer::with_capacity(128), self.kept.map_or(TAG_2, |_| TAG_3));
+        leaf.u8(merkle::LEAF_PREFIX).raw(tag).u32(index).raw(&self.rest).raw(&self.data.0);
+        if let Some(kept) = &self.kept {
+            leaf.raw(&kept.0);
+        }
         write_outcome(&mut leaf, outcome);
         Hash(Sha256::digest(leaf.finish()).into())
     }
 }
 
-fn data_spans(transaction: &[u8]) -> DataSpans {
+/// Only a transaction with terms is parsed for this.
+fn kept_hash(transaction: &[u8], metadata: &[u8]) -> Option<Hash> {
+    if !metadata.contains(&b'$') && !metadata.contains(&b'\\')
+        || is_only_salt(json::parse(metadata, Strictness::Lenient).ok()?.get(RESERVED)?)
+    {
+        return None;
+    }
+    parse(transaction.into(), Strictness::Lenient).ok()?.kept_hash()
+}
+
+/// A committed transaction without `asset.data`, and with other metadata.
+pub(crate) fn with_metadata(transaction: &[u8], metadata: &[u8]) -> Vec<u8> {
+    let rest = Parts::of(transaction, &Outcome::Committed).rest;
+    let [_, null] = data_spans(&rest);
+    [&rest[..null.start], metadata, &rest[null.end..]].concat()
+}
+
+pub(crate) fn data_spans(transaction: &[u8]) -> DataSpans {
     // A committed transaction is an object with unique keys.
     let FreeForm { asset, metadata } = serde_json::from_slice(transaction).unwrap_or_default();
     let span = |value: &str| {

@@ -1,6 +1,6 @@
 //! What a header says about its transactions.
 
-use super::{FederationLink, Header, HeaderFault, Tip, count_committed, leaf, leaf_of_parts};
+use super::{FederationLink, Header, HeaderFault, Tip, count_committed, leaf_in, whole_sizes};
 use crate::{
     cores::{Cores, SHARE},
     execution::{Candidate, Outcome},
@@ -23,7 +23,7 @@ pub fn seal_on(
     (proposer, time_ms): (u16, u64),
 ) -> Header {
     let Summary { transactions, committed, outcomes_root } =
-        Summary::of(cores, federation.is_some(), decided);
+        Summary::of(cores, federation.as_ref(), decided);
     assert!(transactions as usize <= BLOCK_TRANSACTIONS_MAX, "a block is cut within the limits");
     assert!(body_bytes(decided.0) <= BLOCK_BYTES_MAX, "a block is cut within the limits");
     let header = Header {
@@ -51,11 +51,12 @@ pub fn matches_on(
     decided: (&[Candidate], &[Outcome]),
 ) -> Result<(), HeaderFault> {
     let bytes = body_bytes(decided.0);
-    if bytes > BLOCK_BYTES_MAX {
+    let whole = whole_sizes(decided.0.iter().map(Candidate::bytes), decided.1);
+    if bytes > BLOCK_BYTES_MAX && whole.sum::<usize>() > BLOCK_BYTES_MAX {
         return Err(HeaderFault::TooLarge { bytes });
     }
     let Summary { transactions, committed, outcomes_root } =
-        Summary::of(cores, header.federation.is_some(), decided);
+        Summary::of(cores, header.federation.as_ref(), decided);
     let conditions = [
         ("transactions", header.transactions == transactions),
         ("committed", header.committed == committed),
@@ -76,15 +77,13 @@ struct Summary {
 }
 
 impl Summary {
-    /// Leaves have parts from protocol 2 on.
-    fn of(cores: &impl Cores, has_parts: bool, decided: (&[Candidate], &[Outcome])) -> Self {
+    fn of(cores: &impl Cores, link: Option<&FederationLink>, decided: (&[Candidate], &[Outcome])) -> Self {
         let (candidates, outcomes) = decided;
         assert_eq!(candidates.len(), outcomes.len(), "these candidates are what was executed");
         let number = |at: usize| u32::try_from(at).expect("limits keep blocks far below 2^32");
         let leaf_at = |at: usize| match (&candidates[at], &outcomes[at]) {
-            (candidate, outcome) if !has_parts => leaf(number(at), candidate.bytes(), outcome),
-            (Candidate::Admitted(transaction), Outcome::Committed) => transaction.leaf(number(at)),
-            (candidate, outcome) => leaf_of_parts(number(at), candidate.bytes(), outcome),
+            (Candidate::Admitted(transaction), Outcome::Committed) if link.is_some() => transaction.leaf(number(at)),
+            (candidate, outcome) => leaf_in(link, number(at), candidate.bytes(), outcome),
         };
         let subtrees = cores.map(candidates, |first, share| {
             let leaves: Vec<_> = (first..first + share.len()).map(leaf_at).collect();

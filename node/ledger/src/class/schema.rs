@@ -116,8 +116,13 @@ impl Schema {
     /// # Errors
     /// The first field that does not fit, and the keyword. The text does not repeat the value.
     pub fn check(&self, value: &Value<'_>, name: &str) -> Result<(), Refusal> {
+        self.check_except(value, name, &[])
+    }
+
+    /// The same, but these parts of the value pass wherever any value is allowed.
+    pub(super) fn check_except(&self, value: &Value<'_>, name: &str, sealed: &[&Value<'_>]) -> Result<(), Refusal> {
         let empty = Value::Object(Vec::new());
-        self.check_at(if value.is_null() { &empty } else { value }, &Path::Root(name))
+        self.check_at(if value.is_null() { &empty } else { value }, &Path::Root(name), sealed)
     }
 
     pub(super) fn allows_member(&self, name: &str) -> bool {
@@ -128,9 +133,12 @@ impl Schema {
         self.properties.get(name).or(self.additional.as_deref())
     }
 
-    fn check_at(&self, value: &Value<'_>, path: &Path<'_>) -> Result<(), Refusal> {
+    fn check_at(&self, value: &Value<'_>, path: &Path<'_>, sealed: &[&Value<'_>]) -> Result<(), Refusal> {
         if self.is_forbidden {
             return Err(Rule::ClassSchema.at(path, "is not allowed by the schema of the class"));
+        }
+        if sealed.iter().any(|it| std::ptr::eq(*it, value)) {
+            return Ok(());
         }
         if !self.types.is_empty() && !self.types.iter().any(|name| has_type(value, name)) {
             return Err(broken(path, "type", &format!("be of type {}", self.types.join(" or "))));
@@ -149,12 +157,12 @@ impl Schema {
             }
             for (name, member) in members {
                 let Some(schema) = self.of_member(name) else { continue };
-                schema.check_at(member, &Path::Member(path, name))?;
+                schema.check_at(member, &Path::Member(path, name), sealed)?;
             }
         }
         if let (Some(schema), Some(elements)) = (&self.items, value.as_array()) {
             for (index, element) in elements.iter().enumerate() {
-                schema.check_at(element, &Path::Element(path, index))?;
+                schema.check_at(element, &Path::Element(path, index), sealed)?;
             }
         }
         Ok(())

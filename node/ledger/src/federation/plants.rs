@@ -44,6 +44,14 @@ pub enum Plant {
     StaleAdmission,
     /// A member revokes the observers of others.
     AnybodyRevokes,
+    /// Any key erases what a class lets some erase.
+    AnybodyErases,
+    /// An erasure covers a transaction whichever asset it names.
+    ErasureOfAnyAsset,
+    /// An erasure is elected without votes.
+    ErasureWithoutQuorum,
+    /// The replay of an erased transaction does not take its unique values.
+    ErasedUniqueForgotten,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.

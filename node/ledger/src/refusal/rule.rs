@@ -68,6 +68,20 @@ pub enum Rule {
     ObserverUnknown = 79,
     /// The member has no place for another observer, or admits them too fast.
     ObserverLimit = 80,
+    /// The class demands salt, and a transaction with data has none.
+    ClassSalt = 81,
+    /// A field is not sealed for the readers that the class demands.
+    ClassSealed = 82,
+    /// The class of a target does not allow an erasure on this ground, or not yet.
+    ErasureGround = 83,
+    /// The signers of an erasure are not those that its ground needs.
+    ErasureSigner = 84,
+    /// An erasure names a transaction that it cannot erase.
+    ErasureTarget = 85,
+    /// The signer of a vote for an erasure is no member, or has voted for it.
+    ErasureVoter = 86,
+    /// An erasure lacks the votes of more than two thirds of the power.
+    ErasureQuorum = 87,
 }
 
 impl Rule {

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::{Checker, View};
+use super::{Checker, SIGNERS, View};
 use crate::{
     class::Class,
     ids::{OutputReference, PublicKey, TransactionId},
@@ -16,20 +16,28 @@ use crate::{
     vote::is_quorum,
 };
 
-const SIGNERS: &str = "inputs[0].owners_before";
-
 /// How many of these keys have signed a CREATE.
 fn signed(transaction: &Parsed, keys: &[PublicKey]) -> usize {
     keys.iter().filter(|key| transaction.signers(0).any(|signer| signer == *key)).count()
 }
 
-/// Checks the metadata of any transaction of an asset of this version.
+/// Checks salt and metadata of any transaction of an asset of this version.
 pub(super) fn check_metadata(class: &Class, transaction: &Parsed) -> Result<(), Refusal> {
-    let Some(schema) = &class.metadata_schema else { return Ok(()) };
+    let (schema, lacks_salt) = (class.metadata_schema.as_ref(), class.salted && !transaction.is_salted());
+    let seals = class.sealed.iter().any(|it| it.field.starts_with("metadata"));
+    if transaction.is_erased || schema.is_none() && !seals && !lacks_salt {
+        return Ok(());
+    }
     let value = transaction.value();
     let members = value.get("metadata").and_then(Value::as_object).unwrap_or_default();
-    let members = members.iter().filter(|(name, _)| name != RESERVED);
-    schema.check(&Value::Object(members.cloned().collect()), "metadata")
+    let members: Vec<_> = members.iter().filter(|(name, _)| name != RESERVED).cloned().collect();
+    let has_data = value.get("asset").and_then(|it| it.get("data")).is_some_and(|it| !it.is_null());
+    let has_files = transaction.terms().is_some_and(|terms| !terms.files.is_empty());
+    if lacks_salt && (has_data || has_files || !members.is_empty()) {
+        let why = format_args!("is missing: the class `{}` demands it with any data", class.name);
+        return Err(Rule::ClassSalt.at("metadata.$cairn.salt", why));
+    }
+    class.check("metadata", &Value::Object(members), schema)
 }
 
 impl Checker<'_, '_> {
@@ -46,6 +54,8 @@ impl Checker<'_, '_> {
                 let record = self.electorate.record().expect("a chain with terms has a record");
                 return record.check_observer_change(transaction);
             }
+            Some(Declaration::Erasure(it)) => return self.check_erasure(view, transaction, it),
+            Some(Declaration::ErasureVote(parts)) => return self.check_erasure_vote(view, transaction, parts),
             None => {}
         }
         if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)
@@ -89,6 +99,11 @@ impl Checker<'_, '_> {
         self.electorate.contains(&key).then_some(key)
     }
 
+    pub(super) fn voter(&self, vote: &Parsed, rule: Rule) -> Result<PublicKey, Refusal> {
+        let member = self.signing_member(vote);
+        member.ok_or_else(|| rule.at(SIGNERS, "must be the member key of one validator"))
+    }
+
     fn current_class(
         &mut self,
         view: &View,
@@ -119,9 +134,9 @@ impl Checker<'_, '_> {
         if reserved.terms.class.as_ref().is_some_and(|named| named.unique != class.unique) {
             return Err(other_unique_fields("metadata.$cairn.class.unique", class));
         }
-        if let Some(schema) = &class.data_schema {
+        if (class.data_schema.is_some() || !class.sealed.is_empty()) && !transaction.is_erased {
             let data = json::parse(&reserved.data, Strictness::Lenient).map_err(Refusal::Json)?;
-            schema.check(&data, "asset.data")?;
+            class.check("asset.data", &data, class.data_schema.as_ref())?;
         }
         check_metadata(class, transaction)?;
         for (field, key) in class.unique.iter().zip(&reserved.unique_keys) {
@@ -208,9 +223,7 @@ impl Checker<'_, '_> {
     }
 
     fn check_vote(&mut self, view: &View, vote: &Parsed, policy: &Policy) -> Result<(), Refusal> {
-        let Some(member) = self.signing_member(vote) else {
-            return Err(Rule::PolicyVoter.at(SIGNERS, "must be the member key of one validator"));
-        };
+        let member = self.voter(vote, Rule::PolicyVoter)?;
         self.check_number(view, policy)?;
         let earlier = self.registry.get(view, registry::vote_key(&policy.to_json(), &member));
         earlier.map_or(Ok(()), |by| {
@@ -221,15 +234,22 @@ impl Checker<'_, '_> {
 
     fn check_elected(&mut self, view: &View, policy: &Policy) -> Result<(), Refusal> {
         self.check_number(view, policy)?;
-        let (text, mut votes, mut total) = (policy.to_json(), 0, 0);
+        let text = policy.to_json();
+        let elected = self.check_quorum(view, Rule::PolicyQuorum, |it| registry::vote_key(&text, it));
+        if planted!(PolicyWithoutQuorum) { Ok(()) } else { elected }
+    }
+
+    /// Counts the current members that have the entry of a vote.
+    pub(super) fn check_quorum(&mut self, view: &View, rule: Rule, vote_key: impl Fn(&PublicKey) -> OutputReference) -> Result<(), Refusal> {
+        let (mut votes, mut total) = (0, 0);
         for voter in self.electorate.voters() {
-            let vote = self.registry.get(view, registry::vote_key(&text, &voter.key));
+            let vote = self.registry.get(view, vote_key(&voter.key));
             votes += vote.map_or(0, |_| voter.power);
             total += voter.power;
         }
-        if !is_quorum(votes, total) && !planted!(PolicyWithoutQuorum) {
+        if !is_quorum(votes, total) {
             let why = format_args!("has {votes} of {total} votes, and needs more than two thirds");
-            return Err(Rule::PolicyQuorum.at("asset.data", why));
+            return Err(rule.at("asset.data", why));
         }
         Ok(())
     }

@@ -1,6 +1,8 @@
 //! The rules on terms, through the execution of blocks.
 
 mod classes;
+mod erased_blocks;
+mod erasures;
 mod exchange;
 
 use std::sync::Arc;

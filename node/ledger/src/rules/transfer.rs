@@ -94,7 +94,7 @@ impl Checker<'_, '_> {
             Kind::OfClass(class) => return check_metadata(&class, transaction),
             Kind::Statement if transaction.retired().is_some() => return Ok(()),
             Kind::Statement => "is a statement, which can only be revoked, by retiring it",
-            Kind::Declaration => "is the declaration of a class or a policy, which has no owner",
+            Kind::Declaration => "is a declaration, which has no owner",
         };
         Err(Rule::NotTransferable.at("asset.id", why))
     }

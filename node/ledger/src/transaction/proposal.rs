@@ -39,7 +39,7 @@ pub(crate) struct Registration {
 impl Registration {
     pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
         // The state could refuse it, and with it the block of a recovery that members have signed.
-        if transaction.terms().is_some() {
+        if transaction.has_reserved_name() {
             return None;
         }
         let transaction = transaction.value();

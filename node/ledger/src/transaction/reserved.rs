@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     class::{Class, unique_form},
+    erasure::{self, Erasure, form::KeptHashes},
     federation::ObserverChange,
     field::{Field, check_keys},
     idempotency::IdempotencyKey,
@@ -40,6 +41,8 @@ pub(crate) struct Reserved {
     /// The canonical `asset.data`, if a class or the registry needs it.
     pub(crate) data: Vec<u8>,
     pub(crate) entries: Vec<Entry>,
+    /// The metadata of its erased form.
+    pub(super) kept_metadata: Vec<u8>,
 }
 
 /// The content of a declaration.
@@ -53,11 +56,48 @@ pub enum Declaration {
     Policy(Policy),
     /// The signer admits or revokes an observer.
     Observer(ObserverChange),
+    /// The data of transactions is to be erased.
+    Erasure(Erasure),
+    /// The vote of the signer for the erasures with these [`Erasure::parts`].
+    ErasureVote(Vec<Hash>),
 }
 
 /// The reserved member of a transaction's metadata.
 pub(super) fn member<'v, 'a>(transaction: &'v Value<'a>) -> Option<&'v Value<'a>> {
     transaction.get("metadata")?.get(RESERVED)
+}
+
+/// Whether the reserved member has salt.
+pub(super) fn has_salt(reserved: &Value<'_>) -> Result<bool, Refusal> {
+    let field = Field::root(reserved, "metadata.$cairn");
+    match field.get("salt") {
+        Some(salt) if !salt.value.as_str().is_some_and(schema::is_hash) => {
+            Err(salt.must_be("64 hexadecimal digits in lower case"))
+        }
+        salt => Ok(salt.is_some()),
+    }
+}
+
+/// Whether the reserved member asks nothing of the rules.
+pub(crate) fn is_only_salt(reserved: &Value<'_>) -> bool {
+    matches!(reserved.as_object(), Some([(name, _)]) if name == "salt")
+}
+
+/// Canonical metadata with the members that outlast an erasure. Their names were checked, and need no escapes.
+fn kept_metadata(reserved: &Value<'_>, key: Option<IdempotencyKey>) -> Vec<u8> {
+    let (members, mut text) = (reserved.as_object().unwrap_or_default(), Vec::with_capacity(256));
+    for (name, value) in members.iter().filter(|(name, _)| name != "salt" && name != "files") {
+        let start = if text.is_empty() { r#"{"$cairn":{""# } else { ",\"" };
+        [start, name, "\":"].iter().for_each(|it| text.extend_from_slice(it.as_bytes()));
+        match key.filter(|_| name == "idempotency") {
+            Some(IdempotencyKey { payer, hash }) => {
+                text.extend(format!(r#"{{"key":"{hash}","payer":"{payer}"}}"#).into_bytes());
+            }
+            None => json::write_canonical(value, &mut text),
+        }
+    }
+    text.extend_from_slice(if text.is_empty() { b"null" } else { b"}}" });
+    text
 }
 
 impl Reserved {
@@ -69,36 +109,66 @@ impl Reserved {
         transaction: &Parsed,
         signing: &SigningHash,
     ) -> Result<Self, Refusal> {
-        let field = Field::root(reserved, "metadata.$cairn");
-        let terms = syntax::terms(field, transaction)?;
         let data = value.get("asset").and_then(|asset| asset.get("data")).unwrap_or(&Value::Null);
-        check_combination(field, &terms, transaction, data)?;
-        let has_own_hash = terms.until.is_some() && transaction.operation != Operation::Create;
-        let mut read = Self {
-            idempotency_key: field
-                .optional("idempotency", |it| syntax::idempotency_key(it, transaction))?,
-            body_hash: has_own_hash.then(|| signing.body_hash()),
-            member_hash: terms.group.map(|_| group::member_hash(value)),
-            terms,
-            ..Self::default()
-        };
+        let mut read = Self::of_terms(reserved, transaction, data)?;
+        let has_own_hash = read.terms.until.is_some() && transaction.operation != Operation::Create;
+        read.body_hash = has_own_hash.then(|| signing.body_hash());
+        read.member_hash = read.terms.group.map(|_| group::member_hash(value));
         if read.terms.class.is_some() || read.terms.declares.is_some() {
             read.data.reserve(1024);
             json::write_canonical(data, &mut read.data);
         }
-        read.add_class(data)?;
+        read.add_unique(data)?;
         read.add_declaration(data, transaction)?;
         read.add_entries(transaction);
         Ok(read)
+    }
+
+    /// The same from an erased form. `None` if the rules need the data.
+    pub(super) fn restore(reserved: Option<&Value<'_>>, transaction: &Parsed, kept: KeptHashes) -> Option<Self> {
+        let mut read = match reserved {
+            Some(reserved) => Self::of_terms(reserved, transaction, &Value::Null).ok()?,
+            None => Self { kept_metadata: b"null".into(), ..Self::default() },
+        };
+        let unique = kept.unique.into_iter().filter(|_| !planted!(ErasedUniqueForgotten));
+        read.unique_keys = unique.map(registry::body_key).collect();
+        read.member_hash = kept.member_hash;
+        let is_create = transaction.operation == Operation::Create;
+        read.body_hash = kept.body_hash.filter(|_| !is_create);
+        read.add_entries(transaction);
+        if let Some(hash) = kept.body_hash.filter(|_| is_create) {
+            read.add_body(transaction.id, hash);
+        }
+        read.terms.declares.is_none().then_some(read)
+    }
+
+    fn of_terms(reserved: &Value<'_>, transaction: &Parsed, data: &Value<'_>) -> Result<Self, Refusal> {
+        let field = Field::root(reserved, "metadata.$cairn");
+        let terms = syntax::terms(field, transaction)?;
+        check_combination(field, &terms, transaction, data)?;
+        let idempotency_key = field.optional("idempotency", |it| syntax::idempotency_key(it, transaction))?;
+        let class = terms.class.as_ref();
+        let class_keys = class.map(|it| [0, 1].map(|next| registry::class_key(&it.name, it.version + next)));
+        let kept_metadata = kept_metadata(reserved, idempotency_key);
+        Ok(Self { terms, idempotency_key, class_keys, kept_metadata, ..Self::default() })
+    }
+
+    pub(super) fn kept_hashes(&self) -> KeptHashes {
+        let unique = self.unique_keys.iter().map(|key| Hash(key.transaction.0)).collect();
+        KeptHashes { body_hash: self.body_hash, member_hash: self.member_hash, unique }
     }
 
     /// Adds the body hash of a CREATE, which is the message that it signs. A copy with rearranged signatures has
     /// another id, and no input that stops it.
     pub(super) fn add_created_body(&mut self, id: TransactionId, message: [u8; 32]) {
         if self.terms != Terms::default() {
-            self.body_hash = Some(Hash(message));
-            self.entries.push((registry::body_key(Hash(message)), id));
+            self.add_body(id, Hash(message));
         }
+    }
+
+    fn add_body(&mut self, id: TransactionId, hash: Hash) {
+        self.body_hash = Some(hash);
+        self.entries.push((registry::body_key(hash), id));
     }
 
     /// The keys of its entries that another transaction may have taken, except those of declarations.
@@ -108,10 +178,8 @@ impl Reserved {
         single.into_iter().flatten().chain(self.unique_keys.iter().copied())
     }
 
-    fn add_class(&mut self, data: &Value<'_>) -> Result<(), Refusal> {
+    fn add_unique(&mut self, data: &Value<'_>) -> Result<(), Refusal> {
         let Some(class) = &self.terms.class else { return Ok(()) };
-        self.class_keys =
-            Some([0, 1].map(|it| registry::class_key(&class.name, class.version + it)));
         for name in &class.unique {
             let Some(form) = data.get(name).and_then(unique_form) else {
                 let why = "must be an integer or a string that is not blank, because it is unique";
@@ -124,7 +192,7 @@ impl Reserved {
 
     fn add_declaration(&mut self, data: &Value<'_>, transaction: &Parsed) -> Result<(), Refusal> {
         let (Some(kind), id) = (self.terms.declares, transaction.id) else { return Ok(()) };
-        if self.data.len() > DECLARATION_BYTES_MAX {
+        if self.data.len() > DECLARATION_BYTES_MAX && kind != Declares::Erasure {
             let size = self.data.len();
             let limit = format_args!("at most {DECLARATION_BYTES_MAX} bytes long, and has {size}");
             return Err(Field::root(data, "asset.data").must_be(limit));
@@ -134,6 +202,7 @@ impl Reserved {
             Declares::Class => {
                 let class = Class::parse(&self.data)?;
                 check_keys(class.administrators.iter().chain(&class.issuers))?;
+                check_keys(class.sealed.iter().flat_map(|it| &it.readers))?;
                 let key = registry::class_key(&class.name, class.version);
                 self.entries = registry::text_entries(key, id, &self.data);
                 Declaration::Class(Box::new(class))
@@ -153,6 +222,12 @@ impl Reserved {
                 Declaration::Policy(policy)
             }
             Declares::Observer => Declaration::Observer(ObserverChange::read(data)?),
+            Declares::Erasure => Declaration::Erasure(Erasure::read(data)?),
+            Declares::ErasureVote => {
+                let (parts, voter) = (erasure::read_vote(data)?, transaction.signers(0).next());
+                self.entries.extend(voter.map(|it| (registry::erasure_vote_key(&parts, it), id)));
+                Declaration::ErasureVote(parts)
+            }
         };
         self.declaration = Some(Box::new(declaration));
         Ok(())
@@ -162,6 +237,7 @@ impl Reserved {
         let (id, mut entries) = (transaction.id, std::mem::take(&mut self.entries));
         entries.extend(self.exclusive_keys().map(|key| (key, id)));
         entries.extend(self.kind().map(|kind| (registry::kind_key(id), kind)));
+        entries.extend(self.detail(transaction).map(|it| (registry::detail_key(id), it)));
         entries.extend(self.terms.escrow.iter().map(|escrow| {
             let owners = &transaction.outputs[escrow.output as usize].public_keys;
             let lock =
@@ -169,6 +245,16 @@ impl Reserved {
             lock.entry(OutputReference { transaction: id, index: escrow.output })
         }));
         self.entries = entries;
+    }
+
+    /// What the rule of a class on erasure needs beside the kind.
+    fn detail(&self, transaction: &Parsed) -> Option<TransactionId> {
+        let [class, _] = self.class_keys.filter(|_| self.terms.issue.is_none())?;
+        let shares = transaction.outputs.iter().fold(0_u64, |sum, it| sum.saturating_add(it.amount));
+        match self.terms.about {
+            Some(_) => Some(class.transaction),
+            None => (shares != 1).then(|| registry::padded(&shares.to_be_bytes())),
+        }
     }
 
     fn kind(&self) -> Option<TransactionId> {

@@ -1,6 +1,9 @@
 //! Clients that trade. They choose from the state after the last block, so their pending transactions conflict.
 //! Some of their choices break a rule, and a liar tampers with what they send.
 
+#[path = "market/erasures.rs"]
+mod erasures;
+
 use std::{
     rc::Rc,
     sync::{Arc, LazyLock},
@@ -62,6 +65,7 @@ impl Market {
             honest.extend(request.clone());
             self.sent.push(request);
         }
+        honest.extend(trader.erasure().into_iter().flatten());
         let is_overdue =
             |it: &&Request| model.bodies.contains_key(&it[0].body) && model.is_late(&it[0].draft);
         let overdue = trader.choose(self.sent.iter().filter(is_overdue));
@@ -192,13 +196,15 @@ impl Trader<'_> {
         let schema =
             json!({"properties": {"weight": {"maximum": self.random.pick(&[34, 39, 39])}}});
         let unique = ((name == "stone") != self.errs()).then_some("serial");
+        let is_reissuable = self.random.permille(750);
         let data = json!({
             "name": name,
             "version": current["version"].as_u64().unwrap_or(0) + 1 + u64::from(self.errs()),
             "administrators": [self.client().public()],
             "issuers": [self.client().public()],
             "unique": unique.as_slice(),
-            "reissuable": self.random.permille(750),
+            "reissuable": is_reissuable,
+            "erasure": {"by": ["issuer", if is_reissuable { "administrator" } else { "owner" }], "retention_seconds": 2},
             "data_schema": schema,
             "metadata_schema": schema,
         });

@@ -3,6 +3,9 @@
 //!
 //! A transaction must be committed exactly if it breaks no rule here, and a refusal must name a broken rule.
 
+#[path = "model/erasures.rs"]
+mod erasures;
+
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     rc::Rc,
@@ -11,6 +14,7 @@ use std::{
 
 use cairn_ledger::{
     block::Block,
+    erasure::{CommittedErasure, Ground},
     execution::Outcome,
     genesis::Genesis,
     ids::{ChainId, OutputReference, PublicKey, TransactionId},
@@ -48,6 +52,10 @@ pub(super) struct Holding {
 }
 
 pub(crate) struct Model {
+    genesis: Arc<Genesis>,
+    /// The blocks as they were decided.
+    pub(super) blocks: Vec<Block>,
+    erasures: Vec<CommittedErasure>,
     pub(super) chain: ChainId,
     /// The member keys, which have equal power.
     pub(super) members: Vec<PublicKey>,
@@ -72,12 +80,15 @@ pub(crate) struct Model {
     pub(super) policy: Value,
     votes: Vec<(Value, PublicKey)>,
     /// The kinds of the committed transactions, the codes of the refused ones, and the lies in blocks.
-    pub(crate) events: Vec<&'static str>,
+    events: Vec<&'static str>,
 }
 
 impl Model {
     pub(crate) fn new(genesis: &Genesis, compares_codes: bool) -> Self {
         Self {
+            genesis: Arc::new(genesis.clone()),
+            blocks: Vec::new(),
+            erasures: Vec::new(),
             chain: genesis.chain(),
             members: genesis.validators().iter().map(|it| it.member_key).collect(),
             intents: HashMap::new(),
@@ -107,6 +118,8 @@ impl Model {
             (is_of_liar && ahead_ms > 5_000, "block dated ahead"),
         ]));
         self.time_ms = header.time_ms;
+        self.blocks.push(block.clone());
+        self.erasures.extend(block.erasures());
         let intents: Vec<_> = body.iter().map(|bytes| Rc::clone(&self.intents[bytes])).collect();
         let mut at = 0;
         while at < intents.len() {
@@ -136,7 +149,7 @@ impl Model {
     }
 
     /// The version under which an asset was created.
-    fn class_of(&self, asset: TransactionId) -> Option<&Value> {
+    pub(super) fn class_of(&self, asset: TransactionId) -> Option<&Value> {
         let ClassReference { name, version, .. } = self.assets.get(&asset)?.terms.class.as_ref()?;
         self.classes.iter().find(|class| class["name"] == *name && class["version"] == *version)
     }
@@ -179,6 +192,7 @@ impl Model {
             (Some((_, at)), _) => self.judge_transfer(draft, &self.outputs[&at]),
             (None, None) => self.judge_create(draft),
             (None, Some(Declares::Class)) => self.judge_class(draft),
+            (None, Some(Declares::Erasure | Declares::ErasureVote)) => self.judge_erasure(draft),
             (None, Some(kind)) => self.judge_policy(draft, kind == Declares::PolicyVote),
         }
     }
@@ -301,8 +315,13 @@ impl Model {
         self.serials.extend(serial(draft));
         match terms.declares {
             Some(Declares::Class) => self.classes.push(draft.data.clone()),
-            Some(Declares::PolicyVote) => self.votes.push((draft.data.clone(), draft.keys()[0])),
+            Some(Declares::PolicyVote | Declares::ErasureVote) => {
+                self.votes.push((draft.data.clone(), draft.keys()[0]))
+            }
             Some(Declares::Policy) => self.policy = draft.data.clone(),
+            Some(Declares::Erasure) => self
+                .events
+                .extend(draft.data["ground"].as_str().and_then(Ground::named).map(Ground::name)),
             Some(Declares::Observer) | None => {}
         }
         let asset = draft.spends.map(|it| it.0).or(terms.issue).unwrap_or(signed.id);
@@ -330,7 +349,8 @@ impl Model {
             (is_class && draft.data["version"] == 1, "class"),
             (is_class, "later version"),
             (terms.declares == Some(Declares::PolicyVote), "vote"),
-            (terms.declares.is_some(), "policy"),
+            (terms.declares == Some(Declares::Policy), "policy"),
+            (terms.declares.is_some(), "erasure or its vote"),
             (terms.about.is_some(), "statement"),
             (terms.issue.is_some(), "issue"),
             (!terms.parents.is_empty(), "asset with a parent"),

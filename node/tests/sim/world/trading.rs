@@ -32,6 +32,15 @@ impl World {
         }
     }
 
+    /// Erases the blocks that a peer serves, as its eraser would have.
+    pub(super) fn erase_served(&mut self, peer: Peer, blocks: &mut [cairn_ledger::block::Block]) {
+        let is_liar = self.invariants.byzantine == Some(peer);
+        let Some(model) = &mut self.invariants.terms else { return };
+        for block in blocks {
+            model.serve(block, is_liar.then_some(&mut self.network.random));
+        }
+    }
+
     /// Runs until the clients have sent their last batch.
     pub(super) fn close_market(&mut self) {
         while !self.market.is_closed() && self.turn() {}

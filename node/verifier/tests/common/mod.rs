@@ -8,7 +8,7 @@ pub(crate) mod reads;
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{Block, FederationLink, Header, Lineage, leaf, leaf_of_parts},
+    block::{Block, FederationLink, Header, Lineage, leaf_in},
     execution::Outcome,
     federation::{Federation, FederationTip},
     genesis::{Genesis, Validator},
@@ -74,10 +74,9 @@ impl Chain {
             lineage: (self.genesis.rules().commits_to_recoveries())
                 .then(|| Lineage::of(self.genesis.set(), &[])),
         });
-        let leaf = if federation.is_some() { leaf_of_parts } else { leaf };
         let leaves: Vec<Hash> = (0..)
             .zip(decisions)
-            .map(|(index, (bytes, outcome))| leaf(index, bytes, outcome))
+            .map(|(index, (bytes, outcome))| leaf_in(federation.as_ref(), index, bytes, outcome))
             .collect();
         let header = Header {
             chain: self.genesis.chain(),

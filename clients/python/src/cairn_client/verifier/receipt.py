@@ -32,17 +32,19 @@ class Change:
 
 class ReceiptFile:
     def __init__(self, text: bytes) -> None:
-        names = "format chain_id transaction encoding data_hash index outcome path header certificate voters changes"
+        names = "format chain_id transaction encoding data_hash kept_hash index outcome path"
+        names += " header certificate voters changes"
         file = dict(zip(names.split(), Field.read("receipt", text).members(names)))
         format = file["format"].number(1, 3)
-        for name, since in (("changes", 2), ("data_hash", 2), ("voters", 3)):
+        for name, since in (("changes", 2), ("data_hash", 2), ("kept_hash", 3), ("voters", 3)):
             file[name].require(format >= since or not file[name].exists, f"format {format} lacks this field")
         changes, data_hash, self.voters = file["changes"], file["data_hash"], file["voters"]
         self.changes = [Change(it) for it in changes.elements()] if changes.exists else []
         self.voters_hash = sha256(self.voters.digits()) if format == 3 else None
         self.chain_id = file["chain_id"].digits(32)
-        self.transaction = _transaction(file["transaction"], file["encoding"])
+        self.transaction = _transaction(file["transaction"], file["encoding"], data_hash.exists)
         self.data_hash = data_hash.digits(32) if data_hash.exists else None
+        self.kept_hash = file["kept_hash"].digits(32) if file["kept_hash"].exists else b""
         self.index = file["index"].number(0, 2**32 - 1)
         self.refusal = _refusal(file["outcome"])
         self.path = [it.digits(32) for it in file["path"].elements()]
@@ -83,16 +85,18 @@ class ReceiptFile:
         rest, data = (b"", self.transaction) if self.refusal else _parts(self.transaction)
         if self.data_hash and rest != self.transaction:
             raise invalid("receipt.transaction", "must lack the data for which data_hash stands")
-        return sha256(b"\0cairn/leaf/2", index, sha256(rest), self.data_hash or sha256(data), outcome)
+        tag = b"\0cairn/leaf/3" if self.kept_hash else b"\0cairn/leaf/2"
+        return sha256(tag, index, sha256(rest), self.data_hash or sha256(data), self.kept_hash, outcome)
 
 
-def _transaction(field: Field, encoding: Field) -> bytes:
+def _transaction(field: Field, encoding: Field, is_rest: bool) -> bytes:
     data = field.text().encode()
     if encoding.value != "text":
         encoding.require(encoding.value == "hex", "must be `text` or `hex`")
         data = field.digits()
         encoding.require(data.decode(errors="ignore").encode() != data, "must be `text` for UTF-8")
-    field.require(len(data) <= 65536, "must have at most 65536 bytes")
+    # Without the data, `null` can take the place of `{}`.
+    field.require(len(data) <= 65536 + 2 * is_rest, "must have at most 65536 bytes")
     return data
 
 

@@ -28,7 +28,7 @@ fn each_keyword_accepts_and_refuses_as_json_schema_does() {
             let values = json::parse(values.as_bytes(), Strictness::Strict).unwrap();
             for value in values.as_array().unwrap() {
                 assert_eq!(
-                    schema.check_at(value, &Path::Root("it")).is_ok(),
+                    schema.check_at(value, &Path::Root("it"), &[]).is_ok(),
                     fits,
                     "{text} {value:?}"
                 );

@@ -17,9 +17,9 @@ pub(super) fn terms(reserved: Field<'_>, transaction: &Parsed) -> Result<Terms, 
     let names: &[&str] = match transaction.operation {
         Operation::Create => &[
             "chain", "until", "idempotency", "group", "escrow", "files", "class", "issue", "parents",
-            "about", "declares",
+            "about", "declares", "salt",
         ],
-        Operation::Transfer => &["chain", "until", "idempotency", "group", "escrow", "files", "retire"],
+        Operation::Transfer => &["chain", "until", "idempotency", "group", "escrow", "files", "retire", "salt"],
         Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
             &["chain", "until", "idempotency"]
         }
@@ -127,7 +127,9 @@ fn declares(field: Field<'_>) -> Result<Declares, Refusal> {
         Some("policy_vote") => Ok(Declares::PolicyVote),
         Some("policy") => Ok(Declares::Policy),
         Some("observer") => Ok(Declares::Observer),
-        _ => Err(field.must_be("one of class, policy_vote, policy, observer")),
+        Some("erasure") => Ok(Declares::Erasure),
+        Some("erasure_vote") => Ok(Declares::ErasureVote),
+        _ => Err(field.must_be("one of class, policy_vote, policy, observer, erasure, erasure_vote")),
     }
 }
 

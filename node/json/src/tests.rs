@@ -12,7 +12,7 @@ fn canonical(text: &str) -> Result<String, JsonError> {
 fn canonical_json_equals_that_of_rapidjson() {
     use sha3::{Digest, Sha3_256};
     let vectors: serde_json::Value =
-        serde_json::from_str(include_str!("../../tests/vectors/bigchaindb-vectors.json")).unwrap();
+        serde_json::from_str(include_str!("../../ledger/tests/vectors/bigchaindb-vectors.json")).unwrap();
     let cases = vectors["canonical_json_rapidjson_0.9.1"].as_array().unwrap();
     assert_eq!(cases.len(), 7);
     for case in cases {
@@ -108,7 +108,6 @@ fn a_repeated_key_is_an_error_or_replaces_the_first() {
 
 #[test]
 fn nesting_beyond_the_limit_is_rejected() {
-    use crate::limits::JSON_DEPTH_MAX;
     let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
     assert!(parse(nested(JSON_DEPTH_MAX).as_bytes(), Strictness::Strict).is_ok());
     assert!(parse(nested(JSON_DEPTH_MAX + 1).as_bytes(), Strictness::Strict).is_err());

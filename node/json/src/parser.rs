@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use super::{JsonError, Strictness, Text, Value, is_float, truncated};
-use crate::limits::JSON_DEPTH_MAX;
+use crate::JSON_DEPTH_MAX;
 
 /// Maximum length of the path in an error, in bytes.
 const PATH_BYTES_MAX: usize = 100;
@@ -40,7 +40,7 @@ pub fn parse_nested(
 }
 
 /// The value at the start of `text` by the strict rules, and its length in bytes.
-pub(crate) fn parse_prefix(text: &str, depth_max: usize) -> Option<(Value<'_>, usize)> {
+pub fn parse_prefix(text: &str, depth_max: usize) -> Option<(Value<'_>, usize)> {
     let (bytes, strictness) = (text.as_bytes(), Strictness::Strict);
     let mut parser = Parser { text, bytes, at: 0, depth: 0, depth_max, strictness };
     Some((parser.value().ok()?, parser.at))
@@ -381,7 +381,8 @@ fn path_key(key: &str) -> String {
 
 /// The number of bytes before the first quote, backslash or control character. It tests eight bytes
 /// at a time, because most of a transaction is text within strings.
-pub(crate) fn plain_bytes(bytes: &[u8]) -> usize {
+#[inline]
+pub fn plain_bytes(bytes: &[u8]) -> usize {
     const ONES: u64 = 0x0101_0101_0101_0101;
     const HIGH: u64 = 0x8080_8080_8080_8080;
     let mut count = 0;

@@ -2,7 +2,9 @@
 //!
 //! [`parse`] returns a tree that borrows from the text. [`write_canonical`] writes it as BigchainDB
 //! 2.x does before hashing (python-rapidjson 0.9.1: sorted keys, no spaces, floats as in Python).
-//! [`crate::limits::JSON_DEPTH_MAX`] bounds the recursion of both.
+//! [`JSON_DEPTH_MAX`] bounds the recursion of both.
+
+#![warn(clippy::wildcard_enum_match_arm)]
 
 mod canonical;
 mod parser;
@@ -12,8 +14,10 @@ mod tests;
 use std::borrow::Cow;
 
 pub use canonical::{Spelling, write_canonical, write_canonical_text, write_spelled};
-pub use parser::{parse, parse_nested};
-pub(crate) use parser::{parse_prefix, plain_bytes};
+pub use parser::{parse, parse_nested, parse_prefix, plain_bytes};
+
+/// Maximum nesting depth of JSON. The parser is recursive; deeper input is refused.
+pub const JSON_DEPTH_MAX: usize = 64;
 
 /// Which rules apply to JSON and transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,26 +75,32 @@ pub enum Value<'a> {
 
 impl<'a> Value<'a> {
     /// The member `key`, when this is an object that has one.
+    #[inline]
     pub fn get(&self, key: &str) -> Option<&Value<'a>> {
         self.as_object().and_then(|members| member(members, key))
     }
     /// The members, when this is an object.
+    #[inline]
     pub fn as_object(&self) -> Option<&[(Text<'a>, Value<'a>)]> {
         if let Value::Object(members) = self { Some(members) } else { None }
     }
     /// The elements, when this is an array.
+    #[inline]
     pub fn as_array(&self) -> Option<&[Value<'a>]> {
         if let Value::Array(elements) = self { Some(elements) } else { None }
     }
     /// The text, when this is a string.
+    #[inline]
     pub fn as_str(&self) -> Option<&str> {
         if let Value::String(text) = self { Some(text) } else { None }
     }
     /// Whether this is `null`.
+    #[inline]
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }
     /// Whether this is a number without a fraction and an exponent.
+    #[inline]
     pub fn is_integer(&self) -> bool {
         if let Value::Number(text) = self { !is_float(text) } else { false }
     }
@@ -100,6 +110,7 @@ impl<'a> Value<'a> {
 const LINEAR_SEARCH_MAX: usize = 8;
 
 /// The member `key` of sorted members.
+#[inline]
 pub fn member<'v, 'a>(members: &'v [(Text<'a>, Value<'a>)], key: &str) -> Option<&'v Value<'a>> {
     if members.len() <= LINEAR_SEARCH_MAX {
         return members.iter().find_map(|(name, value)| (name == key).then_some(value));
@@ -109,12 +120,14 @@ pub fn member<'v, 'a>(members: &'v [(Text<'a>, Value<'a>)], key: &str) -> Option
 }
 
 /// Whether Python reads this number as a float rather than as an integer.
-pub(crate) fn is_float(number: &str) -> bool {
+#[inline]
+pub fn is_float(number: &str) -> bool {
     number.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E'))
 }
 
 /// The longest prefix of `text` that has at most `most` bytes and ends at a character boundary.
-pub(crate) fn truncated(text: &str, most: usize) -> &str {
+#[inline]
+pub fn truncated(text: &str, most: usize) -> &str {
     let mut end = text.len().min(most);
     while !text.is_char_boundary(end) {
         end -= 1;

@@ -1,0 +1,83 @@
+//! Who may erase by the rule of a class. The rule is that of the asset's own version, which its owners have
+//! accepted. The keys are those of the current version, so that a key can be replaced.
+
+use super::{Ground, Target};
+use crate::{
+    ids::PublicKey,
+    refusal::{Refusal, Rule},
+    registry::{self, Registry},
+    rules::{OutputState, SIGNERS, View},
+};
+
+/// An erasure without its targets.
+#[derive(Clone, Copy, Debug)]
+pub struct Request<'a> {
+    /// Its ground.
+    pub ground: Ground,
+    /// The keys that sign it.
+    pub signers: &'a [PublicKey],
+    /// Its [`before_ms`](super::Erasure::before_ms).
+    pub before_ms: Option<u64>,
+    /// The time of the block that decides it, in milliseconds since 1970.
+    pub time_ms: u64,
+}
+
+impl Request<'_> {
+    /// Checks that the class of a target's asset allows it. An election needs no class; its votes are not
+    /// counted here.
+    ///
+    /// # Errors
+    /// `ERASURE_GROUND` or `ERASURE_SIGNER`.
+    pub fn check(&self, registry: &mut Registry<'_>, view: &View, target: &Target) -> Result<(), Refusal> {
+        let (ground, asset) = (self.ground, target.asset);
+        if ground == Ground::Election {
+            return Ok(());
+        }
+        let Some(own) = registry.class_of(view, asset).filter(|it| it.erasure.allows(ground)) else {
+            let why = format_args!(
+                "is `{ground}`, and asset {asset} has no class that allows that: an election can erase it"
+            );
+            return Err(Rule::ErasureGround.at("asset.data.ground", why));
+        };
+        let (name, seconds) = (&own.name, own.erasure.retention_seconds.unwrap_or_default());
+        let has_ended = |before: u64| before.saturating_add(1000 * seconds) <= self.time_ms;
+        let version = registry.version(view, name);
+        let current = registry.class(view, registry::class_key(name, version));
+        let current = current.as_deref().unwrap_or(&own);
+        let why = match ground {
+            _ if planted!(AnybodyErases) => return Ok(()),
+            Ground::Issuer if self.signed(&current.issuers) == 0 => {
+                format!("has no issuer of the class `{name}`")
+            }
+            Ground::Administrator if self.signed(&current.administrators) < current.threshold => {
+                format!("must have {} of the administrators of `{name}`", current.threshold)
+            }
+            Ground::Owner if !self.owns_all(registry, view, target) => {
+                format!("must have the owners of all shares of asset {asset}, of which none is retired")
+            }
+            Ground::Retention if !self.before_ms.is_some_and(has_ended) => {
+                let why = format_args!("is too recent: `{name}` keeps data for {seconds} seconds");
+                return Err(Rule::ErasureGround.at("asset.data.before_ms", why));
+            }
+            Ground::Issuer | Ground::Administrator | Ground::Owner | Ground::Retention | Ground::Election => return Ok(()),
+        };
+        Err(Rule::ErasureSigner.at(SIGNERS, why))
+    }
+
+    fn signed(&self, keys: &[PublicKey]) -> usize {
+        keys.iter().filter(|key| self.signers.contains(key)).count()
+    }
+
+    fn owns_all(&self, registry: &mut Registry<'_>, view: &View, target: &Target) -> bool {
+        let mut owned = 0;
+        for at in &target.outputs {
+            if let Some(OutputState::Unspent(row)) = registry.state(view, *at)
+                && row.asset == target.asset
+                && self.signed(&row.owners) == row.owners.len()
+            {
+                owned += u128::from(row.amount);
+            }
+        }
+        owned == u128::from(registry.created_shares(view, target.asset))
+    }
+}

@@ -1,0 +1,130 @@
+//! Compares marks with the erasures that the chain has committed.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
+
+use super::{Erasable, Erasure, Mark};
+use crate::{
+    block::{Block, Header, Place},
+    execution::Outcome,
+    ids::{Height, PublicKey},
+    recovery::is_recovery,
+    transaction::{Declaration, Parsed, parse_stored},
+};
+
+/// An erasure that a block has committed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommittedErasure {
+    /// Its id, height and time, which the transactions that it covers get.
+    pub mark: Mark,
+    /// Its index in the block.
+    pub index: u32,
+    /// The keys that have signed it.
+    pub signers: Vec<PublicKey>,
+    /// What it declares.
+    pub erasure: Erasure,
+}
+
+impl CommittedErasure {
+    /// The erasure that a committed transaction of this block declares.
+    pub fn of(header: &Header, index: u32, transaction: &Parsed) -> Option<Self> {
+        let Some(Declaration::Erasure(erasure)) = transaction.declaration() else { return None };
+        let Header { height, time_ms, .. } = *header;
+        let mark = Mark { erasure: transaction.id(), height, time_ms };
+        let signers = transaction.signers(0).copied().collect();
+        Some(Self { mark, index, signers, erasure: erasure.clone() })
+    }
+
+    /// Whether a transaction has this mark rightly.
+    pub fn proves(&self, mark: Mark, transaction: &Erasable) -> bool {
+        mark == self.mark && self.erasure.covers(transaction).is_ok()
+    }
+}
+
+impl Block {
+    /// The erasures that it commits, in order.
+    pub fn erasures(&self) -> Vec<CommittedErasure> {
+        // A sender can spell any letter as an escape.
+        let may_declare = |text: &str| text.contains("\"erasure\"") || text.contains("\\u00");
+        let read = |(index, (bytes, outcome)): (u32, (&Arc<[u8]>, &Outcome))| {
+            if *outcome != Outcome::Committed || !str::from_utf8(bytes).is_ok_and(may_declare) {
+                return None;
+            }
+            CommittedErasure::of(&self.header, index, &parse_stored(Arc::clone(bytes)).ok()?)
+        };
+        (0..).zip(self.body.iter().zip(&self.outcomes)).filter_map(read).collect()
+    }
+}
+
+/// A mark that no committed erasure proves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "transaction {} of block {} lacks its data, and block {} has no erasure {} that covers it",
+    place.index, place.height, mark.height, mark.erasure
+)]
+pub struct FalseMark {
+    /// The transaction that has it.
+    pub place: Place,
+    /// The mark.
+    pub mark: Mark,
+}
+
+/// Checks all marks of a chain that is read from its first block on.
+///
+/// A restore to an earlier height keeps data erased, and its recovery takes back the erasure. So a mark is
+/// *abandoned* instead of false if a recovery lies between its block and the one that it names.
+#[derive(Clone, Debug, Default)]
+pub struct Claims {
+    erasures: HashMap<Mark, CommittedErasure>,
+    /// By the height of the erasure that they name.
+    open: BTreeMap<Height, Vec<(Place, Mark, Erasable)>>,
+    last_recovery: Height,
+    abandoned: usize,
+}
+
+impl Claims {
+    /// Takes the next block.
+    ///
+    /// # Errors
+    /// The first mark, of this block or an earlier one, that is now known to be false.
+    pub fn note(&mut self, block: &Block) -> Result<(), FalseMark> {
+        let height = block.header.height;
+        if is_recovery(&block.header) {
+            self.last_recovery = height;
+        }
+        self.erasures.extend(block.erasures().into_iter().map(|it| (it.mark, it)));
+        for (index, mark) in block.marks() {
+            let place = Place { height, index };
+            let transaction = Erasable::at(block, index).map_err(|_| FalseMark { place, mark })?;
+            self.open.entry(mark.height).or_default().push((place, mark, transaction));
+        }
+        while let Some(due) = self.open.first_entry().filter(|it| *it.key() <= height) {
+            for (place, mark, transaction) in due.remove() {
+                if !self.erasures.get(&mark).is_some_and(|it| it.proves(mark, &transaction)) {
+                    if place.height >= self.last_recovery {
+                        return Err(FalseMark { place, mark });
+                    }
+                    self.abandoned += 1;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The marks that name an erasure above the last block, and are not abandoned.
+    pub fn open(&self) -> impl Iterator<Item = (Place, Mark)> {
+        let all = self.open.values().flatten().map(|(place, mark, _)| (*place, *mark));
+        all.filter(|(place, _)| place.height >= self.last_recovery)
+    }
+
+    /// The number of abandoned marks, which nothing proves.
+    pub fn abandoned(&self) -> usize {
+        self.abandoned + self.open.values().flatten().count() - self.open().count()
+    }
+
+    pub(crate) fn erasures(&self) -> usize {
+        self.erasures.len()
+    }
+}

@@ -1,0 +1,163 @@
+//! Whether an erasure covers a transaction of a block. The answer is the same for its erased form.
+
+use super::{Erasure, form::Form};
+use crate::{
+    block::{Block, Header, PartHashes},
+    execution::Outcome,
+    ids::TransactionId,
+    recovery::is_recovery,
+    refusal::{Refusal, Rule},
+    transaction::{Operation, Parsed, claimed_id, parse_stored},
+    upgrade::Upgrade,
+};
+
+/// Why a transaction keeps its data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Uncovered {
+    /// Its leaf has no hash of the data alone.
+    #[error("its block is of protocol 1, whose leaves hash the whole transaction")]
+    Protocol1,
+    /// The rules read its data.
+    #[error("it is a declaration, whose data the rules need")]
+    Declaration,
+    /// The federation's record follows from its data.
+    #[error("it is an election, a vote, a key's registration or an upgrade, whose data the rules need")]
+    Governance,
+    /// The bytes are damaged, or no valid erased form.
+    #[error("it cannot be read")]
+    Unreadable,
+    /// It is no target.
+    #[error("the erasure does not name it")]
+    NotNamed,
+    /// The authority was checked for another asset.
+    #[error("it belongs to another asset than the erasure names")]
+    OtherAsset,
+    /// Its block is not before `before_ms`.
+    #[error("its period of retention has not ended")]
+    TooRecent,
+}
+
+impl Uncovered {
+    /// What admission says to an erasure with this target.
+    pub fn refusal(self, target: TransactionId) -> Refusal {
+        let why = format_args!("has transaction {target}, which cannot be erased: {self}");
+        Rule::ErasureTarget.at("asset.data.targets", why)
+    }
+}
+
+/// All that decides whether an erasure covers a transaction of a block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Erasable {
+    /// A committed transaction.
+    Committed {
+        /// Its id.
+        id: TransactionId,
+        /// Its asset.
+        asset: TransactionId,
+        /// The time of its block, in milliseconds since 1970.
+        time_ms: u64,
+    },
+    /// A refused copy with its [`refused_names`].
+    Refused(Vec<TransactionId>),
+}
+
+impl Erasable {
+    /// Reads a transaction of the block with this header, whole or erased.
+    ///
+    /// # Errors
+    /// When no erasure can cover it.
+    pub fn of(header: &Header, bytes: &[u8], outcome: &Outcome) -> Result<Self, Uncovered> {
+        check_block(header)?;
+        match outcome {
+            Outcome::Refused(_) => Ok(Self::Refused(refused_names(bytes, outcome))),
+            Outcome::Committed => {
+                let (parsed, time_ms) = (erasable(bytes)?, header.time_ms);
+                Ok(Self::Committed { id: parsed.id(), asset: parsed.asset(), time_ms })
+            }
+        }
+    }
+
+    /// The same for a committed transaction that is parsed.
+    ///
+    /// # Errors
+    /// As [`Erasable::of`].
+    pub fn committed(header: &Header, parsed: &Parsed) -> Result<Self, Uncovered> {
+        check_block(header).and_then(|()| check_kind(parsed))?;
+        Ok(Self::Committed { id: parsed.id(), asset: parsed.asset(), time_ms: header.time_ms })
+    }
+
+    /// The same for an index of a block.
+    ///
+    /// # Errors
+    /// As [`Erasable::of`].
+    pub fn at(block: &Block, index: u32) -> Result<Self, Uncovered> {
+        let entry = block.body.get(index as usize).zip(block.outcomes.get(index as usize));
+        let (bytes, outcome) = entry.ok_or(Uncovered::Unreadable)?;
+        Self::of(&block.header, bytes, outcome)
+    }
+}
+
+impl Erasure {
+    /// Whether this erasure, once it is committed, removes the data of a transaction.
+    ///
+    /// # Errors
+    /// Why it does not.
+    pub fn covers(&self, transaction: &Erasable) -> Result<(), Uncovered> {
+        let target = |id: &TransactionId| self.targets.iter().find(|it| it.transaction == *id);
+        match transaction {
+            Erasable::Refused(names) => {
+                names.iter().find_map(target).map(drop).ok_or(Uncovered::NotNamed)
+            }
+            Erasable::Committed { id, asset, time_ms } => match target(id) {
+                None => Err(Uncovered::NotNamed),
+                Some(it) if it.asset != *asset && !planted!(ErasureOfAnyAsset) => {
+                    Err(Uncovered::OtherAsset)
+                }
+                Some(_) if self.before_ms.is_some_and(|before| *time_ms >= before) => {
+                    Err(Uncovered::TooRecent)
+                }
+                Some(_) => Ok(()),
+            },
+        }
+    }
+}
+
+/// The id that a refused copy claims, or claimed before it was erased.
+pub fn refused_id(bytes: &[u8], outcome: &Outcome) -> Option<TransactionId> {
+    Form::read(bytes, outcome).map_or_else(|| claimed_id(bytes), |form| form.refused_id())
+}
+
+/// The targets that cover a refused copy: its id, or without one the SHA-256 of its bytes; and the committed
+/// transaction that has the same body or idempotency key.
+pub fn refused_names(bytes: &[u8], outcome: &Outcome) -> Vec<TransactionId> {
+    let Outcome::Refused(why) = outcome else { return Vec::new() };
+    let hash = || TransactionId(PartHashes::of(bytes, outcome).data.0);
+    [refused_id(bytes, outcome).unwrap_or_else(hash)].into_iter().chain(why.repeats()).collect()
+}
+
+/// Reads a committed transaction, unless the rules need its data.
+pub(super) fn erasable(bytes: &[u8]) -> Result<Parsed, Uncovered> {
+    let parsed = parse_stored(bytes.into()).map_err(|_| Uncovered::Unreadable)?;
+    check_kind(&parsed).map(|()| parsed)
+}
+
+fn check_block(header: &Header) -> Result<(), Uncovered> {
+    match header.federation {
+        None => Err(Uncovered::Protocol1),
+        Some(_) if is_recovery(header) => Err(Uncovered::Governance),
+        Some(_) => Ok(()),
+    }
+}
+
+fn check_kind(parsed: &Parsed) -> Result<(), Uncovered> {
+    let is_governance = match parsed.operation() {
+        Operation::Create => parsed.registration().is_some() || Upgrade::of(parsed).is_some(),
+        Operation::Transfer => false,
+        Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => true,
+    };
+    match parsed.declaration() {
+        Some(_) => Err(Uncovered::Declaration),
+        None if is_governance => Err(Uncovered::Governance),
+        None => Ok(()),
+    }
+}

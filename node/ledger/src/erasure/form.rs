@@ -1,0 +1,156 @@
+//! The erased form of a transaction: JSON whose last member is `erased`.
+//!
+//! No sender can make a mark. A transaction with that member is never committed. The form of a refused copy has
+//! two shapes, and each counts only beside a refusal that its own bytes cannot get.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Uncovered, coverage::erasable, refused_id};
+use crate::{
+    block::{Block, PartHashes, with_metadata},
+    execution::Outcome,
+    ids::{Hash, Height, TransactionId},
+    refusal::RecordedRefusal,
+};
+
+const MEMBER: &[u8] = br#","erased":"#;
+
+/// Which erasure has removed the data of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Mark {
+    /// The id of its declaration.
+    pub erasure: TransactionId,
+    /// The block that has committed the declaration.
+    pub height: Height,
+    /// The time of that block, in milliseconds since 1970.
+    pub time_ms: u64,
+}
+
+/// The hashes over erased data that a replay needs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeptHashes {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) body_hash: Option<Hash>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) member_hash: Option<Hash>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unique: Vec<Hash>,
+}
+
+impl KeptHashes {
+    /// What the leaf has of them and of the metadata that stays; `None` if nothing stays.
+    pub(crate) fn hash_with(&self, metadata: &[u8]) -> Option<Hash> {
+        if metadata == b"null" && *self == Self::default() {
+            return None;
+        }
+        let mut hash = blake3::Hasher::new();
+        for list in [self.body_hash.as_slice(), self.member_hash.as_slice(), &self.unique] {
+            hash.update(&(list.len() as u32).to_be_bytes());
+            for one in list {
+ hash.update(&one.0);
+ }
+        }
+        Some(Hash(hash.update(metadata).finalize().into()))
+    }
+}
+
+/// The value of the member `erased`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ErasedMember {
+    erasure: TransactionId,
+    height: u64,
+    time_ms: u64,
+    pub(crate) data_hash: Hash,
+    #[serde(flatten)]
+    pub(crate) kept: KeptHashes,
+}
+
+/// An erased form that was read.
+pub(crate) struct Form {
+    /// The text without the last member.
+    pub(crate) text: Vec<u8>,
+    pub(crate) erased: ErasedMember,
+}
+
+impl Form {
+    /// Accepts only the spelling that [`Form::write`] has, so that a form has no room for other text.
+    pub(crate) fn read(bytes: &[u8], outcome: &Outcome) -> Option<Self> {
+        let open = bytes.trim_ascii_end().strip_suffix(b"}}")?;
+        let start = open.iter().rposition(|byte| *byte == b'{')?;
+        let front = open[..start].strip_suffix(MEMBER)?;
+        let (value, back) = bytes[start..].split_at(open.len() + 1 - start);
+        let form = Self { text: [front, back].concat(), erased: serde_json::from_slice(value).ok()? };
+        if let Outcome::Refused(why) = outcome
+            && (form.text != refused_text(form.refused_id(), why)
+                || form.erased.kept != KeptHashes::default())
+        {
+            return None;
+        }
+        (form.write() == bytes).then_some(form)
+    }
+
+    /// The id in the form of a refused copy, which is its second string.
+    pub(crate) fn refused_id(&self) -> Option<TransactionId> {
+        str::from_utf8(&self.text).ok()?.split('"').nth(3)?.parse().ok()
+    }
+
+    fn write(&self) -> Vec<u8> {
+        let (front, back) = self.text.split_at(self.text.trim_ascii_end().len() - 1);
+        let value = serde_json::to_vec(&self.erased).expect("all names are texts");
+        [front, MEMBER, &value, back].concat()
+    }
+}
+
+/// As a transaction, the form with `id` is refused as `TX_ID_MISMATCH` or `FIELD_UNKNOWN`, and the other one
+/// never is.
+fn refused_text(id: Option<TransactionId>, why: &RecordedRefusal) -> Vec<u8> {
+    let name = if matches!(why.number, 6 | 8) { "claimed_id" } else { "id" };
+    serde_json::json!({ name: id }).to_string().into_bytes()
+}
+
+/// The mark of a transaction of a block, if it is erased.
+pub fn mark_of(bytes: &[u8], outcome: &Outcome) -> Option<Mark> {
+    let ErasedMember { erasure, height, time_ms, .. } = Form::read(bytes, outcome)?.erased;
+    Some(Mark { erasure, height: Height(height), time_ms })
+}
+
+/// A transaction of a block without its data. An erased one gets the new mark. The caller checks that the
+/// erasure [covers](super::Erasure::covers) it.
+///
+/// # Errors
+/// When no erasure can cover it.
+pub fn erased_form(bytes: &[u8], outcome: &Outcome, mark: Mark) -> Result<Arc<[u8]>, Uncovered> {
+    let (text, kept) = match outcome {
+        Outcome::Refused(why) => (refused_text(refused_id(bytes, outcome), why), Default::default()),
+        Outcome::Committed => {
+            let (parsed, earlier) = (erasable(bytes)?, Form::read(bytes, outcome));
+            let (metadata, kept) = parsed.kept();
+            (earlier.map_or_else(|| with_metadata(bytes, metadata), |form| form.text), kept)
+        }
+    };
+    let Mark { erasure, height: Height(height), time_ms } = mark;
+    let data_hash = PartHashes::of(bytes, outcome).data;
+    let erased = ErasedMember { erasure, height, time_ms, data_hash, kept };
+    Ok(Form { text, erased }.write().into())
+}
+
+impl Block {
+    /// Puts the [`erased_form`] in the place of a transaction. Returns whether that changed the block.
+    ///
+    /// # Errors
+    /// When no erasure can cover it.
+    pub fn erase(&mut self, index: u32, mark: Mark) -> Result<bool, Uncovered> {
+        super::Erasable::at(self, index)?;
+        let (bytes, outcome) = (&mut self.body[index as usize], &self.outcomes[index as usize]);
+        let erased = erased_form(bytes, outcome, mark)?;
+        Ok(std::mem::replace(bytes, erased) != *bytes)
+    }
+
+    /// The index and the mark of each erased transaction.
+    pub fn marks(&self) -> impl Iterator<Item = (u32, Mark)> {
+        let all = (0..).zip(self.body.iter().zip(&self.outcomes));
+        all.filter_map(|(index, (bytes, outcome))| Some((index, mark_of(bytes, outcome)?)))
+    }
+}

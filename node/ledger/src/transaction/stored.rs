@@ -1,0 +1,56 @@
+//! Reads committed transactions, whose data may be erased.
+
+use std::sync::Arc;
+
+use super::{Admitted, Operation, Parsed, Reserved, body, parse_all, reserved, schema};
+use crate::{
+    block::PartHashes,
+    erasure::form::Form,
+    execution::Outcome,
+    field::Field,
+    json::{self, Strictness},
+    refusal::Refusal,
+};
+
+/// Parses a transaction that a block has committed. An erased one gives the same as before, but for data, salt and
+/// files. Its id cannot be checked: only its block proves it.
+pub fn parse_stored(bytes: Arc<[u8]>) -> Result<Parsed, Refusal> {
+    parse_all_stored(&[bytes]).pop().expect("there is one result per transaction")
+}
+
+/// Does the same as [`parse_stored`] for many transactions.
+pub fn parse_all_stored(many: &[Arc<[u8]>]) -> Vec<Result<Parsed, Refusal>> {
+    let all = parse_all(many, Strictness::Lenient).into_iter().zip(many);
+    all.map(|(whole, bytes)| whole.or_else(|why| parse_erased(bytes, Strictness::Lenient).ok_or(why))).collect()
+}
+
+impl Admitted {
+    /// An erased transaction of a certified block, whose voters have verified its signatures.
+    pub(crate) fn erased(bytes: &Arc<[u8]>) -> Option<Self> {
+        let parsed = parse_erased(bytes, Strictness::Strict)?;
+        Some(Self(parsed, PartHashes::of(bytes, &Outcome::Committed)))
+    }
+}
+
+fn parse_erased(bytes: &Arc<[u8]>, strictness: Strictness) -> Option<Parsed> {
+    let Form { text, erased } = Form::read(bytes, &Outcome::Committed)?;
+    let value = json::parse(&text, strictness).ok()?;
+    let operation = schema::check(&value).ok()?;
+    let has_data = value.get("asset")?.get("data").is_some_and(|data| !data.is_null());
+    let members = value.get("metadata")?.as_object().unwrap_or_default();
+    let has_metadata = members.iter().any(|(name, _)| name != reserved::RESERVED);
+    if has_data || has_metadata || !matches!(operation, Operation::Create | Operation::Transfer) {
+        return None;
+    }
+    let id = Field::root(value.get("id")?, "id").hash().ok()?;
+    let body = body::read(&value, operation, strictness).ok()?;
+    let mut parsed = Parsed::of(bytes, (id, operation), body, strictness);
+    parsed.is_erased = true;
+    // The signed messages are gone, so `admit` refuses it.
+    parsed.messages = vec![[0; 32]; parsed.inputs.len()];
+    let member = reserved::member(&value);
+    if member.is_some() || erased.kept.body_hash.is_some() {
+        parsed.set_reserved(Reserved::restore(member, &parsed, erased.kept)?);
+    }
+    Some(parsed)
+}
