@@ -220,7 +220,7 @@ fn a_write_without_a_quorum_says_why_and_has_an_id() {
     let id = said.split(' ').find_map(|word| word.parse::<TransactionId>().ok()).expect("an id");
     fs::write(shell.home.join("rows.csv"), "serial\nA-17\n").unwrap();
     let said = shell.fails(1, &["asset", "import", "rows.csv", "--key", "alice.key"]);
-    assert!(said.contains("NOT_CURRENT") && said.contains("the same command continues"), "{said}");
+    assert!(said.contains("there is no quorum: ") && said.contains("repeat the command"), "{said}");
     federation.nodes[2].start_and_serve();
     until("it is committed", || federation.nodes[0].has(&id).then_some(()));
 }

@@ -73,7 +73,7 @@ const CREATE: &str =
     r#"asset create --class deal --data {"number":3,"price":30} --idempotency-key 3"#;
 
 fn a_class_adds_its_readers(market: &Market) {
-    market.run(r#"class create deal --unique number --salted --seal price --for c --erasable-by issuer --schema {"properties":{"price":{"minimum":1}}}"#);
+    market.run(r#"class create deal --unique number --salted --seal price --for c --erasable-by issuer --schema {"properties":{"number":{},"price":{"minimum":1}}}"#);
     market.refuses(&CREATE.replace("30", "0"), "asset.data.price");
     market.refuses(&format!("{CREATE} --seal number=b"), "is unique");
     market.twice(CREATE);
