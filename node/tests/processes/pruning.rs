@@ -5,7 +5,7 @@ use std::fs;
 use cairn_client::api::PruningStatus;
 
 use super::{
-    client::{Client, asset_and_transfer, id_of},
+    client::{Client, asset_and_transfer},
     commands::{Shell, text},
     federation::{Federation, Node, until},
     observers::{admit, gets, set_up},
@@ -125,8 +125,10 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     gets(&observer, &federation.nodes[2].commits());
     federation.nodes[0].start_and_serve();
     for node in &federation.nodes {
-        let (status, body) = client.commit(node.api, &old[1]).unwrap();
-        assert!(status == 400 && body.contains(&id_of(&old[1]).to_string()), "{status} {body}");
+        for (transaction, refusal) in old.iter().zip(["DuplicateTransaction", "DoubleSpend"]) {
+            let (status, body) = client.commit(node.api, transaction).unwrap();
+            assert!(status == 400 && body.contains(refusal), "{status} {body}");
+        }
         assert_eq!(node.asks(node.api, "/api/v2/feed?blocks=changes").unwrap().0, 200);
     }
 
