@@ -44,9 +44,11 @@ impl SinkSetup {
     }
 
     fn add_postgres(&mut self, sink: &PostgresSink) {
-        let section =
-            json!({ "database_file": self.file(Some(&sink.url_secret)), "schema": sink.schema });
-        self.sections["postgres"]["reader_key"] = self.file(sink.reader_key_secret.as_ref()).into();
+        let section = json!({
+            "database_file": self.file(Some(&sink.url_secret)),
+            "reader_key": self.file(sink.reader_key_secret.as_ref()),
+            "schema": sink.schema,
+        });
         self.sections["no_resolve"] = (!sink.resolve).into();
         self.sections["postgres"] = section;
         let [certificate, key] = self.client_certificate(sink.tls_secret_name.as_deref());
