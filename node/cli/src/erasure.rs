@@ -8,7 +8,7 @@ use cairn_base::{
     terminal::{harmless, table},
 };
 use cairn_client::{
-    Error, Height, PublicKey, TransactionId,
+    Error, ErrorCode, Height, TransactionId,
     api::erasures::{ErasureEntry, ErasureStatus},
 };
 use clap::{Args, Subcommand};
@@ -110,7 +110,11 @@ pub(super) fn awaited(
                     "{id} is neither an erasure nor an erased transaction"
                 )));
             }
-            (Err(Error::Transient(_)), _) if goes_on => {}
+            (Err(error), _) if goes_on && error.is_transient() => {}
+            (Err(error), None) if error.code() == Some(&ErrorCode::NotCurrent) => {
+                return Err(failure(error)
+                    .advise("without a quorum, name an erasure from `cairn erasure list`"));
+            }
             (Err(error), _) => return Err(failure(error)),
         }
         sleep(ASK_EVERY);
@@ -145,16 +149,18 @@ fn status_of(
     erasure.map_or(Ok(None), |id| client.erasure_status(&id))
 }
 
-fn authority(ground: &str, signers: &[PublicKey]) -> String {
+/// On whose word data was erased. The signers do not matter where anybody may sign.
+pub(crate) fn authority(ground: &str, signers: &str) -> String {
     match ground {
         "retention" => "the class's period of retention".to_owned(),
         "election" => "an election of the members".to_owned(),
-        _ => format!("the {ground} {}", names::all_shown(signers)),
+        _ => format!("the {ground} {signers}"),
     }
 }
 
 fn row(it: &ErasureEntry) -> Row {
-    let (time, by) = (dates::utc(it.time_ms), authority(&it.ground, &it.signers));
+    let (time, by) =
+        (dates::utc(it.time_ms), authority(&it.ground, &names::all_shown(&it.signers)));
     Row::line(
         vec![it.id.to_string(), it.height.to_string(), time, it.targets.len().to_string(), by],
         &json!(it),
@@ -166,7 +172,7 @@ fn printed(status: &ErasureStatus) -> Printed {
     let fields = [
         ("erasure", id.to_string()),
         ("committed", format!("{}, in block {height}", dates::utc(*time_ms))),
-        ("by", authority(ground, signers)),
+        ("by", authority(ground, &names::all_shown(signers))),
         ("transactions", targets.len().to_string()),
     ];
     let mut rows = vec![vec!["VALIDATOR".to_owned(), "CONFIRMED".to_owned()]];

@@ -228,7 +228,10 @@ impl Planner<'_> {
             let before_ms = (ground == Ground::Retention).then_some(block_ms + 1);
             let request = Request { ground, signers: self.signers, before_ms, time_ms };
             if let Err(refusal) = request.check(registry, &view, &target) {
-                reasons.push(format!("as {ground}: {refusal}"));
+                reasons.push(match class.erasure.allows(ground) {
+                    true => obstacle(ground).to_owned(),
+                    false => refusal.to_string(),
+                });
                 continue;
             }
             self.add(ground, target, period.zip(before_ms));
@@ -314,5 +317,16 @@ fn described(id: TransactionId, bytes: Arc<[u8]>, outcome: &Outcome) -> PlanItem
         fields,
         unique: class.map(|it| it.unique.clone()).unwrap_or_default(),
         ..impossible(id, "")
+    }
+}
+
+/// Why a ground that the class allows does not hold.
+fn obstacle(ground: Ground) -> &'static str {
+    match ground {
+        Ground::Issuer => "no issuer of its class signs",
+        Ground::Owner => "the signers do not own all shares that were created",
+        Ground::Administrator => "too few administrators of its class sign",
+        Ground::Retention => "its period of retention has not ended",
+        Ground::Election => "too few members have voted",
     }
 }

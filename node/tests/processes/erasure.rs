@@ -85,7 +85,7 @@ fn after_an_erasure_no_file_and_no_answer_has_the_text() {
         let said = shell.fails(1, &words(line));
         assert!(said.contains(why), "{line}: {said}");
     };
-    let id = |line: &str| text(&run(line), "id").to_owned();
+    let id = |line: &str| text(&run(line), "transaction_id").to_owned();
     let (shop, buyer, [name, street, note]) =
         (shell.key("shop.key"), shell.key("buyer.key"), SECRETS);
     let mut observer = observers::set_up(&federation, "auditor", 0);
@@ -119,7 +119,7 @@ fn after_an_erasure_no_file_and_no_answer_has_the_text() {
     copy_directory(&federation.nodes[3].data().join("search"), &home.join("older"));
 
     // One validator is down, and another one is killed before it can finish.
-    fails(&format!("erase --asset {asset} --key buyer.key --yes"), "has no issuer");
+    fails(&format!("erase --asset {asset} --key buyer.key --yes"), "no issuer");
     fails(&format!("erase --asset {asset} --key shop.key"), "--yes");
     fails("erase --file ids.txt --key shop.key --yes", "--vote");
     for member in [0, 0, 1, 2] {
@@ -131,7 +131,7 @@ fn after_an_erasure_no_file_and_no_answer_has_the_text() {
     let erased = run(&erase);
     federation.nodes[1].kill();
     assert_eq!(erased["transactions"], 2);
-    fails("erasure status", "validator-3 (");
+    fails(&format!("erasure status {}", erased["erasures"][0].as_str().unwrap()), "validator-3 (");
     federation.start_all();
     all_vote(&federation.nodes);
     assert_eq!(run(&format!("{erase} --wait --timeout 60s"))["erasures"], erased["erasures"]);

@@ -56,7 +56,9 @@ pub(super) fn file(file: &Json) -> String {
 pub(crate) fn erasure(of: &Json) -> Option<String> {
     let erased = &of["erased"];
     let (id, ground) = (erased["erasure"].as_str()?, erased["ground"].as_str());
-    let by = ground.map(|ground| format!(" by {} ({ground})", keys(&erased["signers"])));
+    let by = ground.map(|ground| {
+        format!(" by {}", crate::erasure::authority(ground, &keys(&erased["signers"])))
+    });
     Some(format!("{}{}, erasure {id}", time(&erased["time_ms"]), by.unwrap_or_default()))
 }
 

@@ -95,6 +95,6 @@ fn erased_data_stays_erased(market: &Market) {
     market.run("asset transfer --asset deal/3 --to b");
     for line in ["asset show deal/3", "asset history deal/3", &format!("tx show {third}")] {
         let shown = market.shell.says(&words(line));
-        assert!(shown.contains("(erased)") && shown.contains("by a (issuer)"), "{shown}");
+        assert!(shown.contains("(erased)") && shown.contains("by the issuer a"), "{shown}");
     }
 }
