@@ -12,7 +12,8 @@ fn canonical(text: &str) -> Result<String, JsonError> {
 fn canonical_json_equals_that_of_rapidjson() {
     use sha3::{Digest, Sha3_256};
     let vectors: serde_json::Value =
-        serde_json::from_str(include_str!("../../ledger/tests/vectors/bigchaindb-vectors.json")).unwrap();
+        serde_json::from_str(include_str!("../../ledger/tests/vectors/bigchaindb-vectors.json"))
+            .unwrap();
     let cases = vectors["canonical_json_rapidjson_0.9.1"].as_array().unwrap();
     assert_eq!(cases.len(), 7);
     for case in cases {

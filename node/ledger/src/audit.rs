@@ -132,7 +132,11 @@ impl Audit {
 
     /// Counts of what could not be checked again.
     pub fn erased(&self) -> ErasedTotals {
-        ErasedTotals { erasures: self.claims.erasures() as u64, abandoned: self.claims.abandoned() as u64, ..self.erased }
+        ErasedTotals {
+            erasures: self.claims.erasures() as u64,
+            abandoned: self.claims.abandoned() as u64,
+            ..self.erased
+        }
     }
 
     /// The marks that name an erasure above the last block. While there is one, missing data is unexplained.
@@ -183,7 +187,9 @@ impl Audit {
             match candidate {
                 Candidate::Admitted(it) if it.is_erased => self.erased.committed += 1,
                 Candidate::Admitted(it) => self.totals.signatures += it.signatures() as u64,
-                Candidate::Refused { refusal: Refusal::Certified(_), .. } => self.erased.refused += 1,
+                Candidate::Refused { refusal: Refusal::Certified(_), .. } => {
+                    self.erased.refused += 1
+                }
                 Candidate::Refused { .. } => {}
             }
         }

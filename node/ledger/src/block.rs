@@ -16,7 +16,8 @@ use crate::{
     ids::{BlockId, ChainId, Hash, Height, Position, TransactionId},
     limits::{
         BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX, CLOCK_DRIFT_MS_MAX, REFUSAL_BYTES_MAX,
-        STORED_BLOCK_BYTES_MAX, STORED_TRANSACTION_BYTES_MAX, TRANSACTION_BYTES_MAX, VALIDATORS_MAX,
+        STORED_BLOCK_BYTES_MAX, STORED_TRANSACTION_BYTES_MAX, TRANSACTION_BYTES_MAX,
+        VALIDATORS_MAX,
     },
     merkle,
     recovery::is_recovery,
@@ -353,7 +354,8 @@ impl Block {
         reader.finish()?;
         let sizes = || whole_sizes(body.iter(), &outcomes);
         let is_too_large = size > BLOCK_BYTES_MAX && sizes().sum::<usize>() > BLOCK_BYTES_MAX
-            || body.iter().any(|it| it.len() > TRANSACTION_BYTES_MAX) && sizes().max() > Some(TRANSACTION_BYTES_MAX);
+            || body.iter().any(|it| it.len() > TRANSACTION_BYTES_MAX)
+                && sizes().max() > Some(TRANSACTION_BYTES_MAX);
         if is_too_large || count_committed(&outcomes) != header.committed {
             return Err(malformed);
         }
@@ -375,7 +377,10 @@ impl Block {
     pub fn leaves(&self) -> Vec<Hash> {
         let link = self.header.federation.as_ref();
         let pairs = self.body.iter().zip(&self.outcomes);
-        (0..).zip(pairs).map(|(index, (bytes, outcome))| leaf_in(link, index, bytes, outcome)).collect()
+        (0..)
+            .zip(pairs)
+            .map(|(index, (bytes, outcome))| leaf_in(link, index, bytes, outcome))
+            .collect()
     }
 }
 
@@ -390,7 +395,10 @@ pub fn front(bytes: &[u8]) -> Result<Header, DecodeError> {
 }
 
 /// The sizes of the transactions that are not erased. The others have met the limits before they grew.
-fn whole_sizes<'a>(body: impl Iterator<Item = &'a Arc<[u8]>>, outcomes: &[Outcome]) -> impl Iterator<Item = usize> {
+fn whole_sizes<'a>(
+    body: impl Iterator<Item = &'a Arc<[u8]>>,
+    outcomes: &[Outcome],
+) -> impl Iterator<Item = usize> {
     let whole = body.zip(outcomes).filter(|(bytes, outcome)| mark_of(bytes, outcome).is_none());
     whole.map(|(bytes, _)| bytes.len())
 }

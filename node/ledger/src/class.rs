@@ -14,7 +14,9 @@ use crate::{
     field::Field,
     ids::PublicKey,
     json::{self, Strictness, Value},
-    limits::{CLASS_KEYS_MAX, CONDITION_KEYS_MAX, NAME_BYTES_MAX, SEALED_FIELDS_MAX, UNIQUE_FIELDS_MAX},
+    limits::{
+        CLASS_KEYS_MAX, CONDITION_KEYS_MAX, NAME_BYTES_MAX, SEALED_FIELDS_MAX, UNIQUE_FIELDS_MAX,
+    },
     refusal::Refusal,
     terms::ClassReference,
 };
@@ -69,7 +71,10 @@ impl Class {
             "data_schema",
             "metadata_schema",
             "unique",
-            "reissuable", "salted", "sealed", "erasure",
+            "reissuable",
+            "salted",
+            "sealed",
+            "erasure",
         ])?;
         data.optional("description", |it| it.text())?;
         let administrators =
@@ -101,14 +106,20 @@ impl Class {
             return Err(data.required("sealed")?.must_be(expected));
         }
         if class.reissuable && class.erasure.allows(Ground::Owner) {
-            let expected = "without `owner` in a reissuable class: nobody can show that they own all shares";
+            let expected =
+                "without `owner` in a reissuable class: nobody can show that they own all shares";
             return Err(data.required("erasure")?.must_be(expected));
         }
         Ok(class)
     }
 
     /// Checks the sealed fields in the value of `root`, and all others against `schema`.
-    pub(crate) fn check(&self, root: &str, value: &Value<'_>, schema: Option<&Schema>) -> Result<(), Refusal> {
+    pub(crate) fn check(
+        &self,
+        root: &str,
+        value: &Value<'_>,
+        schema: Option<&Schema>,
+    ) -> Result<(), Refusal> {
         let envelopes = self.sealed.iter().filter_map(|it| it.envelope(root, value).transpose());
         let envelopes = envelopes.collect::<Result<Vec<_>, _>>()?;
         schema.map_or(Ok(()), |schema| schema.check_except(value, root, &envelopes))

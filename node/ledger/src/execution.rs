@@ -68,7 +68,8 @@ pub fn replayed(block: &Block, known: impl Fn(&[u8]) -> Option<Arc<Admitted>>) -
         match outcome {
             Outcome::Committed => Admitted::erased(&bytes).map(|it| Candidate::Admitted(it.into())),
             Outcome::Refused(why) => {
-                let (claimed_id, refusal) = (refused_id(&bytes, outcome), Refusal::Certified(why.clone()));
+                let (claimed_id, refusal) =
+                    (refused_id(&bytes, outcome), Refusal::Certified(why.clone()));
                 Some(Candidate::Refused { bytes, claimed_id, refusal })
             }
         }

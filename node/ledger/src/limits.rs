@@ -53,7 +53,8 @@ pub const ERASED_EXCESS_MAX: usize = 960;
 pub const STORED_TRANSACTION_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + ERASED_EXCESS_MAX;
 
 /// Maximum size of a stored block's transactions together.
-pub const STORED_BLOCK_BYTES_MAX: usize = BLOCK_BYTES_MAX + BLOCK_TRANSACTIONS_MAX * ERASED_EXCESS_MAX;
+pub const STORED_BLOCK_BYTES_MAX: usize =
+    BLOCK_BYTES_MAX + BLOCK_TRANSACTIONS_MAX * ERASED_EXCESS_MAX;
 
 /// Maximum number of files that one transaction attaches.
 pub const FILES_MAX: usize = 16;
@@ -103,9 +104,6 @@ const _: () = assert!(BATCH_BYTES_MAX <= BLOCK_BYTES_MAX);
 // refused copy is so short that the text of its refusal fits into the excess.
 const _: () = assert!(320 + REFUSAL_BYTES_MAX <= ERASED_EXCESS_MAX);
 const _: () = assert!(
-    STORED_BLOCK_BYTES_MAX
-        + BLOCK_TRANSACTIONS_MAX * 16
-        + VALIDATORS_MAX * 128
-        + 4096
+    STORED_BLOCK_BYTES_MAX + BLOCK_TRANSACTIONS_MAX * 16 + VALIDATORS_MAX * 128 + 4096
         <= FRAME_BYTES_MAX
 );

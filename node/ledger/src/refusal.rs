@@ -529,7 +529,12 @@ impl Refusal {
         }
         let quotes = matches!(
             self,
-            Self::Json(JsonError::DuplicateKey { .. }) | Self::IdMismatch { .. } | Self::Schema { .. } | Self::KeyName { .. } | Self::KeyFormat(_) | Self::AmountFormat(_)
+            Self::Json(JsonError::DuplicateKey { .. })
+                | Self::IdMismatch { .. }
+                | Self::Schema { .. }
+                | Self::KeyName { .. }
+                | Self::KeyFormat(_)
+                | Self::AmountFormat(_)
         );
         if !quotes {
             return self.record();

@@ -186,7 +186,11 @@ impl Registry<'_> {
     }
 
     /// The row of an entry or an output.
-    pub(crate) fn state<'s>(&'s mut self, view: &'s View, at: OutputReference) -> Option<&'s OutputState> {
+    pub(crate) fn state<'s>(
+        &'s mut self,
+        view: &'s View,
+        at: OutputReference,
+    ) -> Option<&'s OutputState> {
         if let Some(state) = view.outputs.get(&at) {
             return Some(state);
         }

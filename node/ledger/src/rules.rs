@@ -14,7 +14,9 @@ use crate::{
     refusal::{Refusal, Rule},
     registry::{self, Registry},
     terms::Subject,
-    transaction::{Declaration, Operation, Parsed, refusal_in_protocol_1, refusal_without_reserved_name},
+    transaction::{
+        Declaration, Operation, Parsed, refusal_in_protocol_1, refusal_without_reserved_name,
+    },
 };
 
 /// The field that has the signers of a CREATE.
@@ -177,7 +179,8 @@ impl Checker<'_, '_> {
     /// blocks only grow: so `EXPIRED` proves that its body was never committed, and never will be.
     fn check_open(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         let (electorate, terms) = (self.electorate, transaction.terms());
-        if (transaction.has_reserved_name() || transaction.needs_protocol_2 && electorate.is_protocol_1())
+        if (transaction.has_reserved_name()
+            || transaction.needs_protocol_2 && electorate.is_protocol_1())
             && let Some(refusal) = refusal_in_earlier_protocol(transaction.bytes(), electorate)
         {
             return Err(refusal);

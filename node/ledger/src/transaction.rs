@@ -110,7 +110,12 @@ struct OwnedClaim {
 
 impl Parsed {
     #[inline]
-    fn of(bytes: &Arc<[u8]>, (id, operation): (TransactionId, Operation), body: body::TransactionBody, strictness: Strictness) -> Self {
+    fn of(
+        bytes: &Arc<[u8]>,
+        (id, operation): (TransactionId, Operation),
+        body: body::TransactionBody,
+        strictness: Strictness,
+    ) -> Self {
         Self {
             bytes: Arc::clone(bytes),
             id,
@@ -388,7 +393,8 @@ fn check(
     parsed.needs_protocol_2 = free_form::check_languages(value).is_err();
     if let Some(reserved) = reserved {
         parsed.is_salted = reserved::has_salt(reserved)?;
-        if !(is_only_salt(reserved) && matches!(operation, Operation::Create | Operation::Transfer)) {
+        if !(is_only_salt(reserved) && matches!(operation, Operation::Create | Operation::Transfer))
+        {
             parsed.set_reserved(Reserved::read(reserved, value, &parsed, signing)?);
         }
     }

@@ -138,7 +138,11 @@ pub(crate) fn read_change(change: Field) -> Result<Change, VerifyError> {
     })
 }
 
-fn read_transaction(transaction: &Field, encoding: &Field, is_rest: bool) -> Result<Vec<u8>, VerifyError> {
+fn read_transaction(
+    transaction: &Field,
+    encoding: &Field,
+    is_rest: bool,
+) -> Result<Vec<u8>, VerifyError> {
     let text = transaction.text("must be the transaction as it was received, as text")?;
     let bytes = match encoding.text("must be `text` or `hex`")? {
         "text" => text.as_bytes().to_vec(),

@@ -7,7 +7,15 @@ use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
 use super::{FederationLink, write_outcome};
-use crate::{encoding::Writer, erasure::{form::Form, refused_id}, execution::Outcome, ids::Hash, json::{self, Strictness}, merkle, transaction::{RESERVED, is_only_salt, parse}};
+use crate::{
+    encoding::Writer,
+    erasure::{form::Form, refused_id},
+    execution::Outcome,
+    ids::Hash,
+    json::{self, Strictness},
+    merkle,
+    transaction::{RESERVED, is_only_salt, parse},
+};
 
 /// Domain tags of a leaf, in protocol 1 and from protocol 2 on.
 const TAG: &[u8] = b"cairn/leaf/1";
@@ -97,7 +105,8 @@ impl PartHashes {
     pub(crate) fn in_block(link: &FederationLink, transaction: &[u8], outcome: &Outcome) -> Self {
         let mut hashes = Self::of(transaction, outcome);
         if *outcome != Outcome::Committed && link.lineage.is_some() {
-            hashes.kept = refused_id(transaction, outcome).map(|id| Hash(blake3::hash(&id.0).into()));
+            hashes.kept =
+                refused_id(transaction, outcome).map(|id| Hash(blake3::hash(&id.0).into()));
         }
         hashes
     }

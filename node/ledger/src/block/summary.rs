@@ -77,12 +77,18 @@ struct Summary {
 }
 
 impl Summary {
-    fn of(cores: &impl Cores, link: Option<&FederationLink>, decided: (&[Candidate], &[Outcome])) -> Self {
+    fn of(
+        cores: &impl Cores,
+        link: Option<&FederationLink>,
+        decided: (&[Candidate], &[Outcome]),
+    ) -> Self {
         let (candidates, outcomes) = decided;
         assert_eq!(candidates.len(), outcomes.len(), "these candidates are what was executed");
         let number = |at: usize| u32::try_from(at).expect("limits keep blocks far below 2^32");
         let leaf_at = |at: usize| match (&candidates[at], &outcomes[at]) {
-            (Candidate::Admitted(transaction), Outcome::Committed) if link.is_some() => transaction.leaf(number(at)),
+            (Candidate::Admitted(transaction), Outcome::Committed) if link.is_some() => {
+                transaction.leaf(number(at))
+            }
             (candidate, outcome) => leaf_in(link, number(at), candidate.bytes(), outcome),
         };
         let subtrees = cores.map(candidates, |first, share| {

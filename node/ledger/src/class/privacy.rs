@@ -66,7 +66,11 @@ impl SealedField {
     }
 
     /// The envelope that has the field, in the value of `root`. It may hold an object around the field.
-    pub(super) fn envelope<'v>(&self, root: &str, mut value: &'v Value<'v>) -> Result<Option<&'v Value<'v>>, Refusal> {
+    pub(super) fn envelope<'v>(
+        &self,
+        root: &str,
+        mut value: &'v Value<'v>,
+    ) -> Result<Option<&'v Value<'v>>, Refusal> {
         let Some(names) = self.names_in(root) else { return Ok(None) };
         for name in names {
             let Some(member) = value.get(name) else { return Ok(None) };

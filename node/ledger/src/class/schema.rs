@@ -120,7 +120,12 @@ impl Schema {
     }
 
     /// The same, but these parts of the value pass wherever any value is allowed.
-    pub(super) fn check_except(&self, value: &Value<'_>, name: &str, sealed: &[&Value<'_>]) -> Result<(), Refusal> {
+    pub(super) fn check_except(
+        &self,
+        value: &Value<'_>,
+        name: &str,
+        sealed: &[&Value<'_>],
+    ) -> Result<(), Refusal> {
         let empty = Value::Object(Vec::new());
         self.check_at(if value.is_null() { &empty } else { value }, &Path::Root(name), sealed)
     }
@@ -133,7 +138,12 @@ impl Schema {
         self.properties.get(name).or(self.additional.as_deref())
     }
 
-    fn check_at(&self, value: &Value<'_>, path: &Path<'_>, sealed: &[&Value<'_>]) -> Result<(), Refusal> {
+    fn check_at(
+        &self,
+        value: &Value<'_>,
+        path: &Path<'_>,
+        sealed: &[&Value<'_>],
+    ) -> Result<(), Refusal> {
         if self.is_forbidden {
             return Err(Rule::ClassSchema.at(path, "is not allowed by the schema of the class"));
         }

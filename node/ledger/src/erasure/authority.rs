@@ -28,12 +28,18 @@ impl Request<'_> {
     ///
     /// # Errors
     /// `ERASURE_GROUND` or `ERASURE_SIGNER`.
-    pub fn check(&self, registry: &mut Registry<'_>, view: &View, target: &Target) -> Result<(), Refusal> {
+    pub fn check(
+        &self,
+        registry: &mut Registry<'_>,
+        view: &View,
+        target: &Target,
+    ) -> Result<(), Refusal> {
         let (ground, asset) = (self.ground, target.asset);
         if ground == Ground::Election {
             return Ok(());
         }
-        let Some(own) = registry.class_of(view, asset).filter(|it| it.erasure.allows(ground)) else {
+        let Some(own) = registry.class_of(view, asset).filter(|it| it.erasure.allows(ground))
+        else {
             let why = format_args!(
                 "is `{ground}`, and asset {asset} has no class that allows that: an election can erase it"
             );
@@ -53,13 +59,19 @@ impl Request<'_> {
                 format!("must have {} of the administrators of `{name}`", current.threshold)
             }
             Ground::Owner if !self.owns_all(registry, view, target) => {
-                format!("must have the owners of all shares of asset {asset}, of which none is retired")
+                format!(
+                    "must have the owners of all shares of asset {asset}, of which none is retired"
+                )
             }
             Ground::Retention if !self.before_ms.is_some_and(has_ended) => {
                 let why = format_args!("is too recent: `{name}` keeps data for {seconds} seconds");
                 return Err(Rule::ErasureGround.at("asset.data.before_ms", why));
             }
-            Ground::Issuer | Ground::Administrator | Ground::Owner | Ground::Retention | Ground::Election => return Ok(()),
+            Ground::Issuer
+            | Ground::Administrator
+            | Ground::Owner
+            | Ground::Retention
+            | Ground::Election => return Ok(()),
         };
         Err(Rule::ErasureSigner.at(SIGNERS, why))
     }

@@ -21,7 +21,9 @@ pub enum Uncovered {
     #[error("it is a declaration, whose data the rules need")]
     Declaration,
     /// The federation's record follows from its data.
-    #[error("it is an election, a vote, a key's registration or an upgrade, whose data the rules need")]
+    #[error(
+        "it is an election, a vote, a key's registration or an upgrade, whose data the rules need"
+    )]
     Governance,
     /// The bytes are damaged, or no valid erased form.
     #[error("it cannot be read")]

@@ -168,12 +168,15 @@ impl Erasure {
         let listed = data.required("targets")?;
         let mut targets = listed.list(ERASURE_TARGETS_MAX, |it| Target::read(it, ground))?;
         targets.sort_unstable_by_key(|it| it.transaction);
-        if targets.is_empty() || targets.windows(2).any(|it| it[0].transaction == it[1].transaction) {
+        if targets.is_empty() || targets.windows(2).any(|it| it[0].transaction == it[1].transaction)
+        {
             return Err(listed.must_be("one or more different transactions"));
         }
         let mut erasure = Self { ground, targets, before_ms: None, parts: Vec::new() };
         match ground {
-            Ground::Issuer | Ground::Owner | Ground::Administrator => data.only(&["ground", "targets"])?,
+            Ground::Issuer | Ground::Owner | Ground::Administrator => {
+                data.only(&["ground", "targets"])?
+            }
             Ground::Retention => {
                 data.only(&["ground", "targets", "before_ms"])?;
                 erasure.before_ms = Some(data.required("before_ms")?.integer(0..=INTEGER_MAX)?);
@@ -205,7 +208,11 @@ impl Erasure {
     }
 
     /// Builds and signs its declaration.
-    pub fn declaration(&self, chain: ChainId, signers: &[&SigningKey]) -> Result<Vec<u8>, BuildError> {
+    pub fn declaration(
+        &self,
+        chain: ChainId,
+        signers: &[&SigningKey],
+    ) -> Result<Vec<u8>, BuildError> {
         let keys: Vec<_> = signers.iter().map(|it| it.public()).collect();
         let own = [Share { amount: 1, condition: Condition::all_of(&keys) }];
         let metadata = Terms::declaring(Declares::Erasure, chain).add_to("null")?;
@@ -224,7 +231,9 @@ impl Erasure {
     }
 
     fn part(&self) -> Hash {
-        let add = |hash: Sha256, it: &Target| hash.chain_update(it.transaction.0).chain_update(it.asset.0);
+        let add = |hash: Sha256, it: &Target| {
+            hash.chain_update(it.transaction.0).chain_update(it.asset.0)
+        };
         let hash = self.targets.iter().fold(Sha256::new_with_prefix(b"cairn/erasure/1"), add);
         Hash(hash.finalize().into())
     }

@@ -49,8 +49,8 @@ impl KeptHashes {
         for list in [self.body_hash.as_slice(), self.member_hash.as_slice(), &self.unique] {
             hash.update(&(list.len() as u32).to_be_bytes());
             for one in list {
- hash.update(&one.0);
- }
+                hash.update(&one.0);
+            }
         }
         Some(Hash(hash.update(metadata).finalize().into()))
     }
@@ -81,7 +81,8 @@ impl Form {
         let start = open.iter().rposition(|byte| *byte == b'{')?;
         let front = open[..start].strip_suffix(MEMBER)?;
         let (value, back) = bytes[start..].split_at(open.len() + 1 - start);
-        let form = Self { text: [front, back].concat(), erased: serde_json::from_slice(value).ok()? };
+        let form =
+            Self { text: [front, back].concat(), erased: serde_json::from_slice(value).ok()? };
         if let Outcome::Refused(why) = outcome
             && (form.text != refused_text(form.refused_id(), why)
                 || form.erased.kept != KeptHashes::default())
@@ -123,7 +124,9 @@ pub fn mark_of(bytes: &[u8], outcome: &Outcome) -> Option<Mark> {
 /// When no erasure can cover it.
 pub fn erased_form(bytes: &[u8], outcome: &Outcome, mark: Mark) -> Result<Arc<[u8]>, Uncovered> {
     let (text, kept) = match outcome {
-        Outcome::Refused(why) => (refused_text(refused_id(bytes, outcome), why), Default::default()),
+        Outcome::Refused(why) => {
+            (refused_text(refused_id(bytes, outcome), why), Default::default())
+        }
         Outcome::Committed => {
             let (parsed, earlier) = (erasable(bytes)?, Form::read(bytes, outcome));
             let (metadata, kept) = parsed.kept();

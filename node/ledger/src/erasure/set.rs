@@ -35,7 +35,10 @@ impl ErasureSet {
             Erasable::Refused(names) => names,
         };
         let named = names.iter().filter_map(|it| self.by_target.get(it)).flatten();
-        named.map(|at| &self.all[*at]).filter(|it| it.erasure.covers(transaction).is_ok()).map(|it| it.mark)
+        named
+            .map(|at| &self.all[*at])
+            .filter(|it| it.erasure.covers(transaction).is_ok())
+            .map(|it| it.mark)
     }
 
     /// Whether a transaction of a block has this mark rightly.

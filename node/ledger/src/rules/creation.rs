@@ -23,7 +23,8 @@ fn signed(transaction: &Parsed, keys: &[PublicKey]) -> usize {
 
 /// Checks salt and metadata of any transaction of an asset of this version.
 pub(super) fn check_metadata(class: &Class, transaction: &Parsed) -> Result<(), Refusal> {
-    let (schema, lacks_salt) = (class.metadata_schema.as_ref(), class.salted && !transaction.is_salted());
+    let (schema, lacks_salt) =
+        (class.metadata_schema.as_ref(), class.salted && !transaction.is_salted());
     let seals = class.sealed.iter().any(|it| it.field.starts_with("metadata"));
     if transaction.is_erased || schema.is_none() && !seals && !lacks_salt {
         return Ok(());
@@ -55,7 +56,9 @@ impl Checker<'_, '_> {
                 return record.check_observer_change(transaction);
             }
             Some(Declaration::Erasure(it)) => return self.check_erasure(view, transaction, it),
-            Some(Declaration::ErasureVote(parts)) => return self.check_erasure_vote(view, transaction, parts),
+            Some(Declaration::ErasureVote(parts)) => {
+                return self.check_erasure_vote(view, transaction, parts);
+            }
             None => {}
         }
         if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)
@@ -235,12 +238,18 @@ impl Checker<'_, '_> {
     fn check_elected(&mut self, view: &View, policy: &Policy) -> Result<(), Refusal> {
         self.check_number(view, policy)?;
         let text = policy.to_json();
-        let elected = self.check_quorum(view, Rule::PolicyQuorum, |it| registry::vote_key(&text, it));
+        let elected =
+            self.check_quorum(view, Rule::PolicyQuorum, |it| registry::vote_key(&text, it));
         if planted!(PolicyWithoutQuorum) { Ok(()) } else { elected }
     }
 
     /// Counts the current members that have the entry of a vote.
-    pub(super) fn check_quorum(&mut self, view: &View, rule: Rule, vote_key: impl Fn(&PublicKey) -> OutputReference) -> Result<(), Refusal> {
+    pub(super) fn check_quorum(
+        &mut self,
+        view: &View,
+        rule: Rule,
+        vote_key: impl Fn(&PublicKey) -> OutputReference,
+    ) -> Result<(), Refusal> {
         let (mut votes, mut total) = (0, 0);
         for voter in self.electorate.voters() {
             let vote = self.registry.get(view, vote_key(&voter.key));

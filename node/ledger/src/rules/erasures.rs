@@ -12,20 +12,28 @@ use crate::{
 pub(super) fn reads(erasure: &Erasure, reads: &mut Reads) {
     for target in erasure.targets.iter().filter(|_| erasure.ground != Ground::Election) {
         reads.transactions.push(target.transaction);
-        reads.outputs.extend([registry::kind_key(target.asset), registry::detail_key(target.asset)]);
+        reads
+            .outputs
+            .extend([registry::kind_key(target.asset), registry::detail_key(target.asset)]);
         reads.outputs.extend(&target.outputs);
     }
 }
 
 impl Checker<'_, '_> {
-    pub(super) fn check_erasure(&mut self, view: &View, transaction: &Parsed, erasure: &Erasure) -> Result<(), Refusal> {
+    pub(super) fn check_erasure(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        erasure: &Erasure,
+    ) -> Result<(), Refusal> {
         let Erasure { ground, before_ms, .. } = *erasure;
         if ground == Ground::Election {
             let elected = self.check_quorum(view, Rule::ErasureQuorum, |it| erasure.vote_key(it));
             return if planted!(ErasureWithoutQuorum) { Ok(()) } else { elected };
         }
         let signers: Vec<_> = transaction.signers(0).copied().collect();
-        let request = Request { ground, signers: &signers, before_ms, time_ms: self.time.expected_ms };
+        let request =
+            Request { ground, signers: &signers, before_ms, time_ms: self.time.expected_ms };
         erasure.targets.iter().try_for_each(|target| {
             let id = target.transaction;
             if !view.is_committed(&id) {
@@ -36,7 +44,12 @@ impl Checker<'_, '_> {
         })
     }
 
-    pub(super) fn check_erasure_vote(&mut self, view: &View, vote: &Parsed, parts: &[Hash]) -> Result<(), Refusal> {
+    pub(super) fn check_erasure_vote(
+        &mut self,
+        view: &View,
+        vote: &Parsed,
+        parts: &[Hash],
+    ) -> Result<(), Refusal> {
         let member = self.voter(vote, Rule::ErasureVoter)?;
         self.registry.get(view, registry::erasure_vote_key(parts, &member)).map_or(Ok(()), |by| {
             let why = format_args!("has voted for this erasure in transaction {by}");

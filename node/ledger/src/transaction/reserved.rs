@@ -125,7 +125,11 @@ impl Reserved {
     }
 
     /// The same from an erased form. `None` if the rules need the data.
-    pub(super) fn restore(reserved: Option<&Value<'_>>, transaction: &Parsed, kept: KeptHashes) -> Option<Self> {
+    pub(super) fn restore(
+        reserved: Option<&Value<'_>>,
+        transaction: &Parsed,
+        kept: KeptHashes,
+    ) -> Option<Self> {
         let mut read = match reserved {
             Some(reserved) => Self::of_terms(reserved, transaction, &Value::Null).ok()?,
             None => Self { kept_metadata: b"null".into(), ..Self::default() },
@@ -142,13 +146,19 @@ impl Reserved {
         read.terms.declares.is_none().then_some(read)
     }
 
-    fn of_terms(reserved: &Value<'_>, transaction: &Parsed, data: &Value<'_>) -> Result<Self, Refusal> {
+    fn of_terms(
+        reserved: &Value<'_>,
+        transaction: &Parsed,
+        data: &Value<'_>,
+    ) -> Result<Self, Refusal> {
         let field = Field::root(reserved, "metadata.$cairn");
         let terms = syntax::terms(field, transaction)?;
         check_combination(field, &terms, transaction, data)?;
-        let idempotency_key = field.optional("idempotency", |it| syntax::idempotency_key(it, transaction))?;
+        let idempotency_key =
+            field.optional("idempotency", |it| syntax::idempotency_key(it, transaction))?;
         let class = terms.class.as_ref();
-        let class_keys = class.map(|it| [0, 1].map(|next| registry::class_key(&it.name, it.version + next)));
+        let class_keys =
+            class.map(|it| [0, 1].map(|next| registry::class_key(&it.name, it.version + next)));
         let kept_metadata = kept_metadata(reserved, idempotency_key);
         Ok(Self { terms, idempotency_key, class_keys, kept_metadata, ..Self::default() })
     }
@@ -250,7 +260,8 @@ impl Reserved {
     /// What the rule of a class on erasure needs beside the kind.
     fn detail(&self, transaction: &Parsed) -> Option<TransactionId> {
         let [class, _] = self.class_keys.filter(|_| self.terms.issue.is_none())?;
-        let shares = transaction.outputs.iter().fold(0_u64, |sum, it| sum.saturating_add(it.amount));
+        let shares =
+            transaction.outputs.iter().fold(0_u64, |sum, it| sum.saturating_add(it.amount));
         match self.terms.about {
             Some(_) => Some(class.transaction),
             None => (shares != 1).then(|| registry::padded(&shares.to_be_bytes())),

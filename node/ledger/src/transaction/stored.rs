@@ -21,7 +21,10 @@ pub fn parse_stored(bytes: Arc<[u8]>) -> Result<Parsed, Refusal> {
 /// Does the same as [`parse_stored`] for many transactions.
 pub fn parse_all_stored(many: &[Arc<[u8]>]) -> Vec<Result<Parsed, Refusal>> {
     let all = parse_all(many, Strictness::Lenient).into_iter().zip(many);
-    all.map(|(whole, bytes)| whole.or_else(|why| parse_erased(bytes, Strictness::Lenient).ok_or(why))).collect()
+    all.map(|(whole, bytes)| {
+        whole.or_else(|why| parse_erased(bytes, Strictness::Lenient).ok_or(why))
+    })
+    .collect()
 }
 
 impl Admitted {

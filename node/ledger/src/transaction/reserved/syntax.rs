@@ -129,7 +129,9 @@ fn declares(field: Field<'_>) -> Result<Declares, Refusal> {
         Some("observer") => Ok(Declares::Observer),
         Some("erasure") => Ok(Declares::Erasure),
         Some("erasure_vote") => Ok(Declares::ErasureVote),
-        _ => Err(field.must_be("one of class, policy_vote, policy, observer, erasure, erasure_vote")),
+        _ => {
+            Err(field.must_be("one of class, policy_vote, policy, observer, erasure, erasure_vote"))
+        }
     }
 }
 
