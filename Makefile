@@ -147,7 +147,7 @@ QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed 
 
 PROGRAMS = $(or $(shell cargo metadata --no-deps --format-version 1 | grep -o '"kind":\["test"\][^{}]*' | \
   sed 's/.*"name":"\([^"]*\)".*/\1/'),$(error cargo metadata names no test program))
-UNITS = --lib --bins $(addprefix --test ,$(sort $(filter-out processes $(SERVER_PROGRAMS),$(PROGRAMS))))
+UNITS = --lib --bins $(addprefix --test ,$(sort $(filter-out processes planted $(SERVER_PROGRAMS),$(PROGRAMS))))
 # With this as the path of the servers, a test that starts them and is not listed fails on every machine.
 NO_TIKV := CAIRN_TIKV_DEV=add-this-test-to-TIKV_TESTS-in-the-Makefile
 SKIP_TIKV := $(addprefix --skip ,$(TIKV_TESTS))
@@ -238,12 +238,12 @@ test-launcher: tikv-build # the launcher of the TiKV stores, its pure parts
 
 .PHONY: test-planted
 test-planted: # rules broken on purpose: the simulation must notice each
-	$(TEST) --features cairn-node/planted-bugs --test sim --test forgeries planted
+	$(TEST) --features cairn-node/planted-bugs --test planted --test forgeries planted
 
 # With the features of test-planted, so that nothing is built again.
 .PHONY: test-seeds
 test-seeds: # only the seeds of the simulation, for more of them than `make test` has run
-	CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --features cairn-node/planted-bugs --test sim safe_and_finally_live
+	CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --features cairn-node/planted-bugs --test planted safe_and_finally_live
 
 # Programs and tests at once: programs alone would be built with fewer features of what both use, and so again.
 .PHONY: debug

@@ -60,6 +60,17 @@ mod volume;
 #[path = "sim/world.rs"]
 mod world;
 
+/// What `cairn_node` exports too. Without that crate, planted bugs do not compile the whole program again.
+mod under_test {
+    pub(crate) use cairn_history as history;
+    pub(crate) use cairn_telemetry::{metrics, traces};
+
+    pub(crate) mod chain {
+        pub(crate) use cairn_chain::*;
+        pub(crate) use cairn_consensus::*;
+    }
+}
+
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     sync::atomic::{AtomicBool, AtomicU64, Ordering},

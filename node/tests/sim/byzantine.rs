@@ -5,6 +5,11 @@
 
 use std::sync::Arc;
 
+use crate::under_test::chain::{
+    journal::SimulatedDisk,
+    message::{Message, SignedProposal, SignedVote, Status},
+    reports::{Report, ReportResponse},
+};
 use cairn_direct::{BatchId, Note, SignedBatch};
 use cairn_ledger::{
     block::{Block, Body},
@@ -13,11 +18,6 @@ use cairn_ledger::{
     vote::{proposal_sign_bytes, vote_sign_bytes},
 };
 use cairn_mesh::Peer;
-use cairn_node::chain::{
-    journal::SimulatedDisk,
-    message::{Message, SignedProposal, SignedVote, Status},
-    reports::{Report, ReportResponse},
-};
 
 use crate::network::{Event, Network};
 

@@ -11,15 +11,15 @@ use std::{
     time::Duration,
 };
 
+use crate::under_test::chain::{
+    journal::{Disk, SimulatedDisk},
+    shell::Clock,
+};
 use cairn_ledger::{
     block::{Block, Place, Tip},
     ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{Reads, View},
     state::{Changes, StateHash},
-};
-use cairn_node::chain::{
-    journal::{Disk, SimulatedDisk},
-    shell::Clock,
 };
 use cairn_store::{
     Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter, Stretch,

@@ -3,14 +3,7 @@
 
 use std::{io, sync::Arc};
 
-use cairn_direct::Action;
-use cairn_ledger::{
-    block::{Block, Body, Header, Tip},
-    federation::FederationTip,
-    ids::{BlockId, Height, Position},
-};
-use cairn_mesh::Peer;
-use cairn_node::{
+use crate::under_test::{
     chain::{
         executor::Stored,
         journal::{OwnSignature, SignKind, SimulatedDisk},
@@ -20,6 +13,13 @@ use cairn_node::{
     },
     traces::DecisionTimes,
 };
+use cairn_direct::Action;
+use cairn_ledger::{
+    block::{Block, Body, Header, Tip},
+    federation::FederationTip,
+    ids::{BlockId, Height, Position},
+};
+use cairn_mesh::Peer;
 use parking_lot::Mutex;
 
 use crate::hardware::Power;

@@ -5,6 +5,10 @@ use std::{
     sync::Arc,
 };
 
+use crate::under_test::chain::{
+    journal::{OwnSignature, SignKind},
+    message::Evidence,
+};
 use cairn_direct::SignedBatch;
 use cairn_ledger::{
     block::{Block, Body, Tip},
@@ -18,10 +22,6 @@ use cairn_ledger::{
     vote::VoteKind,
 };
 use cairn_mesh::Peer;
-use cairn_node::chain::{
-    journal::{OwnSignature, SignKind},
-    message::Evidence,
-};
 use cairn_store::{Located, Store};
 
 use crate::{

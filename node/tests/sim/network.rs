@@ -7,13 +7,13 @@ use std::{
     time::Duration,
 };
 
+use crate::under_test::chain::{message::Message, reports::ReportResponse};
 use cairn_direct::{BatchId, Note, SignedBatch};
 use cairn_ledger::{
     block::{Block, Body, Header},
     ids::{BlockId, Height},
 };
 use cairn_mesh::Peer;
-use cairn_node::chain::{message::Message, reports::ReportResponse};
 
 use cairn_order::Batch;
 

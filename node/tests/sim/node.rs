@@ -13,16 +13,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_direct::SignedBatch;
-use cairn_ledger::{
-    block::{Block, Body, Header, Tip},
-    genesis::Validator,
-    ids::{BlockId, Height, PublicKey},
-    limits::CLOCK_DRIFT_MS_MAX,
-    signature::SigningKey,
-};
-use cairn_mesh::{Peer, PeerEvent};
-use cairn_node::{
+use crate::under_test::{
     chain::{
         ValidatorIndex,
         executor::{Executor, prepare},
@@ -36,6 +27,15 @@ use cairn_node::{
     history::History,
     metrics::Metrics,
 };
+use cairn_direct::SignedBatch;
+use cairn_ledger::{
+    block::{Block, Body, Header, Tip},
+    genesis::Validator,
+    ids::{BlockId, Height, PublicKey},
+    limits::CLOCK_DRIFT_MS_MAX,
+    signature::SigningKey,
+};
+use cairn_mesh::{Peer, PeerEvent};
 use cairn_store::{Store, retrying::RetryingStore};
 use parking_lot::Mutex;
 

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use cairn_ledger::{genesis::Validator, ids::Height, validator_set::ValidatorSet};
-use cairn_node::{
+use crate::under_test::{
     chain::{executor::Executor, shell::Chain},
     history::History,
 };
+use cairn_ledger::{genesis::Validator, ids::Height, validator_set::ValidatorSet};
 
 use crate::host::SimulatedHost;
 
 #[cfg(feature = "planted-bugs")]
-use cairn_ledger::federation::plants;
+use crate::under_test::chain::{executor::ExecutorPlant, machine::Plant};
 #[cfg(feature = "planted-bugs")]
-use cairn_node::chain::{executor::ExecutorPlant, machine::Plant};
+use cairn_ledger::federation::plants;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Planted {

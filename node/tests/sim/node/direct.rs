@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::under_test::chain::shell::DirectEvent;
 use cairn_direct::{Action, BatchId, LIFETIME, Note, Origin, SignedBatch};
 use cairn_ledger::execution::candidates;
-use cairn_node::chain::shell::DirectEvent;
 use cairn_order::Batch;
 
 use super::*;
