@@ -2,14 +2,14 @@
 
 use std::fs;
 
-use cairn_client::api::PruningStatus;
+use cairn_client::{Height, Subscription, api::PruningStatus};
 
 use super::{
     client::{Client, asset_and_transfer},
     commands::{Shell, text},
     federation::{Federation, Node, until},
-    observers::{admit, gets, set_up},
-    old_machines::{all_vote, empty},
+    observers::{admit, gets, replica, set_up},
+    old_machines::{all_vote, empty, ends_as_abandoned},
 };
 
 fn restart_pruning(node: &mut Node) {
@@ -61,6 +61,15 @@ fn names_who_has_the_history(node: &Node, id: &str, key: &str) {
     );
 }
 
+fn clients_ask_the_next_node(federation: &Federation, shell: &Shell, id: &str) {
+    let urls = [0, 1, 2].map(|at| format!("http://127.0.0.1:{}", federation.nodes[at].api));
+    shell.says(&["erase", id, "--dry-run", "--key", "alice.key", "--url", &urls.join(",")]);
+    let client = cairn_client::Client::new(urls).unwrap();
+    let mut blocks =
+        client.stream(Subscription::new().only_blocks().from_height(Height(1))).unwrap();
+    assert_eq!(blocks.next_raw().unwrap().id.as_deref(), Some("1"));
+}
+
 #[test]
 fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     let mut federation = Federation::found_changing("pruning", 4, 4);
@@ -69,7 +78,7 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     let (home, client) = (federation.scratch.0.clone(), Client::new());
     let shell = Shell::at(&home, federation.nodes[0].api);
     let (alice, bob) = (shell.key("alice.key"), shell.key("bob.key"));
-    run(&shell, "class create coin --unique name --key alice.key");
+    run(&shell, "class create coin --unique name --erasable-by issuer --key alice.key");
     let coin =
         run(&shell, r#"asset create --class coin --data {"name":"a"} --amount 9 --key alice.key"#);
     let escrow =
@@ -87,6 +96,7 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     restart_pruning(&mut federation.nodes[0]);
     reports(&federation.nodes[0], "relies on two others", has_pruned);
     names_who_has_the_history(&federation.nodes[0], text(&coin, "asset_id"), &alice);
+    clients_ask_the_next_node(&federation, &shell, text(&coin, "asset_id"));
 
     run(
         &shell,
@@ -110,6 +120,7 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     run(&shell, &format!("asset transfer --asset coin/a --to {bob}:3 --key alice.key"));
     run(&shell, &format!("escrow claim {} --key bob.key", text(&escrow, "transaction_id")));
     run(&shell, r#"asset create --class coin --data {"name":"b"} --key alice.key"#);
+    assert_eq!(run(&shell, "asset show coin/b")["class"]["name"], "coin");
     assert_eq!(run(&shell, &format!("asset list --owner {bob}"))["amount"], "5");
     all_vote(&federation.nodes);
 
@@ -129,10 +140,55 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
             let (status, body) = client.commit(node.api, transaction).unwrap();
             assert!(status == 400 && body.contains(refusal), "{status} {body}");
         }
-        assert_eq!(node.asks(node.api, "/api/v2/feed?blocks=changes").unwrap().0, 200);
+        let changes = format!("http://127.0.0.1:{}/api/v2/feed?blocks=changes", node.api);
+        assert_eq!(ureq::get(changes).config().proxy(None).build().call().unwrap().status(), 200);
     }
 
     fs::remove_dir_all(home.join("backup")).unwrap();
     reports(&federation.nodes[1], "notices the loss", |it| it.at_risk_because.is_some());
     federation.nothing_alarming();
+}
+
+#[test]
+fn nodes_on_an_abandoned_branch_stop_although_the_recovery_is_pruned() {
+    let mut federation = Federation::found_changing("pruned-recovery", 1, 1);
+    federation.start_all();
+    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let shell = Shell::at(&home, federation.nodes[0].api);
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    let back_up = || {
+        run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
+        run(&shell, "backup verify backup --genesis trusted.json");
+    };
+    let prepend = |node: &Node, line: &str| {
+        let text = fs::read_to_string(node.config()).unwrap();
+        fs::write(node.config(), format!("{line}\n{text}")).unwrap();
+    };
+    let mut full = set_up(&federation, "full", 0);
+    admit(&federation, &full);
+    let mut pruning = replica(&federation, &full, "pruning", 0);
+    let validator = &mut federation.nodes[0];
+    back_up();
+    let recovery = validator.end().unwrap() + 1;
+    (0..17).for_each(|_| _ = validator.commits());
+    prepend(&full, "join.snapshot = false");
+    full.start();
+    restart_pruning(&mut pruning);
+    gets(&full, &validator.commits());
+    reports(&pruning, "has no block to compare", |it| it.pruned_to >= recovery);
+    [&mut full, &mut pruning, &mut *validator].into_iter().for_each(Node::kill);
+
+    fs::remove_dir_all(validator.data()).unwrap();
+    run(&shell, "backup restore backup --data validator-0/data");
+    prepend(validator, "federation.recover = 'automatic'");
+    validator.start();
+    until("it votes again", || validator.status().filter(|it| it["voting"] == true));
+    (0..36).for_each(|_| _ = validator.commits());
+    back_up();
+    restart_pruning(validator);
+    reports(validator, "prunes past the old branch", |it| it.pruned_to > recovery + 18);
+    for node in [&mut full, &mut pruning] {
+        node.start();
+        ends_as_abandoned(node, recovery);
+    }
 }
