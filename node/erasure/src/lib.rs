@@ -28,10 +28,14 @@ mod tasks;
 mod tests;
 mod work;
 
-use std::{collections::HashSet, path::PathBuf, sync::Arc};
+use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use cairn_api_types::erasures::{ConfirmationRequest, ErasureProgress, ErasureValidator};
-use cairn_ledger::{block::Place, erasure::CommittedErasure, ids::TransactionId};
+use cairn_ledger::{
+    block::Place,
+    erasure::CommittedErasure,
+    ids::{Height, TransactionId},
+};
 use cairn_query::Query;
 use cairn_store::Store;
 use cairn_telemetry::metrics::Metrics;
@@ -94,8 +98,8 @@ pub struct Eraser {
     store: Arc<dyn Store>,
     query: Arc<Query>,
     metrics: Arc<Metrics>,
-    /// The erasures above the last block of the restore that made this directory.
-    restored: HashSet<TransactionId>,
+    /// The erasures above the last block of the restore that made this directory, each with that block.
+    restored: HashMap<TransactionId, Height>,
     /// Whoever holds it may change the catalog, so no erasure appears in the middle of a repair.
     files: Mutex<Files>,
     scan: Mutex<Scan>,
@@ -112,12 +116,16 @@ impl Eraser {
     pub fn open(EraserParts { store, query, metrics, data, prunes }: EraserParts) -> Arc<Self> {
         let files = Files::new(data.join("erasure"), prunes);
         let restored = std::fs::read_to_string(data.join("later-erasures")).unwrap_or_default();
+        let restored = restored.lines().filter_map(|line| {
+            let (erasure, last) = line.split_once(' ')?;
+            Some((erasure.parse().ok()?, Height(last.parse().ok()?)))
+        });
         let (scan, pruned) = (Scan::from(files.notes(&*store)), files.pruned_erasures(&*store));
         let eraser = Self {
             store,
             query,
             metrics,
-            restored: restored.lines().filter_map(|line| line.parse().ok()).collect(),
+            restored: restored.collect(),
             files: Mutex::new(files),
             scan: Mutex::new(scan),
             catalog: RwLock::default(),

@@ -1,5 +1,5 @@
 //! A mark in a block from a peer is a claim, until a committed erasure proves it. A block with a false mark
-//! counts as damaged, and only a copy whose marks are all proven replaces it.
+//! counts as damaged, and only a copy whose marks are all proven or abandoned replaces it.
 //!
 //! A restore to an earlier height leaves *abandoned* marks, whose erasures the chain has taken back. They cannot
 //! be proven, so the node keeps them only if no peer has a better copy.
@@ -45,9 +45,11 @@ impl Eraser {
             self.catalog.read().erase_in(&mut block, &mut Vec::new());
             let unproven = self.unproven(&block);
             let mut scan = self.scan.lock();
-            if let Some((index, _)) =
-                unproven.first().filter(|_| scan.distrusted.contains_key(&height))
-            {
+            // All true copies may have abandoned marks, so these are better than a false one.
+            let rejected = unproven.iter().find(|(_, mark)| {
+                scan.doubted.contains_key(&height) || !self.is_abandoned(height, mark)
+            });
+            if let Some((index, _)) = rejected.filter(|_| scan.distrusted.contains_key(&height)) {
                 let why =
                     format!("block {height}: no committed erasure covers transaction {index}");
                 return Err(StoreError::Foreign(why));
@@ -59,6 +61,16 @@ impl Eraser {
             }
         }
         self.replace(&block)
+    }
+
+    /// A stored block without the data that known erasures cover. The store removes that only some time after
+    /// the commit, also from a copy that is refused after its erasure.
+    pub fn visible(&self, mut block: Arc<Block>) -> Arc<Block> {
+        let catalog = self.catalog.read();
+        if !catalog.erasures.is_empty() {
+            catalog.erase_in(Arc::make_mut(&mut block), &mut Vec::new());
+        }
+        block
     }
 
     fn replace(&self, block: &Block) -> Result<(), StoreError> {
@@ -136,10 +148,7 @@ impl Eraser {
             return;
         }
         tracing::warn!(target: LOG_TARGET, height = height.0, transactions = unproven.len(), "a block has a mark that no erasure covers: it is fetched again");
-        let history = self.query.history();
-        let is_abandoned =
-            |mark: &Mark| history.recoveries().iter().any(|it| height < *it && *it <= mark.height);
-        if unproven.iter().all(|(_, mark)| is_abandoned(mark)) {
+        if unproven.iter().all(|(_, mark)| self.is_abandoned(height, mark)) {
             self.scan.lock().doubted.insert(height, (Stopwatch::start(), Arc::clone(block)));
         } else {
             self.metrics.erasure_false_marks.inc();
@@ -152,21 +161,26 @@ impl Eraser {
         self.query.forget_blocks([]);
     }
 
+    fn is_abandoned(&self, block: Height, mark: &Mark) -> bool {
+        self.query.history().recoveries().iter().any(|it| block < *it && *it <= mark.height)
+    }
+
     fn unproven(&self, block: &Block) -> Vec<(u32, Mark)> {
         let is_proven = |index: u32, mark: Mark| {
+            let is_restored =
+                self.restored.get(&mark.erasure).is_some_and(|last| block.header.height <= *last);
             if let Some(known) = self.catalog.read().get(&mark.erasure) {
+                // After a restore, the chain may commit the same erasure in another block.
+                let mark = if is_restored { known.erasure.mark } else { mark };
                 return Erasable::at(block, index).is_ok_and(|it| known.erasure.proves(mark, &it));
+            } else if is_restored {
+                return true;
             }
             // A node that joined without the old blocks cannot read their erasures.
             block.outcomes[index as usize] != Outcome::Committed
                 && mark.height <= self.store.pruned_to()
                 && matches!(self.query.committed_at(&mark.erasure, mark.height), Ok(Some(_)))
         };
-        block
-            .marks()
-            .filter(|&(index, mark)| {
-                !self.restored.contains(&mark.erasure) && !is_proven(index, mark)
-            })
-            .collect()
+        block.marks().filter(|&(index, mark)| !is_proven(index, mark)).collect()
     }
 }

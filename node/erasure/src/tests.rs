@@ -225,6 +225,26 @@ fn a_block_with_a_false_mark_is_replaced_only_by_a_true_copy() {
 }
 
 #[test]
+fn a_restore_excuses_only_the_marks_that_it_can_have_left() {
+    let mut world = World::new("restored", &json!({"by": ["issuer"]}));
+    let orders = ["Ann Lee", "Bob Lee", "Cy Lee", "Di Lee"].map(|it| world.order(it));
+    let blocks = orders.each_ref().map(|it| world.commit(&it.bytes));
+    let of_ann = world.erase(Ground::Issuer, orders[0].id);
+    let moved = Mark { height: Height(99), ..of_ann };
+    let lost = Mark { erasure: TransactionId([9; 32]), ..moved };
+    for (block, mark) in blocks.iter().zip([moved, of_ann, lost, lost]) {
+        let mut marked = Block::clone(block);
+        marked.erase(0, mark).unwrap();
+        world.put(&marked);
+    }
+    let later = format!("{} 4\n{} 4\n", of_ann.erasure, lost.erasure);
+    fs::write(world.data.join("later-erasures"), later).unwrap();
+    world.restart();
+    world.scan();
+    assert_eq!(world.eraser.store.damaged(), [3, 5].map(Height));
+}
+
+#[test]
 fn an_election_covers_a_transaction_that_is_committed_later() {
     let world = World::new("later", &json!({"by": ["issuer"]}));
     let late = world.order("Ann Lee");

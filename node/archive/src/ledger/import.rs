@@ -45,7 +45,7 @@ pub fn import(
     let pinned = draft.path.join("genesis.json");
     fs::write(&pinned, genesis.to_json()).map_err(|error| Error::unwritable(&pinned, error))?;
     let later = marks.iter().filter(|it| it.height > last);
-    let later: String = later.map(|it| it.erasure.to_string() + "\n").collect();
+    let later: String = later.map(|it| format!("{} {last}", it.erasure) + "\n").collect();
     if !later.is_empty() {
         let path = draft.path.join(LATER_ERASURES);
         let written = fs::write(&path, later).and_then(|()| File::open(&path)?.sync_all());
@@ -74,6 +74,7 @@ struct DraftDirectory {
 /// The file that marks a data directory as imported.
 const IMPORTED: &str = "imported";
 /// The ids of the erasures after the last block, whose marks the validator must not take for damage.
+/// The height of that block follows each id.
 const LATER_ERASURES: &str = "later-erasures";
 /// The name of the marker file.
 const MARK: &str = "importing";
