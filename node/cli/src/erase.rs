@@ -17,7 +17,7 @@ use cairn_client::{
 use cairn_ledger::{erasure::Ground, quorum::least_quorum};
 use cairn_signer::MemberKey;
 use clap::{ArgGroup, Args};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     Context,
@@ -45,7 +45,7 @@ pub(super) struct Arguments {
     /// All transactions of this asset so far; repeat it for several
     #[arg(long, value_name = "ASSET", group = "what")]
     asset: Vec<AssetName>,
-    /// A file with ids of transactions, one a line; - is stdin
+    /// A file with ids of transactions, one a line, or the output of an import; - is stdin
     #[arg(long, value_name = "FILE", group = "what")]
     file: Option<PathBuf>,
     /// Erase only on this ground [default: the first one of the class that holds]
@@ -229,19 +229,43 @@ fn read_ids(path: &Path) -> Result<BTreeSet<TransactionId>, Failure> {
     ids.map_err(|why| Failure::general(format!("--file {}: {why}", path.display())))
 }
 
-/// A line has one id. A second column could be that of assets, so it is an error.
+/// A line has one id, or is a row that an import has committed. Another table could have the ids of assets, so
+/// it is an error.
 fn ids_in(text: &str) -> Result<BTreeSet<TransactionId>, String> {
+    let lines = match serde_json::from_str::<Vec<Value>>(text) {
+        Ok(array) => Vec::from_iter(array.iter().map(Value::to_string)),
+        Err(_) => text.lines().map(str::to_owned).collect(),
+    };
     let mut ids = BTreeSet::new();
-    for (number, line) in (1..).zip(text.lines()) {
-        let cell = line.split('#').next().unwrap_or_default().trim().trim_end_matches([',', ';']);
-        let cell = text::bare(cell).to_lowercase();
-        let is_heading = ["id", "transaction", "transaction_id"].contains(&&*cell);
-        if !cell.is_empty() && !is_heading {
-            let why = |_| format!("line {number} must be one id of 64 hexadecimal digits");
-            ids.insert(cell.parse().map_err(why)?);
-        }
+    for (number, line) in (1..).zip(&lines) {
+        let why = |_| {
+            format!(
+                "line {number} must be one id of 64 hexadecimal digits: keep only the column with the ids of transactions"
+            )
+        };
+        ids.extend(id_cell(line).map(|it| it.parse::<TransactionId>()).transpose().map_err(why)?);
     }
     if ids.is_empty() { Err("it has no id".to_owned()) } else { Ok(ids) }
+}
+
+/// The part of a line that must be an id. `None` for a heading or an empty line.
+fn id_cell(line: &str) -> Option<String> {
+    if let Ok(report) = serde_json::from_str::<Value>(line)
+        && report["status"] == "committed"
+        && let Some(id) = report["id"].as_str()
+    {
+        return Some(id.to_owned());
+    }
+    let cell = line.split('#').next().unwrap_or_default().trim().trim_end_matches([',', ';']);
+    let cell = text::bare(cell).to_lowercase();
+    match Vec::from_iter(cell.split_whitespace())[..] {
+        []
+        | ["id" | "transaction" | "transaction_id"]
+        | ["transaction", "id"]
+        | ["row", "asset", "status", ..] => None,
+        [_, id, "committed", ..] | [_, id, "was", "there", "already", ..] => Some(id.to_owned()),
+        _ => Some(cell.clone()),
+    }
 }
 
 #[cfg(test)]
@@ -253,6 +277,13 @@ mod tests {
         #[rustfmt::skip]
         let table = [
             ("ID\r\n\"@1\",\r\n\r\n @2 # Ann\r\n@1", Some(2)),
+            ("Transaction ID\n@1",                   Some(1)),
+            ("[\"@1\",\n \"@2\"]",                   Some(2)),
+            ("row asset status\n2  @1  committed 7", Some(1)),
+            ("2  @1  was there already  -",          Some(1)),
+            (r#"{"id":"@1","status":"committed"}"#,  Some(1)),
+            (r#"{"id":"@1","status":"differs"}"#,    None),
+            ("2  @1  differs  -  name",              None),
             ("@1,@2",                                None),
             ("asset_id\n@1",                         None),
             ("@1\n@",                                None),

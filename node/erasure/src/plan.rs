@@ -227,10 +227,12 @@ impl Planner<'_> {
             }
             let before_ms = (ground == Ground::Retention).then_some(block_ms + 1);
             let request = Request { ground, signers: self.signers, before_ms, time_ms };
-            if let Err(refusal) = request.check(registry, &view, &target) {
+            if request.check(registry, &view, &target).is_err() {
                 reasons.push(match class.erasure.allows(ground) {
                     true => obstacle(ground).to_owned(),
-                    false => refusal.to_string(),
+                    false => {
+                        format!("the class `{}` does not allow the ground `{ground}`", class.name)
+                    }
                 });
                 continue;
             }
