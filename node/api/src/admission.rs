@@ -50,7 +50,7 @@ pub(super) struct RejectedTransaction {
 enum Missing {
     /// The transaction of an input.
     Input(TransactionId),
-    /// A class, an asset, a policy, a vote for one, or a change of observers.
+    /// A class, an asset, a policy, a vote, the target of an erasure, or a change of observers.
     Entry,
 }
 
@@ -58,9 +58,12 @@ impl Missing {
     fn of(refusal: &Refusal) -> Option<Self> {
         const OF_POLICIES: [Rule; 4] =
             [Rule::ClassRequired, Rule::ClassMaker, Rule::PolicyNumber, Rule::PolicyQuorum];
+        const OF_ERASURES: [Rule; 3] =
+            [Rule::ErasureTarget, Rule::ErasureSigner, Rule::ErasureQuorum];
         match refusal {
             Refusal::InputUnknown(id) => Some(Self::Input(*id)),
             Refusal::Rule { rule, .. } if OF_POLICIES.contains(rule) => Some(Self::Entry),
+            Refusal::Rule { rule, .. } if OF_ERASURES.contains(rule) => Some(Self::Entry),
             Refusal::Rule { rule: Rule::ObserverStale, .. } => Some(Self::Entry),
             _ => Prerequisite::may_cause(refusal.number()).then_some(Self::Entry),
         }

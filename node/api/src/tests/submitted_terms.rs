@@ -1,9 +1,12 @@
 //! Submits transactions with terms. Block `n` has the time `1000 * n`, far behind the clock.
 
-use cairn_ledger::transaction::{
-    build::{self, Share, Spend},
-    group,
-    prepared::Prepared,
+use cairn_ledger::{
+    erasure::{Erasure, Ground, Target},
+    transaction::{
+        build::{self, Share, Spend},
+        group,
+        prepared::Prepared,
+    },
 };
 
 use super::*;
@@ -133,11 +136,17 @@ async fn a_broken_rule_names_its_field_at_admission_and_in_a_block() {
 }
 
 #[tokio::test]
-async fn a_validator_that_may_be_behind_calls_no_class_unknown() {
-    let world = world();
-    assert_eq!(results(&world, COMMIT, &[&gem("red")]).await, ["CLASS_UNKNOWN"]);
+async fn a_validator_that_may_be_behind_calls_no_class_target_or_vote_unknown() {
+    let (world, gem) = (world(), gem("red"));
+    let [by_issuer, elected] = [Ground::Issuer, Ground::Election].map(|ground| {
+        let erasure = Erasure::split(ground, vec![Target::new(gem.id, gem.id)], None).remove(0);
+        signed(creation(erasure.to_json().parse().unwrap(), json!({"declares": "erasure"})))
+    });
+    let all = [&gem, &by_issuer, &elected];
+    let found = results(&world, COMMIT, &all).await;
+    assert_eq!(found, ["CLASS_UNKNOWN", "ERASURE_TARGET", "ERASURE_QUORUM"]);
     *world.others.0.lock() = None;
-    assert_eq!(results(&world, COMMIT, &[&gem("red")]).await, ["NOT_CURRENT"]);
+    assert_eq!(results(&world, COMMIT, &all).await, ["NOT_CURRENT"; 3]);
 }
 
 #[tokio::test]
