@@ -108,17 +108,19 @@ class Receiver(Stoppable):
 
 
 class FaultySource(Stoppable):
-    """Relays the API of a node, and answers the paths that begin with `route` with `status`."""
+    """Relays a port of a node through `edit`, and answers the paths that begin with `route` with `status`."""
 
-    def __init__(self, url: str, route: str, status: int) -> None:
+    def __init__(self, url: str, route: str, status: int, edit: Callable[[bytes], bytes] = bytes) -> None:
         class Handler(BaseHTTPRequestHandler):
             def do_GET(self) -> None:
                 is_faulty = self.path.startswith(route)
                 with suppress(OSError, httpx.TransportError):
                     answer = httpx.Response(status) if is_faulty else HTTP.get(url + self.path)
                     self.send_response_only(answer.status_code)
+                    if height := answer.headers.get("cairn-height"):
+                        self.send_header("cairn-height", height)
                     self.end_headers()
-                    self.wfile.write(answer.content)
+                    self.wfile.write(edit(answer.content))
 
         self.server = ThreadingHTTPServer(("127.0.0.1", ports()), Handler)
         threading.Thread(target=self.server.serve_forever, args=[0.02]).start()

@@ -2,12 +2,13 @@
 
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 from cairn_client import Create, Outbox, SigningKey, Transfer
 
-from events import Receiver
+from events import FaultySource, Receiver
 from harness import HTTP, Database, Federation, Postgres, cairn, eventually
 from sql_support import add_block, check, contents, creation, flags, load
 
@@ -17,6 +18,10 @@ NAME = "Quillfeather"
 def tables_with_the_name(database: Database) -> set[str]:
     tables = contents(database) | {"outbox": database.rows("SELECT t::text FROM cairn.outbox t")}
     return {table for table, rows in tables.items() if re.search(f"{NAME}|{NAME.encode().hex()}", str(rows))}
+
+
+def with_false_marks(blocks: bytes) -> bytes:
+    return re.sub(rb'(?<="erased":\{"erasure":")\w{64}', b"0" * 64, blocks)
 
 
 def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
@@ -33,8 +38,8 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
             route, kind = f"{url}/api/v2/transactions?certify=true", {"content-type": "application/json"}
             HTTP.post(route, content=transaction, headers=kind).raise_for_status()
 
-        def back_up(place: Path) -> Any:
-            cairn("backup", "create", "--to", place, "--admin", chain.admin_urls[0])
+        def back_up(place: Path, *first: str) -> Any:
+            cairn("backup", "create", "--to", place, "--admin", ",".join([*first, chain.admin_urls[0]]))
             return json.loads(cairn("backup", "verify", place, "--output", "json").stdout)["erased"]
 
         cairn("key", "new", "--out", key_file)
@@ -80,6 +85,8 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
         letters = list(hook.state.glob("dead-letters/*"))
         assert [NAME in it.read_text() for it in letters] == [True] * 4
         back_up(backup)
+        [old_file] = backup.glob("blocks/*")
+        old_blocks = old_file.read_bytes()
 
         before, member = client.current_height(), chain.directory / "members/validator-0.key"
         run("erase", asset, "--yes", "--wait")
@@ -100,6 +107,21 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
         assert [len(it["targets"]) for it in erasures] == [1, 3]
         assert hook.accepted[-1]["data"]["asset"]["class"]["name"] == "customer"
         assert back_up(backup) == {"committed": 3, "refused": 1, "erasures": 2, "later": 0, "unproven": 0}
+
+        old_file.write_bytes(old_blocks)
+        back_up(backup)
+        assert not old_file.exists()
+
+        with FaultySource(chain.admin_urls[0], "/none", 404, with_false_marks) as liar:
+            assert back_up(tmp_path / "mended", liar.url)["committed"] == 3
+
+        # A sink that waits for the next block reads it before the store has erased a late copy.
+        with ThreadPoolExecutor() as pool:
+            feed = f"{url}/api/v2/feed?from={client.current_height() + 1}&wait_ms=5000"
+            waiting = pool.submit(HTTP.get, feed)
+            refuse(expired)
+            page = waiting.result().content
+        assert b'"erased":' in page and NAME.encode() not in page
 
         chain.restore(backup, "--to-height", before)
         with chain.client() as restored:

@@ -26,6 +26,11 @@ impl Writer<'_, '_> {
     /// Brings `erased_to` to the last block. All files must be certified.
     pub(super) fn erase(&mut self) -> Result<(), Error> {
         if !self.manifest.has_pending_erasures() {
+            // A copy of an older state may have put replaced files back.
+            if let Some((_, erasures)) = cache::read_erasures(self.place, &self.manifest) {
+                self.supersede_leftovers(&erasures)?;
+                self.save()?;
+            }
             return Ok(());
         }
         let place = self.place;
@@ -67,18 +72,19 @@ impl Writer<'_, '_> {
         Ok(())
     }
 
-    /// Takes the validator's body of each block with a false mark, if that has none. Returns whether it took one.
+    /// Takes any validator's body of each block with a false mark, if that has none. Returns whether it took one.
     fn mend_marks(&self, file: &BlocksFile, blocks: &mut [Block], erasures: &Erasures) -> bool {
         let is_sound = |block: &Block| erasures.false_marks(block).next().is_none();
-        if blocks.iter().all(is_sound) {
-            return false;
-        }
+        let (mut copies, mut is_mended) = (self.upstream.copies_of(file), false);
         // The caller reports the marks that are left.
-        let fetched = self.upstream.blocks_of(file).and_then(|it| self.decode(file, &it));
-        let mut is_mended = false;
-        for (own, other) in blocks.iter_mut().zip(fetched.unwrap_or_default()) {
-            if !is_sound(own) && is_sound(&other) && own.header == other.header {
-                (own.body, is_mended) = (other.body, true);
+        while !blocks.iter().all(is_sound)
+            && let Some(records) = copies.next()
+        {
+            let fetched = self.decode(file, &records).unwrap_or_default();
+            for (own, other) in blocks.iter_mut().zip(fetched) {
+                if !is_sound(own) && is_sound(&other) && own.header == other.header {
+                    (own.body, is_mended) = (other.body, true);
+                }
             }
         }
         is_mended

@@ -41,7 +41,7 @@ impl AdminPort<'_> {
 /// The validator from which a backup gets its blocks.
 pub struct Upstream<'a> {
     port: AdminPort<'a>,
-    /// They serve the blocks that `port` has pruned.
+    /// They serve the blocks that `port` has pruned, or has marked falsely.
     others: Vec<AdminPort<'a>>,
     /// In megabytes a second.
     rate: Option<u64>,
@@ -110,12 +110,26 @@ impl<'a> Upstream<'a> {
 
     /// Blocks for one new file, and the height of the chain.
     pub(super) fn blocks_from(&self, first: u64) -> Result<(Vec<u8>, u64), Error> {
-        self.fetch(first, |records, _| records.len() >= FILE_BYTES)
+        self.fetch(None, first, |records, _| records.len() >= FILE_BYTES)
     }
 
     /// The blocks of a file that the manifest lists.
     pub(super) fn blocks_of(&self, file: &BlocksFile) -> Result<Vec<u8>, Error> {
-        let (mut records, height) = self.fetch(file.first, |_, next| next > file.last)?;
+        self.fetch_file(None, file)
+    }
+
+    /// The same blocks from each validator that has them.
+    pub(super) fn copies_of(&self, file: &BlocksFile) -> impl Iterator<Item = Vec<u8>> {
+        let ports = std::iter::once(&self.port).chain(&self.others);
+        ports.filter_map(move |port| self.fetch_file(Some(port), file).ok())
+    }
+
+    fn fetch_file(
+        &self,
+        only: Option<&AdminPort<'_>>,
+        file: &BlocksFile,
+    ) -> Result<Vec<u8>, Error> {
+        let (mut records, height) = self.fetch(only, file.first, |_, next| next > file.last)?;
         if height < file.last {
             return Err(ValidatorFault::Behind(height).into());
         }
@@ -126,13 +140,14 @@ impl<'a> Upstream<'a> {
     /// Fetches blocks until the chain ends, or `is_enough` holds for the records and the next height.
     fn fetch(
         &self,
+        only: Option<&AdminPort<'_>>,
         first: u64,
         is_enough: impl Fn(&[u8], u64) -> bool,
     ) -> Result<(Vec<u8>, u64), Error> {
         let (mut records, mut next) = (Vec::new(), first);
         loop {
             let watch = Stopwatch::start();
-            let (more, height) = self.blocks(next)?;
+            let (more, height) = only.map_or_else(|| self.blocks(next), |it| it.blocks(next))?;
             next += summary(&more).0;
             if let Some(rate) = self.rate {
                 let due = more.len() as f64 / (rate * 1_000_000) as f64;
