@@ -197,7 +197,7 @@ fn table(check: &ReceiptCheck, proven: &Proven, named: bool) -> String {
     if check.without_data {
         fields.push((
             "data",
-            "left out, with a hash in its place; data that can be guessed stays guessable"
+            "erased or left out, with a hash in its place; if it had no salt, data that can be guessed stays guessable"
                 .to_owned(),
         ));
     }
