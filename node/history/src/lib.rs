@@ -308,8 +308,7 @@ impl History {
         height: Height,
         error: StoreError,
     ) -> Result<Arc<Block>, StoreError> {
-        let copy = self.copies.as_ref().and_then(|copies| copies.block(height));
-        copy.ok_or_else(|| match error {
+        self.copy(height).ok_or_else(|| match error {
             StoreError::Unreachable(_) if store.incomplete_because().is_some() => {
                 let why =
                     format!("{COPIES}/{height} is lost, and the validator joined from a snapshot");

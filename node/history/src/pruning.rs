@@ -26,12 +26,30 @@ impl History {
         height: Height,
         read: Result<Option<Arc<Block>>, StoreError>,
     ) -> Result<Option<Arc<Block>>, StoreError> {
-        match (read, &self.copies) {
-            (Err(error @ StoreError::Pruned { .. }), Some(copies)) => {
-                copies.block(height).map(Some).ok_or(error)
-            }
-            (read, _) => read,
+        match read {
+            Err(error @ StoreError::Pruned { .. }) => self.copy(height).map(Some).ok_or(error),
+            read => read,
         }
+    }
+
+    /// The copy of a block that changed the federation.
+    pub fn copy(&self, height: Height) -> Option<Arc<Block>> {
+        self.copies.as_ref()?.block(height)
+    }
+
+    /// The block with which a peer compares its branch. In place of a pruned one it gets the last recovery
+    /// before that, because an abandoned branch begins at a recovery.
+    pub fn block_to_compare(
+        &self,
+        store: &dyn StoreReader,
+        height: Height,
+    ) -> Result<Option<Arc<Block>>, StoreError> {
+        self.or_copy(height, store.block(height)).or_else(|error| {
+            match self.recoveries.iter().rfind(|it| **it < height) {
+                Some(recovery) => self.or_copy(*recovery, Err(error)),
+                None => Err(error),
+            }
+        })
     }
 
     /// The heights from `from` to `to` at which a block changed the federation, in ascending order.

@@ -17,12 +17,14 @@ impl History {
     ///
     /// # Errors
     /// When a stored block contradicts the file. A block that cannot be read now is checked at the
-    /// next start.
+    /// next start. A pruned one is checked only if it changed the federation.
     pub fn trusting(self, trust: Trust, store: &dyn Store) -> Result<Self, TrustError> {
         let history = Self { trust: Some(Arc::new(trust)), ..self };
         let named = history.trust.iter().flat_map(|trust| trust.blocks());
         for height in named.map(|block| block.height).chain([store.tip().0.height]) {
-            if let Ok(Some(header)) = store.header(height) {
+            let copy =
+                |error| history.or_copy(height, Err(error)).map(|it| Some(it?.header.clone()));
+            if let Ok(Some(header)) = store.header(height).or_else(copy) {
                 history.check_trusted(&header)?;
             }
         }

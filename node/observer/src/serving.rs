@@ -226,7 +226,8 @@ impl ObserverPort {
 
     fn header(&self, at_most: Height) -> Result<Bytes, String> {
         let height = at_most.min(self.ledger.query.height());
-        let block = self.ledger.query.block_to_copy(height).ok();
+        let LocalLedger { query, store, .. } = &self.ledger;
+        let block = query.history().block_to_compare(&**store, height).ok().flatten();
         Ok(CertifiedHeader::of(&*block.ok_or_else(|| unreadable(height))?).encode().into())
     }
 

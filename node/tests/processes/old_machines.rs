@@ -85,7 +85,7 @@ fn leave_the_first_behind(federation: &mut Federation, blocks: usize, observer: 
     federation.nodes[0].start_and_serve();
 }
 
-fn ends_as_abandoned(node: &mut Node, height: u64) {
+pub(crate) fn ends_as_abandoned(node: &mut Node, height: u64) {
     let words = "abandoned branch: the members have recovered the chain with block";
     assert_eq!(node.ended().code(), Some(20));
     let log = node.logged();

@@ -67,6 +67,6 @@ pub(super) fn answer(
         return Ok(Bytes::new());
     }
     let height = at_most.min(last);
-    let block = history.or_copy(height, store.block(height)).map_err(|error| error.to_string())?;
+    let block = history.block_to_compare(store, height).map_err(|error| error.to_string())?;
     Ok(block.map(|block| CertifiedHeader::of(&block).encode().into()).unwrap_or_default())
 }

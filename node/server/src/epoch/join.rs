@@ -51,9 +51,14 @@ use super::{
     Node, OpenedEpoch,
     mesh::{MeshOpener, Peers},
 };
-use crate::{start::read_history, status::StatusPublisher, store_failure};
+use crate::{
+    recovery::fork::{self, Stopped},
+    start::read_history,
+    status::StatusPublisher,
+    store_failure,
+};
 use cairn_base::exit::Failure;
-use cairn_chain::shell::{Offer, SnapshotRequest};
+use cairn_chain::shell::{CertifiedHeader, Offer, SnapshotRequest};
 use cairn_history::History;
 
 /// A snapshot is taken if the ledger of the peers is more than so many times as large.
@@ -251,11 +256,14 @@ impl SnapshotFetch<'_> {
         };
         let offers = join_all(links.reachable().into_iter().map(ask)).await;
         let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
-        let before = history.epoch().made;
+        let (before, recoveries) = (history.epoch().made, history.recoveries().len());
         for (peer, offer) in &offers {
             if let Err(why) = follow_changes(links, history, *peer, offer.changed).await {
                 tracing::debug!(target: "cairn_node::node", why, from = *peer, "a change of the federation was not taken");
             }
+        }
+        if let Some(failure) = self.abandoned_by(history, recoveries) {
+            return Err(NotJoined::Failed(failure));
         }
         if history.epoch().made != before {
             links.stop().await;
@@ -286,6 +294,18 @@ impl SnapshotFetch<'_> {
         }
         let why = "the one before it, and those that the trust file names";
         Err(NotJoined::Yet(format!("no validator sends block {height}, {why}")))
+    }
+
+    /// Records a fork if the first recovery after the `known` ones replaces a block of this node. A snapshot
+    /// would put the new branch on top of the abandoned one.
+    fn abandoned_by(&self, history: &History, known: usize) -> Option<Failure> {
+        let Node { config, store, .. } = self.node;
+        let height = history.recoveries().get(known).filter(|it| **it <= store.tip().0.height)?;
+        let recovery = CertifiedHeader::of(&*history.copy(*height)?);
+        let stopped =
+            if config.observer.is_some() { Stopped::Observer } else { Stopped::Validator };
+        let why = stopped.abandoned_by(&recovery.header);
+        Some(block_in_place(|| fork::record(&config.data, &why, &recovery)))
     }
 
     fn known(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {

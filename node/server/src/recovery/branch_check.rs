@@ -108,7 +108,7 @@ impl BranchCheck {
 }
 
 /// The lowest headers in which the two chains differ, by bisection; `None` if they agree in `last`.
-/// A height that one side cannot read counts as agreement.
+/// A height that one side cannot read counts as agreement. A peer that has pruned it sends an earlier recovery.
 pub(crate) async fn first_difference<F: Future<Output = Option<CertifiedHeader>>>(
     store: &Arc<dyn Store>,
     last: CertifiedHeader,
@@ -117,7 +117,8 @@ pub(crate) async fn first_difference<F: Future<Output = Option<CertifiedHeader>>
     let (mut agreed, mut first) = (0, difference(store, last).await?);
     while first.0.parent != first.1.header.parent && agreed + 1 < first.0.height.0 {
         let middle = Height(agreed.midpoint(first.0.height.0));
-        let theirs = ask(middle).await.filter(|it| it.header.height == middle);
+        let theirs =
+            ask(middle).await.filter(|it| (agreed + 1..=middle.0).contains(&it.header.height.0));
         let lower = match theirs {
             Some(theirs) => difference(store, theirs).await,
             None => None,

@@ -36,6 +36,29 @@ pub(crate) enum Stopped {
     Observer,
 }
 
+impl Stopped {
+    /// Why a recovery stops this process, and what to do.
+    pub(crate) fn abandoned_by(self, recovery: &Header) -> String {
+        let (kind, height, other) = (self.kind(), recovery.height, recovery.id());
+        let key = match self {
+            Self::Validator => "member key, unless another process has replaced it",
+            Self::Observer => {
+                "key; keep only the directory `sinks`, so that they notice the recovery"
+            }
+        };
+        format!(
+            "this {kind} is on an abandoned branch: the members have recovered the chain with block {other} at height {height}, so the blocks here from height {height} on do not count; save them with `cairn export`, and start it on an empty data directory with its {key}"
+        )
+    }
+
+    fn kind(self) -> &'static str {
+        match self {
+            Self::Validator => "validator",
+            Self::Observer => "observer",
+        }
+    }
+}
+
 impl Fork {
     /// Compares two headers. `then` are the validators at their height, `now` those of the next block.
     /// `None` if the other header proves nothing.
@@ -68,20 +91,10 @@ impl Fork {
         other: &Header,
         stopped: Stopped,
     ) -> Option<String> {
-        let (kind, key) = match stopped {
-            Stopped::Validator => {
-                ("validator", "member key, unless another process has replaced it")
-            }
-            Stopped::Observer => (
-                "observer",
-                "key; keep only the directory `sinks`, so that they notice the recovery",
-            ),
-        };
-        let (height, own, other) = (own.height, own.id(), other.id());
+        let recovery = other;
+        let (kind, height, own, other) = (stopped.kind(), own.height, own.id(), other.id());
         match self {
-            Self::Abandoned => Some(format!(
-                "this {kind} is on an abandoned branch: the members have recovered the chain with block {other} at height {height}, so the blocks here from height {height} on do not count; save them with `cairn export`, and start it on an empty data directory with its {key}"
-            )),
+            Self::Abandoned => Some(stopped.abandoned_by(recovery)),
             Self::DecidedTwice => Some(format!(
                 "height {height} is decided twice: block {own} here, block {other} at a peer; keep this {kind} stopped, and follow the runbook CairnDoubleSign"
             )),
