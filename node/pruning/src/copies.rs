@@ -32,6 +32,12 @@ impl OtherCopies<'_> {
         includes_correct(self.power_of(|it| it.after >= height), self.total_power)
     }
 
+    /// Whether a correct validator has dropped this block, and all that offer it may be faulty.
+    pub(crate) fn is_scarce(&self, height: Height) -> bool {
+        self.have_dropped(height)
+            && !includes_correct(self.power_of(|it| it.after < height), self.total_power)
+    }
+
     /// The validators with all blocks up to a height.
     pub(crate) fn holders(&self, to: Height) -> Vec<String> {
         let has_all = |it: &StoredRange| it.after == Height(0) && it.last >= to;

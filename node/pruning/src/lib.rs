@@ -29,7 +29,7 @@ use self::{backup::BackupWatch, copies::OtherCopies};
 const LOG_TARGET: &str = "cairn_node::pruning";
 
 /// The number of last blocks that always stay. Peers that restart look for their signatures in them.
-const KEPT_BLOCKS: u64 = 16;
+pub const KEPT_BLOCKS: u64 = 16;
 
 /// The least time between two steps, each of which may write a snapshot.
 const STEP_EVERY: Duration = Duration::from_secs(5);
@@ -56,6 +56,8 @@ pub struct Round {
     pub status: Option<PruningStatus>,
     /// Whether a correct validator has dropped the block that this node needs next.
     pub is_left_behind: bool,
+    /// Whether, besides, all validators that offer that block may be faulty.
+    pub is_next_scarce: bool,
 }
 
 /// Prunes one store.
@@ -133,7 +135,11 @@ impl Pruner {
         let is_shown = self.retention.is_some() || pruned_to > Height(0) || is_cut_off;
         let status =
             PruningStatus { pruned_to: pruned_to.0, held_back_because, at_risk_because, history };
-        Round { status: is_shown.then_some(status), is_left_behind: copies.have_dropped(next) }
+        Round {
+            status: is_shown.then_some(status),
+            is_left_behind: copies.have_dropped(next),
+            is_next_scarce: copies.is_scarce(next),
+        }
     }
 
     fn other_copies<'a>(&self, facts: &Facts<'a>) -> OtherCopies<'a> {

@@ -32,6 +32,23 @@ fn blocks_may_be_dropped_only_if_their_other_copies_stay() {
 }
 
 #[test]
+fn one_validator_neither_causes_nor_prevents_a_snapshot() {
+    let federation = Federation::new(4);
+    let set = federation.genesis.set();
+    for (pruned, is_scarce) in [(&[9, 9, 0][..], true), (&[9, 0], false), (&[9, 9, 8, 0], false)] {
+        let range = |after: &u64| StoredRange {
+            prunes: true,
+            after: Height(*after),
+            last: Height(8),
+            block: BlockId::default(),
+        };
+        let ranges = set.validators().iter().zip(pruned.iter().map(range)).collect();
+        let copies = OtherCopies { ranges, total_power: set.total_power(), backup: Ok(Height(0)) };
+        assert_eq!(copies.is_scarce(Height(9)), is_scarce, "{pruned:?}");
+    }
+}
+
+#[test]
 fn a_backup_counts_only_with_verified_blocks_of_this_branch() {
     let federation = Federation::new(1);
     let (store, chain) = (MemoryStore::new(&federation.genesis), federation.genesis.chain());

@@ -1,5 +1,5 @@
 //! Gives [`cairn_pruning`] its facts, and publishes its status. A node with all blocks and without `retention`
-//! sends no request, unless it is stuck behind the others.
+//! sends no request, unless it is stuck or far behind the others.
 
 use std::{
     sync::{
@@ -14,7 +14,7 @@ use cairn_base::exit::Failure;
 use cairn_chain::shell::{SnapshotRequest, StoredRange};
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_mesh::Peer;
-use cairn_pruning::{Facts, Hold, Pruner, Round};
+use cairn_pruning::{Facts, Hold, KEPT_BLOCKS, Pruner, Round};
 use cairn_store::Store;
 use cairn_telemetry::metrics::Metrics;
 use futures_util::future::join_all;
@@ -41,6 +41,10 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// validator has its next block, and if one claims to.
 const STUCK_ROUNDS: (u32, u32) = (2, 30);
 
+/// The same for rounds in which only validators that may be faulty offer its next block. They could send blocks
+/// so slowly that it never catches up.
+const SCARCE_ROUNDS: u32 = 30;
+
 pub(crate) fn open(
     config: &Config,
     genesis: &Genesis,
@@ -64,13 +68,15 @@ pub(crate) async fn run(
 ) {
     let takes_snapshots =
         node.config.snapshot_min_outputs.is_some() && node.store.snapshots().is_some();
-    let mut stuck = 0;
+    let (mut stuck, mut scarce) = (0, 0);
     loop {
         let before = node.query.height();
         sleep(ROUND_EVERY).await;
         let (tip, history) = (node.query.height(), node.query.history());
         stuck = if tip == before && status.borrow().best_peer > tip.0 { stuck + 1 } else { 0 };
-        if stuck == 0 && !node.pruner.is_concerned() && status.borrow().pruning.is_none() {
+        let is_behind = stuck > 0
+            || history.rules().has_erasure() && status.borrow().best_peer > tip.0 + KEPT_BLOCKS;
+        if !is_behind && !node.pruner.is_concerned() && status.borrow().pruning.is_none() {
             continue;
         }
         let others = (0..)
@@ -84,7 +90,7 @@ pub(crate) async fn run(
         }
         let ranges: Vec<_> = answers.into_iter().flatten().collect();
         let is_offered = ranges.iter().any(|(_, it)| it.after <= tip);
-        let Round { status: pruning, is_left_behind } = block_in_place(|| {
+        let Round { status: pruning, is_left_behind, is_next_scarce } = block_in_place(|| {
             let (all_answered, sinks) =
                 (ranges.len() == others.len(), status.borrow().sinks.clone());
             node.pruner.round(&Facts {
@@ -94,6 +100,10 @@ pub(crate) async fn run(
                 holds: &|| holds(&node, &sinks),
             })
         });
+        scarce = if is_next_scarce { scarce + 1 } else { 0 };
+        if takes_snapshots && scarce >= SCARCE_ROUNDS {
+            return wants_snapshot.store(true, Ordering::Relaxed);
+        }
         if is_left_behind && takes_snapshots && stuck > 0 {
             if stuck >= if is_offered { STUCK_ROUNDS.1 } else { STUCK_ROUNDS.0 } {
                 return wants_snapshot.store(true, Ordering::Relaxed);
