@@ -84,9 +84,9 @@ impl Client {
                 }
             };
             *is_lost |= answer.hides_outcome();
-            let is_unserved_read = request.body.is_none()
-                && (answer.is_unavailable() || answer.status == crate::pruned::GONE);
-            if let Some(error) = is_unserved_read.then(|| answer.error_answer())
+            let is_unserved = request.body.is_none() && answer.is_unavailable()
+                || answer.status == crate::pruned::GONE;
+            if let Some(error) = is_unserved.then(|| answer.error_answer())
                 && error.code == Some(ErrorCode::IndexBehind)
             {
                 self.notify(&Notice::IndexBehind(&error));
@@ -96,7 +96,7 @@ impl Client {
                     retries += 1;
                     delay.min(RETRY_AFTER_MAX)
                 }
-                None if is_unserved_read && others.next().is_some() => Duration::ZERO,
+                None if is_unserved && others.next().is_some() => Duration::ZERO,
                 _ => {
                     self.check_root(&answer).inspect_err(|_| *is_lost |= answer.is_success())?;
                     return Ok(Response { follows_lost_attempt: *is_lost, ..answer });

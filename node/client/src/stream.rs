@@ -236,7 +236,18 @@ impl Stream {
         Ok(Some(event))
     }
 
+    /// Passes over the nodes that have pruned the next block.
     fn connect(&mut self) -> Result<()> {
+        for _ in 1..self.client.urls().len() {
+            match self.connect_here() {
+                Err(error) if error.is_pruned() => self.at = self.client.fail_over(self.at),
+                result => return result,
+            }
+        }
+        self.connect_here()
+    }
+
+    fn connect_here(&mut self) -> Result<()> {
         let Subscription { filter, from, .. } = &self.subscription;
         let from = from.clone().filter(|_| self.last.is_none()).map(|from| ("from", from));
         let query = http::query(filter.iter().cloned().chain(from));

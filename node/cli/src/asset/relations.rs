@@ -60,7 +60,13 @@ fn add_declarers(client: &Client, asset: &mut Json) -> Result<(), Failure> {
     if let Some(found) =
         client.library().class_version(&text(&class["name"]), version).map_err(failure)?
     {
-        let signers: Vec<_> = client.transaction(&found.id)?.signers(0).copied().collect();
+        let signers: Vec<_> = match client.library().transaction(&found.id) {
+            Err(error) if error.is_pruned() => {
+                note!("who declared the class is not known: {}", failure(error));
+                return Ok(());
+            }
+            declaration => declaration.map_err(failure)?.signers(0).copied().collect(),
+        };
         class.set("declared_by", json!(signers));
         asset.set("class", class);
     }
