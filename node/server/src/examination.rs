@@ -163,7 +163,13 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     if let Some(why) = signing.as_ref().and_then(|it| it.not_because.as_ref()) {
         found.others.add(Problem::CannotSign, &config.data, why);
     }
-    let not_voting_because = signing.map_or(Some(NO_VOTE.to_owned()), |it| it.not_because);
+    let not_voting_because = signing.map_or(Some(NO_VOTE.to_owned()), |it| {
+        let has_lost_state = config.retention.is_some() && it.highest_stored_height > height;
+        let next = it.highest_stored_height.next();
+        it.not_because.or_else(|| {
+            has_lost_state.then(|| format!("it has lost its state, and signs again once the others have decided block {next}"))
+        })
+    });
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because })
