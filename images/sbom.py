@@ -1,5 +1,5 @@
 """The SBOM of an image in CycloneDX 1.5: the crates that are linked with the features that are built, Rust's standard
-library, and the Debian packages of the shared libraries.
+library, the npm packages in the explorer's script, and the Debian packages of the shared libraries.
 
 It is computed from Cargo.lock, `cargo tree` and dpkg, without other tools and without timestamps."""
 
@@ -9,6 +9,7 @@ import re
 import subprocess
 import tomllib
 import uuid
+from collections.abc import Iterator
 
 import image
 
@@ -61,6 +62,21 @@ def of_crates(root, package, features, target):
     return {**components.pop(program), "type": "application"}, components, edges
 
 
+def of_explorer(root: str) -> Iterator[dict[str, object]]:
+    """The npm packages in the explorer's script, which ends with the name and the licence of each."""
+    with open(os.path.join(root, "clients/typescript/package-lock.json"), "rb") as file:
+        locked = json.load(file)["packages"]
+    with open(os.path.join(root, "node/explorer/files/library.min.js"), encoding="utf-8") as file:
+        names = re.findall(r"^/\* (\S+)$", file.read(), re.M)
+    for name in names:
+        package = locked[f"node_modules/{name}"]
+        purl = f"pkg:npm/{name.replace('@', '%40')}@{package['version']}"
+        yield {
+            "type": "library", "bom-ref": purl, "name": name, "version": package["version"], "purl": purl,
+            "licenses": [{"expression": package["license"]}],
+        }
+
+
 def of_system(program):
     """Rust's standard library, which is linked statically, and the packages of the shared libraries."""
     rust = re.search(r"^release: (\S+)", subprocess.check_output(["rustc", "-vV"], text=True), re.M)[1]
@@ -82,7 +98,8 @@ def sbom(root, name, package, features, program, created, revision):
     """The SBOM as bytes."""
     target = re.search(r"^host: (\S+)", subprocess.check_output(["rustc", "-vV"], text=True), re.M)[1]
     own, components, edges = of_crates(root, package, features, target)
-    for component in of_system(program):
+    has_explorer = any(it["name"] == "cairn-explorer" for it in components.values())
+    for component in [*of_system(program), *(of_explorer(root) if has_explorer else [])]:
         components[component["bom-ref"]] = component
         edges[own["bom-ref"]].add(component["bom-ref"])
         edges[component["bom-ref"]] = set()

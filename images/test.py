@@ -149,10 +149,10 @@ class Sbom(unittest.TestCase):
         names = lambda it: {component["name"] for component in it["components"]}  # noqa: E731
         # Includes crates of enabled features; excludes macros, tests and crates of the other
         # program.
-        self.assertLessEqual({"tikv-client", "openraft", "zstd-sys", "rust-std"}, names(node))
+        self.assertLessEqual({"tikv-client", "openraft", "zstd-sys", "rust-std", "@hpke/core"}, names(node))
         self.assertLessEqual({"kube", "k8s-openapi", "rust-std"}, names(operator))
         self.assertFalse({"kube", "serde_derive", "proptest", "cc"} & names(node))
-        self.assertFalse({"openraft", "tikv-client"} & names(operator))
+        self.assertFalse({"openraft", "tikv-client", "@hpke/core"} & names(operator))
 
     def test_every_crate_has_version_licence_and_checksum(self):
         for name in IMAGES:
