@@ -161,7 +161,8 @@ def test_an_erasure_warns_of_missing_salt_and_takes_no_other_target(deal):
 
 def test_pruned_history_comes_from_another_node_and_stops_no_payment(deal):
     def prune(path, *real):
-        return (410, b'{"code": "PRUNED", "detail": "ask the archive"}') if f"/{deal}" in path else real
+        is_pruned = f"/{deal}" in path and "classes/" not in path
+        return (410, b'{"code": "PRUNED", "detail": "ask the archive"}') if is_pruned else real
 
     with behind_proxy(prune, URLS[1]) as both:
         assert both.transaction(deal).id == deal
@@ -169,3 +170,7 @@ def test_pruned_history_comes_from_another_node_and_stops_no_payment(deal):
         with pytest.raises(Pruned, match="ask the archive"):
             list(pruned.history(deal))
         assert pruned.transfer(Transfer(deal, to={bob.public: 1}, metadata={"note": 1}), alice).height
+        sale = pruned.transfer(Transfer(deal, to={bob.public: 1}, metadata={"price": 5}), alice)
+        with pytest.raises(ValueError, match="in clear"):
+            pruned.transfer(Transfer(deal, to={bob.public: 1}, metadata={"Price ": 5}), alice)
+    assert price(sale.id, regulator) == 5

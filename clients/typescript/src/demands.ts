@@ -1,6 +1,6 @@
 // The fields that the class of a write wants sealed.
 import type { ClassDefinition } from './create.js'
-import { unlessPruned } from './errors.js'
+import { hasCode, unlessPruned } from './errors.js'
 import type { Content } from './fields.js'
 import type { PublicKey } from './keys.js'
 import { agreed, currentIfAbsent, type Reads } from './reads.js'
@@ -20,9 +20,7 @@ export async function demandsOf(client: Reads, { asset, metadata }: Content): Pr
   const name = id ?? `${named?.name} ${named?.version}`
   if (known.has(name)) return known.get(name) as Demands
   const origin = id ? await unlessPruned(client.transaction(id)) : undefined
-  // The class is not known. Admission still rejects a write that lacks an envelope.
-  if (id && !origin) return {}
-  const demands = await ofVersion(client, origin ? origin.terms.class : named)
+  const demands = await (id && !origin ? fromState(client, id) : ofVersion(client, origin ? origin.terms.class : named))
   if (known.size >= REMEMBERED_MAX) known.clear()
   known.set(name, demands)
   return demands
@@ -32,10 +30,19 @@ export async function demandsOf(client: Reads, { asset, metadata }: Content): Pr
 async function ofVersion(client: Reads, reference?: { name: string; version: number }): Promise<Demands> {
   if (!reference) return {}
   const { name, version } = reference
-  return agreed(client, `version ${version} of ${name}`, async (at) => {
-    const { definition } = await currentIfAbsent(at, () => at.class(name, { version }))
-    return Object.fromEntries(
-      ((definition as Partial<ClassDefinition>).sealed ?? []).map((it) => [it.field, it.readers ?? []]),
-    )
-  })
+  return agreed(client, `version ${version} of ${name}`, (at) =>
+    currentIfAbsent(at, () => at.class(name, { version })).then(demandsIn),
+  )
+}
+
+/** A node that has pruned the CREATE of an asset still knows its class. */
+function fromState(client: Reads, asset: string): Promise<Demands> {
+  return agreed<Demands>(client, `the class of ${asset}`, (at) =>
+    at.class(asset).then(demandsIn, (error) => (hasCode(error, 'NOT_FOUND') ? {} : Promise.reject(error))),
+  )
+}
+
+function demandsIn({ definition }: { definition: unknown }): Demands {
+  const { sealed } = definition as Partial<ClassDefinition>
+  return Object.fromEntries((sealed ?? []).map((it) => [it.field, it.readers ?? []]))
 }

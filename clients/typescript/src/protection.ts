@@ -34,8 +34,10 @@ export class Protection {
     if (moved) throw new TypeError(`${moved} is an envelope, which opens only in its own transaction: seal its value`)
     const values = fieldsOf(content)
     const wanted = pathsOf(seal, values)
-    if (values.size > 0)
-      wanted.push(...Object.entries(await demandsOf(client, content)).filter(([it]) => values.has(it)))
+    const demands = values.size > 0 ? await demandsOf(client, content) : {}
+    wanted.push(...Object.entries(demands).filter(([it]) => values.has(it)))
+    const clear = [...values.keys()].filter((path) => !wanted.some(([it]) => `${path}.`.startsWith(`${it}.`)))
+    checkSpelling(clear, Object.keys(demands))
     const keys = [...new Set(wanted.flatMap(([, it]) => it))]
     const all = await Promise.all(keys.map(async (reader) => ({ reader, key: await readerKey(client, reader) })))
     const readers = new Map<string, Reader[]>()
@@ -102,6 +104,15 @@ export async function derived(transfer: Transaction, signer: Signer): Promise<{ 
     signer instanceof SigningKey ? signer : new SigningKey((await signer.sign(utf8ToBytes('cairn/secret/1'))).slice(32))
   const request = hashOf(bodyOf(withoutTerms(transfer, 'salt', 'chain', 'until', 'group')))
   return { salt: secret.mac('cairn/salt/1', request, '0'), key: secret.mac('cairn/once/1', request, '0') }
+}
+
+/** Validators accept a field in clear that differs from a demanded one only by case or white space. */
+function checkSpelling(clear: string[], demanded: string[]): void {
+  const folded = (path: string) => path.replace(/\s/g, '').toLowerCase()
+  for (const meant of demanded) {
+    const path = clear.find((it) => folded(it) === folded(meant))
+    if (path) throw new RangeError(`${path} would be sent in clear, and the class seals ${meant}: rename or seal it`)
+  }
 }
 
 function pathsOf(seal: Seal, values: Map<string, unknown>): (readonly [string, readonly PublicKey[]])[] {

@@ -178,7 +178,9 @@ export async function agreed<T>(
     }
   }
   if (seen.size === 0) throw errors.find((it) => !(it instanceof Transient)) ?? errors[0]
-  throw new Transient([`no second validator confirms ${what}`, ...errors.map((it) => it.message)].join('; '))
+  const message = [`no second validator confirms ${what}`, ...errors.map((it) => it.message)].join('; ')
+  const pruned = seen.size === 1 && errors.every((it) => hasCode(it, 'PRUNED')) && errors[0]
+  throw pruned ? Object.assign(pruned, { message }) : new Transient(message)
 }
 
 /** Repeats a read that a lagging validator may have answered with `NOT_FOUND`. */

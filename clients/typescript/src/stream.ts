@@ -2,7 +2,7 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser'
 import { Answer } from './answer.js'
 import type { Api, Query } from './api.js'
-import { Rejected, Transient } from './errors.js'
+import { hasCode, Rejected, Transient } from './errors.js'
 import type { Http } from './http.js'
 import { parse } from './json.js'
 import { sleep, within } from './waiting.js'
@@ -25,6 +25,7 @@ const SILENCE_MS_MAX = 45_000
 
 export async function* stream(http: Http, subscription: Subscription): AsyncGenerator<StreamEvent> {
   let { after, reconnectTimeoutMs = Infinity, ...query } = subscription
+  const pruned = new Set<string>()
   for (let failures = 0, lastMessage = performance.now(); ; failures++) {
     const { url } = http
     const headers = await http.headers({ path: 'stream' })
@@ -41,10 +42,12 @@ export async function* stream(http: Http, subscription: Subscription): AsyncGene
         }
         after = id ?? after
         failures = 0
+        pruned.clear()
         lastMessage = performance.now()
       }
     } catch (error) {
-      if (error instanceof Rejected) throw error
+      const hasOthers = hasCode(error, 'PRUNED') && pruned.add(url).size < http.state.urls.length
+      if (error instanceof Rejected && !hasOthers) throw error
       cause = error
     }
     http.signal?.throwIfAborted()

@@ -10,6 +10,12 @@ const rust = async (line) => JSON.parse(await cairn(`--output json ${line}`))
 const python = async (...line) => JSON.parse(await run(process.env.PYTHON, 'third_language.py', ...line))
 const values = (fields) => Object.values(fields).flatMap((it) => (it.error ? [] : [it.value]))
 
+/** The first validator has only the state of this asset. */
+function pruning(asset) {
+  const needsBlocks = new RegExp(`(?<!classes)/${asset}`)
+  return ({ url }) => (url.startsWith(urls[0]) && needsBlocks.test(url) ? problem(410, 'PRUNED') : undefined)
+}
+
 test('what one language seals, the others open, and all refuse it in another transaction', async () => {
   const [r, p, t, later] = await Promise.all([1, 2, 3, 4].map(() => account(1n)))
   await rust(`reader publish --key ${r.file}`)
@@ -66,6 +72,7 @@ test('a class has its field sealed in every write, and its data erased', { timeo
   const creation = { class: 'deal', data: { serial: 1, customer: 'C-17' }, amount: 10n, idempotencyKey: 'deal' }
   const [{ asset }, metadata] = [await wallet.create(creation), { price: 9 }]
   await assert.rejects(wallet.create({ ...creation, seal: { Customer: [owner] } }), RangeError)
+  await assert.rejects(wallet.transfer({ asset, to: owner, amount: 1n, metadata: { Price: 9 } }), /in clear/)
   const named = { asset, to: owner, amount: 10n, metadata, spend: [{ transaction_id: asset, output_index: 0 }] }
   assert.equal((await wallet.transfer(named)).id, (await wallet.transfer(named)).id)
   const [gives, gets] = [{ [asset]: 1n }, { [other.asset]: 1n }]
@@ -86,6 +93,8 @@ test('a class has its field sealed in every write, and its data erased', { timeo
     code: 'UNPROVEN_OUTPUT',
   })
   await wallet.transfer(payment)
+  const late = await new Wallet(through(pruning(asset), urls.slice(0, 2)), key).transfer({ ...payment, metadata })
+  assert.deepEqual(values(await client.open(late.id, keys)), [9])
 
   const changed = (text) => text.replaceAll('"time_ms":1', '"time_ms":2').replace('"10"', '"11"')
   const lie = async ({ url, response }) =>
@@ -96,7 +105,7 @@ test('a class has its field sealed in every write, and its data erased', { timeo
 
 test('pruned history comes from another node, and stops no payment', async () => {
   const { key, asset } = await account(2n)
-  const prune = ({ url }) => (url.startsWith(urls[0]) && url.includes(`/${asset}`) ? problem(410, 'PRUNED') : undefined)
+  const prune = pruning(asset)
   assert.equal((await through(prune).transaction(asset)).id, asset)
   const pruned = through(prune, [urls[0]])
   await assert.rejects(pruned.history(asset).toArray(), { code: 'PRUNED' })

@@ -14,7 +14,7 @@ impl Client {
     pub fn attest(&self, about: Subject, content: &Create, issuer: &SigningKey) -> Result<Sent> {
         if let Subject::Asset(asset) = about
             && let Err(error) = self.origin(&asset)
-            && !error.is_pruned()
+            && !error.needs_state()
         {
             return Err(error);
         }

@@ -14,6 +14,18 @@ use crate::{
     http::{Request, Response},
 };
 
+impl Error {
+    /// Whether only one of several validators shows an erased transaction.
+    pub fn is_unconfirmed_erasure(&self) -> bool {
+        matches!(self, Self::InvalidAnswer(it) if matches!(it.fault, Fault::UnconfirmedErasure(_)))
+    }
+
+    /// Whether a transaction cannot be checked, so that the state has to answer in its place.
+    pub(crate) fn needs_state(&self) -> bool {
+        self.is_pruned() || self.is_unconfirmed_erasure()
+    }
+}
+
 impl Client {
     /// Whether this client can ask for more than the word of one validator.
     pub fn can_confirm(&self) -> bool {

@@ -243,7 +243,7 @@ pub enum Fault {
     OtherName(TransactionId),
     /// Only one validator shows this erased transaction, whose id and signatures cannot be checked.
     #[error(
-        "says that the data of {0} was erased, and no second validator confirms the rest: add the URL of another"
+        "says that the data of {0} was erased, and no second validator confirms the rest: add the URL of another that has its block"
     )]
     UnconfirmedErasure(TransactionId),
     /// A plan or a status is not that of the erasure that was asked for.

@@ -1,7 +1,12 @@
 //! Reads from the state in place of transactions that every given node has pruned. No hash proves such an answer, so
 //! two of several nodes must give it.
 
-use crate::{Client, Error, Escrowed, Height, PublicKey, Query, Result, TransactionId, Unspent};
+use cairn_api_types::ClassVersion;
+use cairn_ledger::class::Class;
+
+use crate::{
+    Client, Error, Escrowed, Height, PublicKey, Query, Result, SealingError, TransactionId, Unspent,
+};
 
 /// The HTTP status of `PRUNED`, in both versions of the API.
 pub(crate) const GONE: u16 = 410;
@@ -78,6 +83,23 @@ impl Client {
         self.is_certified()
             || !self.can_confirm()
             || self.each_alone().filter(agrees).nth(1).is_some()
+    }
+
+    /// The version of the class of an asset, as two nodes or the only one have it.
+    pub(crate) fn class_from_state(&self, asset: &TransactionId) -> Result<Option<Class>> {
+        let path = format!("/api/v2/classes/{asset}?min_height={}", self.seen_height());
+        let read = |client: Self| match client.find(&path).ok()? {
+            Some(answer) => answer.json::<ClassVersion>().ok()?.parse().ok().map(Some),
+            None => Some(None),
+        };
+        let mut seen = Vec::new();
+        for class in self.each_alone().filter_map(read) {
+            if !self.can_confirm() || seen.contains(&class) {
+                return Ok(class);
+            }
+            seen.push(class);
+        }
+        Err(SealingError::ClassUnconfirmed(*asset).into())
     }
 
     fn each_alone(&self) -> impl Iterator<Item = Self> {

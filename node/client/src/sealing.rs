@@ -18,6 +18,7 @@ use cairn_ledger::{
 };
 use cairn_seal::{
     Fields, Reader, Sealed, free_form, has_data, has_field, has_salt, sealed_bytes_max,
+    similar_fields,
 };
 
 pub use self::{readers::PublishedKey, repeatable::Repeatable};
@@ -208,7 +209,7 @@ impl Client {
         };
         let asks = has_data(&free_form("null", metadata)) && self.salting()? == Salting::On;
         let class = match if asks { class() } else { Ok(None) } {
-            Err(error) if error.is_pruned() => None,
+            Err(error) if error.needs_state() => self.class_from_state(asset)?,
             found => found?,
         };
         self.protection_of((None, metadata), class.as_ref(), seals)
@@ -260,7 +261,7 @@ impl Client {
                 self.notify(&Notice::DemandedReaders { field: &demand.field, readers: &added });
             }
         }
-        Ok(())
+        check_spelling(class, contents, to)
     }
 
     /// A chain that takes salt always will, so that answer is kept.
@@ -282,6 +283,19 @@ impl Client {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Fails for a field in clear that differs from a demanded one only by case or white space. Validators accept it.
+fn check_spelling(class: &Class, contents: &[Vec<u8>], sealed: &Audiences) -> Result<()> {
+    let is_clear =
+        |path: &String| !sealed.keys().any(|it| format!("{path}.").starts_with(&format!("{it}.")));
+    for demand in &class.sealed {
+        let mut similar = contents.iter().flat_map(|it| similar_fields(it, &demand.field));
+        if let Some(path) = similar.find(is_clear) {
+            return Err(SealingError::Misspelled(path, demand.field.clone()).into());
+        }
+    }
+    Ok(())
 }
 
 /// The paths that a name can mean.

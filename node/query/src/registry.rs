@@ -52,6 +52,19 @@ impl Query {
         }))
     }
 
+    /// The version of the class under which an asset was created. It needs no block.
+    pub fn class_of_asset(
+        &self,
+        asset: TransactionId,
+        as_of: Height,
+    ) -> Result<Option<ClassVersion>, StoreError> {
+        if self.committed_at(&asset, as_of)?.is_none() {
+            return Ok(None);
+        }
+        let class = self.in_registry(|registry, view| registry.class_of(view, asset))?;
+        class.map_or(Ok(None), |it| self.class(&it.name, Some(it.version), as_of))
+    }
+
     /// Whether the version of an asset's class lets issuers add shares.
     pub fn is_reissuable(&self, asset: TransactionId) -> Result<bool, StoreError> {
         self.in_registry(|registry, view| matches!(registry.kind(view, asset), Kind::OfClass(class) if class.reissuable))

@@ -21,6 +21,6 @@ pub use self::{
     opening::{Field, Grant, OpenError, Sealed, in_clear, may_be_sealed},
     publication::Publication,
     salt::{Derived, has_data, has_salt},
-    tree::{free_form, has_field},
+    tree::{free_form, has_field, similar_fields},
     writing::{Fields, SealError, protect, with_terms},
 };

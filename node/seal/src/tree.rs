@@ -22,6 +22,23 @@ pub fn has_field(transaction: &[u8], path: &str) -> bool {
     field(&mut parse(transaction), path).is_some()
 }
 
+/// The fields of a transaction that have this path, without regard to case and white space.
+pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
+    let folded = |name: &str| name.replace(char::is_whitespace, "").to_lowercase();
+    let (root, mut names) = (parse(transaction), path.split('.'));
+    let part = names.next().unwrap_or_default();
+    let start = root.get(part).or_else(|| root.get("asset")?.get(part));
+    let mut found = Vec::from_iter(start.map(|it| (part.to_owned(), it)));
+    for wanted in names.map(folded) {
+        for (path, parent) in std::mem::take(&mut found) {
+            let members = parent.as_object().unwrap_or_default().iter();
+            let similar = members.filter(|(name, _)| folded(name) == wanted);
+            found.extend(similar.map(|(name, value)| (format!("{path}.{name}"), value)));
+        }
+    }
+    found.into_iter().map(|(path, _)| path).collect()
+}
+
 /// A text that is no JSON counts as null, which has no fields.
 pub(crate) fn parse(text: &[u8]) -> Value<'_> {
     json::parse(text, Strictness::Strict).unwrap_or(Value::Null)

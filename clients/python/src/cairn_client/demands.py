@@ -3,7 +3,7 @@
 from . import reads
 from .canonical import Json
 from .effects import Flow
-from .errors import Pruned
+from .errors import NotFound, Pruned
 from .session import Session, with_query
 from .transaction import TERMS
 
@@ -19,9 +19,9 @@ def demands_of(session: Session, content: Json) -> Flow[dict[str, list[str]]]:
         try:
             terms = (yield from reads.transaction(session, asset)).terms if asset else terms
         except Pruned:
-            # The class is not known. Admission still rejects a write that lacks an envelope.
-            return {}
-        known = (yield from _of_version(session, terms["class"])) if "class" in terms else {}
+            known = yield from _from_state(session, asset)
+        else:
+            known = (yield from _of_version(session, terms["class"])) if "class" in terms else {}
         if len(session.demands) >= _REMEMBERED_MAX:
             session.demands.clear()
         session.demands[name] = known
@@ -33,8 +33,23 @@ def _of_version(session: Session, reference: Json) -> Flow[dict[str, list[str]]]
     name, version = reference["name"], reference["version"]
     path = with_query(f"classes/{name}", {"version": version})
 
-    def demands(at: Session) -> Flow[list[Json]]:
-        return list((yield from reads.current_if_absent(at, path))["definition"].get("sealed") or [])
+    def demands(at: Session) -> Flow[dict[str, list[str]]]:
+        return _demands_in((yield from reads.current_if_absent(at, path)))
 
-    found = yield from session.agreed(demands, f"version {version} of {name}")
-    return {it["field"]: it.get("readers", []) for it in found}
+    return (yield from session.agreed(demands, f"version {version} of {name}"))
+
+
+def _from_state(session: Session, asset: str) -> Flow[dict[str, list[str]]]:
+    """A node that has pruned the CREATE of an asset still knows its class."""
+
+    def demands(at: Session) -> Flow[dict[str, list[str]]]:
+        try:
+            return _demands_in((yield from at.read(f"classes/{asset}")))
+        except NotFound:
+            return {}
+
+    return (yield from session.agreed(demands, f"the class of {asset}"))
+
+
+def _demands_in(version: Json) -> dict[str, list[str]]:
+    return {it["field"]: it.get("readers", []) for it in version["definition"].get("sealed") or []}

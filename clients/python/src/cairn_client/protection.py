@@ -1,7 +1,7 @@
 """Salts a write, and seals the fields that the caller or the class names."""
 
 import secrets
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from .canonical import Json, canonical, digest, parse
@@ -71,9 +71,11 @@ def protection_of(session: Session, content: Json, seal: Seal, signer: Signer | 
         raise ValueError(f"{path} is an envelope, which opens only in its own transaction: seal its value")
     values = fields_of(content)
     wanted = _paths(seal, values)
-    for path, demanded in (yield from demands_of(session, content)).items() if values else ():
+    demands = (yield from demands_of(session, content)) if values else {}
+    for path, demanded in demands.items():
         if path in values:
             wanted.setdefault(path, set()).update(demanded)
+    _check_spelling(values, demands, wanted)
     for path, readers in wanted.items():
         if not 1 <= len(readers) <= READERS_MAX:
             raise ValueError(f"{path} needs 1 to {READERS_MAX} readers in `seal`")
@@ -97,6 +99,18 @@ def derived(transfer: Prepared, signer: Signer) -> tuple[str, str]:
     key = signer if isinstance(signer, SigningKey) else SigningKey(signer.sign(b"cairn/secret/1")[32:])
     request = digest(without_terms(transfer.body, "salt", "chain", "until", "group"))
     return key.mac("cairn/salt/1", request, "0"), key.mac("cairn/once/1", request, "0")
+
+
+def _check_spelling(paths: Collection[str], demanded: Collection[str], sealed: Collection[str]) -> None:
+    """Validators accept a field in clear that differs from a demanded one only by case or white space."""
+
+    def folded(path: str) -> str:
+        return "".join(path.split()).lower()
+
+    demands = {folded(it): it for it in demanded}
+    for path in paths:
+        if (meant := demands.get(folded(path))) and not any(f"{path}.".startswith(f"{it}.") for it in sealed):
+            raise ValueError(f"{path} would be sent in clear, and the class seals {meant}: rename or seal it")
 
 
 def _paths(seal: Seal, values: Json) -> dict[str, set[str]]:

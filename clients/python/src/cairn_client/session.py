@@ -7,7 +7,7 @@ from urllib.parse import parse_qs, urlencode
 
 from .canonical import Json
 from .effects import Flow, Request, Sleep, T, call
-from .errors import CairnError, InvalidAnswer, PaymentError, Transient
+from .errors import CairnError, InvalidAnswer, PaymentError, Pruned, Transient
 from .response import PRUNED, Response, answer_of
 
 RETRY_AFTER_MAX_S = 10
@@ -131,7 +131,10 @@ class Session:
                 return found
         if not seen:
             raise min(errors, key=lambda it: isinstance(it, Transient))
-        raise Transient("; ".join([f"no second validator confirms {what}", *map(str, errors)]))
+        message = "; ".join([f"no second validator confirms {what}", *map(str, errors)])
+        if len(seen) == 1 and all(isinstance(it, Pruned) for it in errors):
+            raise Pruned(message, "PRUNED")
+        raise Transient(message)
 
     def current_height(self) -> Flow[int]:
         """The height of a quorum. Later reads see all that was committed before."""

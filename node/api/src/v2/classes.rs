@@ -64,7 +64,7 @@ fn item(query: &Query, row: &Row, as_of: Height) -> Shown<ClassVersion> {
     operation_id = "get_class",
     tag = "classes",
     params(
-        ("name" = String, Path, description = "The name of the class"),
+        ("name" = String, Path, description = "The name of the class; or, without `version`, the id of an asset for its own version"),
         ("version" = Option<u64>, Query, description = "The version; by default the current one"),
         AsOf,
     ),
@@ -82,8 +82,15 @@ async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
     let parameters = QueryParameters::ask(api, uri, &["version", "as_of"]).await?;
     let version = parameters.read("version", "a whole number", |it| number(it)?.try_into().ok())?;
     let height = as_of(api, parameters.height("as_of")?).await?;
-    class_name(name).ok_or_else(malformed_path)?;
-    let class = read_class(api, name, version, height).await?;
+    // A name is shorter than an id.
+    let class = if let (Ok(asset), None) = (name.parse(), version) {
+        let read =
+            move |query: &Query| Ok(At { height, found: query.class_of_asset(asset, height)? });
+        api.read(read).await?.found
+    } else {
+        class_name(name).ok_or_else(malformed_path)?;
+        read_class(api, name, version, height).await?
+    };
     Ok(at(height, Json(class.ok_or(ApiError::NotFound)?)))
 }
 

@@ -82,7 +82,10 @@ impl<'a> Sheet<'a> {
         if let Some(name) = self.asset_names.get(id) {
             return Ok(name.clone());
         }
-        let name = csv::asset_name(self.client.transaction(id)?.bytes());
+        let name = match self.client.library().transaction(id) {
+            Err(error) if error.is_unconfirmed_erasure() => "(erased)".to_owned(),
+            creation => csv::asset_name(creation.map_err(failure)?.bytes()),
+        };
         self.asset_names.insert(*id, name.clone());
         Ok(name)
     }

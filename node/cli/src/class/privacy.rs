@@ -22,7 +22,7 @@ pub(super) struct PrivacyFlags {
     /// Who may erase data without an election; name all of them
     #[arg(long, value_name = "WHO", value_delimiter = ',', ignore_case = true, value_parser = ["issuer", "owner", "administrator", "nobody"])]
     erasable_by: Vec<String>,
-    /// The age from which anybody may erase the data of a transaction, such as 365d; or none
+    /// The age at which the validators erase the data of a transaction, such as 365d; or none
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     retention: Option<u64>,
 }

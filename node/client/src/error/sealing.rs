@@ -29,6 +29,16 @@ pub enum SealingError {
         /// The path of the field.
         field: String,
     },
+    /// The write has the first field, and its class demands a seal for the second.
+    #[error(
+        "`{0}` would be sent in clear, and the class seals `{1}`: rename the field, or seal it too; nothing was sent"
+    )]
+    Misspelled(String, String),
+    /// The CREATE of this asset cannot be checked, and no two nodes agree on its class.
+    #[error(
+        "no two nodes confirm the class of {0}, which may demand sealed fields: try again, or add the URL of another; nothing was sent"
+    )]
+    ClassUnconfirmed(TransactionId),
     /// This field is unique in its class.
     #[error("`{0}` is unique, so validators must read it, and it cannot be sealed")]
     Unique(String),

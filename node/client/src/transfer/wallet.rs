@@ -111,7 +111,7 @@ impl Wallet<'_> {
             let maker = match makers.entry(output.transaction) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => match self.client.transaction(&output.transaction) {
-                    Err(error) if error.is_pruned() => {
+                    Err(error) if error.needs_state() => {
                         if state.is_empty() {
                             state = self.client.spendable_from_state(self.keys, &asset)?;
                         }
@@ -164,7 +164,7 @@ impl Wallet<'_> {
                 .client
                 .origin(&asset)
                 .err()
-                .filter(|it| !it.is_pruned())
+                .filter(|it| !it.needs_state())
                 .unwrap_or(nothing.into());
         };
         let joint = sum(&held.locked);
