@@ -48,7 +48,10 @@ async fn look_up(api: &Arc<Api>, request: Request) -> Result<Response, ApiError>
     let (asked, as_of) = (asked.ok_or(ApiError::Value { name: "body", wanted })?, api.latest());
     let read = api.read(move |query| {
         let report = |id: TransactionId| {
-            query.committed_at(&id, as_of).map(|it| it.map(|at| Report::committed(id, at, as_of)))
+            // A pruned or damaged block does not change that the transaction is committed.
+            let erased = |at| query.body_of(at).and_then(|it| query.erased(&it)).ok().flatten();
+            let found = |at| Report { erased: erased(at), ..Report::committed(id, at, as_of) };
+            query.committed_at(&id, as_of).map(|it| it.map(found))
         };
         let ids = asked.ids.iter().copied().map(report).collect::<Result<_, _>>()?;
         let rows = asked

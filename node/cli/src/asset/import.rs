@@ -311,9 +311,13 @@ fn missing(
     Ok(items)
 }
 
-fn line_of_existing(row: u64, Existing { id, differences }: &Existing) -> Row {
+fn line_of_existing(row: u64, Existing { id, differences, erased }: &Existing) -> Row {
     if differences.is_empty() {
-        return line(row, &json!({ "id": id, "status": "committed", "resubmitted": true }).into());
+        let mut report = json!({ "id": id, "status": "committed", "resubmitted": true });
+        if erased.is_some() {
+            report["erased"] = json!(erased);
+        }
+        return line(row, &report.into());
     }
     let mut json = Json::from(json!({ "row": row, "id": id, "status": "differs" }));
     json.set("differences", Json::Array(differences.iter().map(Difference::json).collect()));
@@ -328,7 +332,10 @@ fn line(row: u64, report: &Json) -> Row {
         true => "was there already".to_owned(),
         false => cell(&report["status"]),
     };
-    let reason = report["reason"]["message"].as_str().unwrap_or_default().to_owned();
+    let reason = match report["erased"].is_null() {
+        true => report["reason"]["message"].as_str().unwrap_or_default().to_owned(),
+        false => "its data was erased, and is not written again".to_owned(),
+    };
     let mut json = report.clone();
     json.set("row", Json::Number(row.to_string()));
     let cells = vec![row.to_string(), text(&report["id"]), status, cell(&report["height"]), reason];

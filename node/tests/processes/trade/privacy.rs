@@ -76,6 +76,7 @@ fn a_class_adds_its_readers(market: &Market) {
     market.run(r#"class create deal --unique number --salted --seal price --for c --erasable-by issuer --schema {"properties":{"number":{},"price":{"minimum":1}}}"#);
     market.refuses(&CREATE.replace("30", "0"), "asset.data.price");
     market.refuses(&format!("{CREATE} --seal number=b"), "is unique");
+    market.refuses(&CREATE.replace("price", "Price"), "`data.Price` would be sent in clear");
     market.twice(CREATE);
     market.write("deals.csv", "number,price\n1,10\n2,20\n");
     let ids = market.imported(IMPORT, false);
@@ -91,6 +92,8 @@ fn erased_data_stays_erased(market: &Market) {
     let (ids, third) = (market.imported(IMPORT, true), market.id(CREATE));
     market.shell.says(&words(&format!("erase {} {third} --yes --wait", ids[0].as_str().unwrap())));
     assert_eq!((market.imported(IMPORT, true), market.id(CREATE)), (ids, third.clone()));
+    assert_eq!(market.shell.says(&words(IMPORT)).matches("its data was erased").count(), 1);
+    market.refuses(&IMPORT.replace("deals", "edited"), "a different asset");
     market.refuses("open deal/1 --key c", "was erased");
     market.run("asset transfer --asset deal/3 --to b");
     for line in ["asset show deal/3", "asset history deal/3", &format!("tx show {third}")] {

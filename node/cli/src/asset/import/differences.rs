@@ -36,9 +36,9 @@ impl fmt::Display for Difference {
 /// the ledger, with the sealed values that the file has too.
 pub(super) fn of_creations(file: &Parsed, ledger: &Parsed, data: Json) -> Vec<Difference> {
     let mut theirs = compared(ledger);
-    theirs[0].1 = data;
-    // Erased data cannot differ.
-    let pairs = compared(file).into_iter().zip(theirs).skip(ledger.mark().is_some().into());
+    // Nothing shows that erased data was that of this row.
+    theirs[0].1 = if ledger.mark().is_some() { "erased".into() } else { data };
+    let pairs = compared(file).into_iter().zip(theirs);
     pairs.flat_map(|((name, file), (_, ledger))| of_values(name, &file, &ledger)).collect()
 }
 

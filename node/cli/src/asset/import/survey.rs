@@ -3,7 +3,7 @@
 use cairn_base::exit::Failure;
 use cairn_client::{
     Repeatable,
-    api::TransactionStatus,
+    api::{Report, TransactionStatus, erasures::Erased},
     seal::{Sealed, in_clear},
 };
 use cairn_ledger::{
@@ -31,6 +31,7 @@ use crate::{
 pub(super) struct Existing {
     pub(super) id: TransactionId,
     pub(super) differences: Vec<Difference>,
+    pub(super) erased: Option<Erased>,
 }
 
 /// A row, and its asset if one was found.
@@ -117,7 +118,7 @@ impl Survey<'_> {
     }
 
     /// For each row, the asset that an earlier import has made of it.
-    fn committed(&self, writes: &[Repeatable]) -> Result<Vec<Option<TransactionId>>, Failure> {
+    fn committed(&self, writes: &[Repeatable]) -> Result<Vec<Option<Report>>, Failure> {
         let Some(client) = self.client.map(Client::library) else {
             return Ok(vec![None; writes.len()]);
         };
@@ -133,21 +134,30 @@ impl Survey<'_> {
                     .filter(|it| it.status == TransactionStatus::Committed);
             }
         }
-        Ok(reports.into_iter().map(|report| report?.id).collect())
+        Ok(reports)
     }
 
     /// `same` was made of this very row, and `holder` has one of its unique values.
     fn existing(
         &self,
         draft: &Draft<'_>,
-        same: Option<TransactionId>,
+        same: Option<Report>,
         holder: Option<TransactionId>,
     ) -> Result<Option<Existing>, Failure> {
+        let (same, erased) = same.map_or((None, None), |it| (it.id, it.erased));
         let (Some(client), Some(id)) = (self.client, same.or(holder)) else { return Ok(None) };
         let mut differences = Vec::new();
-        if same.is_none() || self.seals(draft) {
-            let (theirs, own) =
-                (client.transaction(&id)?, self.issuer.unsalted(draft, self.terms)?);
+        if same.is_none() || self.seals(draft) && erased.is_none() {
+            let theirs = match client.library().transaction(&id) {
+                // The node that has found the row may have pruned its block.
+                Err(error) if same.is_some() && error.is_unconfirmed_erasure() => {
+                    let report = client.library().report(&id).map_err(failure)?;
+                    let erased = report.and_then(|it| it.erased);
+                    return Ok(Some(Existing { id, differences, erased }));
+                }
+                found => found.map_err(failure)?,
+            };
+            let own = self.issuer.unsalted(draft, self.terms)?;
             let sealed = Sealed::read(theirs.bytes());
             let (equal, is_certain) = sealed.compare(&own, Some(&self.issuer.key));
             if !is_certain {
@@ -172,6 +182,6 @@ impl Survey<'_> {
                 ));
             }
         }
-        Ok(Some(Existing { id, differences }))
+        Ok(Some(Existing { id, differences, erased }))
     }
 }
