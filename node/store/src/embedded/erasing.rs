@@ -14,7 +14,7 @@ use super::{Embedded, segments::with_ends};
 use crate::{StoreError, erased::edited, files::sync_directory};
 
 /// The most that is packed in a second while blocks are being committed.
-const BYTES_PER_SECOND: f64 = 32.0 * 1024.0 * 1024.0;
+const BYTES_PER_SECOND: f64 = 64.0 * 1024.0 * 1024.0;
 
 impl Embedded {
     /// See [`crate::Maintenance::erase`].

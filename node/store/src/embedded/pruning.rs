@@ -36,7 +36,7 @@ pub(super) type Unswept = Option<u64>;
 pub(super) fn irreplaceable(path: &Path, why: &dyn std::fmt::Display) -> StoreError {
     let what = format!(
         "{why}, and the blocks to rebuild it are pruned; a node with peers joins again at its \
-         next start, and a single validator needs `cairn restore`"
+         next start, and a single validator needs `cairn backup restore`"
     );
     corrupt(path, 0, what)
 }
