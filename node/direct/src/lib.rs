@@ -19,6 +19,7 @@
 //! | `pool` | the batches that are in no block yet, and when each is due |
 //! | `shares` | the share of a block that each origin gets |
 //! | `contents` | the batches of proposed blocks, and the wait for missing ones |
+//! | `erased` | the batches of a block that arrives after an erasure |
 //! | `relays` | the way around a link that is cut or slow |
 //! | `path` | all of it for one validator |
 //!
@@ -37,6 +38,7 @@
 
 mod batch;
 mod contents;
+mod erased;
 mod note;
 mod path;
 mod pool;

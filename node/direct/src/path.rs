@@ -1,10 +1,10 @@
 //! The direct path of one validator, while one set of validators votes.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{borrow::Cow, collections::HashSet, sync::Arc, time::Duration};
 
 use cairn_consensus::{message::Message, record::SignedKind, reports::RoundTrips};
 use cairn_ledger::{
-    block::{Body, Header},
+    block::{Block, Body, Header},
     execution::Candidate,
     ids::{BlockId, Height, Peer},
     transaction::Admitted,
@@ -328,6 +328,11 @@ impl DirectPath {
         let own = ended.iter().filter(|it| it.batch.origin().validator == self.me);
         self.actions.extend(own.map(|it| Action::Ended(it.batch.id())));
         ended.into_iter().map(|Ended { ending, .. }| ending).collect()
+    }
+
+    /// The body that [`DirectPath::decided`] needs: with the held transactions in place of their erased forms.
+    pub fn as_proposed<'b>(&self, block: &'b Block) -> Cow<'b, Body> {
+        crate::erased::as_proposed(block, self.pool.transactions_before(block.header.height))
     }
 
     /// Drops the batches of the last blocks. A peer that still needs one fetches the block.

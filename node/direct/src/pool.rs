@@ -408,6 +408,12 @@ impl Pool {
         self.held(id).map(|held| &held.batch).or_else(|| self.ended.get(id).and_then(|_| served()))
     }
 
+    /// The transactions of the batches that were made before a block.
+    pub(crate) fn transactions_before(&self, height: Height) -> impl Iterator<Item = &Arc<[u8]>> {
+        let earlier = self.all().filter(move |held| held.batch.origin().height < height);
+        earlier.flat_map(|held| held.batch.transactions())
+    }
+
     pub(crate) fn forget_decided(&mut self) {
         self.served.clear();
     }

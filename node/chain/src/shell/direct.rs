@@ -119,7 +119,8 @@ impl<H: Host> Chain<H> {
     /// Removes the batches of a stored block. The mempool must know the block before.
     pub(super) fn batches_decided(&mut self, block: &Block) {
         let Some(direct) = &mut self.direct else { return };
-        for ending in direct.decided(block.header.height, &block.body, self.timers.now()) {
+        let body = direct.as_proposed(block);
+        for ending in direct.decided(block.header.height, &body, self.timers.now()) {
             match ending {
                 Ending::Ordered => self.metrics.batches.with_label_values(&["log"]).inc(),
                 Ending::Direct => self.metrics.batches.with_label_values(&["direct"]).inc(),
