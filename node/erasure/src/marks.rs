@@ -93,7 +93,12 @@ impl Eraser {
     }
 
     pub(crate) fn check_marks(&self, block: &Block) {
-        if let Some(needs) = self.unproven(block).iter().map(|(_, mark)| mark.height).max() {
+        // A restore excuses a mark only until its erasure is known, and the scan may not have come to that yet.
+        let excused = block.marks().filter(|(_, mark)| {
+            self.restored.contains_key(&mark.erasure) && mark.height <= self.query.height()
+        });
+        if let Some(needs) = excused.chain(self.unproven(block)).map(|(_, mark)| mark.height).max()
+        {
             let claim = Claim { needs, since: Stopwatch::start() };
             let (height, mut scan) = (block.header.height, self.scan.lock());
             if scan.notes.abandoned.after(Height(height.0 - 1)) != Some(height) {
