@@ -2,7 +2,8 @@
 
 use std::{
     fs::{self, File},
-    io,
+    io::{self, Write},
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
@@ -77,6 +78,14 @@ pub fn replace(
             io_error("writing", path)(source)
         })?;
     sync_directory(directory)
+}
+
+/// Does the same for a file that only its owner may read.
+pub(crate) fn replace_secret(path: &Path, secret: &[u8]) -> Result<(), StoreError> {
+    replace(path, |file| {
+        file.set_permissions(fs::Permissions::from_mode(0o600))?;
+        file.write_all(secret)
+    })
 }
 
 /// Removes a file, unless it is gone.
@@ -214,7 +223,7 @@ impl Directory {
     fn write_label(&self, format: u32, chain: ChainId) -> Result<(), StoreError> {
         let label = serde_json::to_string(&Label { format, chain: Some(chain) });
         let line = label.expect("a label is JSON") + "\n";
-        replace(&self.join("store.json"), |file| io::Write::write_all(file, line.as_bytes()))
+        replace(&self.join("store.json"), |file| file.write_all(line.as_bytes()))
     }
 
     /// Raises the format before a block of an upgraded chain is stored. Programs that know only

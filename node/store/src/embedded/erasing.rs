@@ -24,6 +24,12 @@ impl Embedded {
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<(), StoreError> {
         let (log, tip) = (self.blocks.log(), self.state.read().tip.height);
+        // Packing would take their records for leftovers.
+        if log.has_forgotten_blocks() {
+            return Err(StoreError::Unreachable(
+                "it first fetches the blocks after a damaged one".to_owned(),
+            ));
+        }
         let mut by_segment = BTreeMap::<u32, BTreeSet<Height>>::new();
         for &height in heights.iter().filter(|height| **height <= tip) {
             if let Some(span) = log.span(height) {

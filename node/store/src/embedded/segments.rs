@@ -126,6 +126,8 @@ pub(super) struct Log {
     /// Readers hold it from the look at a place until its file is open. Commits do not need it.
     names: RwLock<()>,
     pruned_to: AtomicU64,
+    /// The last block that [`Log::truncate`] has forgotten.
+    forgotten_to: Mutex<Height>,
     /// For segments that were searched for leftovers, the offset from which there were none.
     zeros_from: Mutex<BTreeMap<u32, u64>>,
 }
@@ -210,6 +212,7 @@ impl Log {
             moved: Mutex::new(moved),
             names: RwLock::default(),
             pruned_to: AtomicU64::default(),
+            forgotten_to: Mutex::new(Height(0)),
             zeros_from: Mutex::default(),
             tail: Mutex::new(Tail {
                 segment,
@@ -242,11 +245,17 @@ impl Log {
     /// Forgets the blocks above a height. Their records stay in the files. The next opening finds
     /// them again, unless other blocks were appended at these heights.
     pub(super) fn truncate(&self, height: Height) {
+        *self.forgotten_to.lock() = self.height();
         self.spans.write().truncate(usize::try_from(height.0).expect("spans fit memory"));
         let forgotten = self.moved().split_off(&height.next());
         if !forgotten.is_empty() {
             self.forget_moved(&forgotten);
         }
+    }
+
+    /// Whether the files have forgotten blocks that were not fetched again. They may be the last intact copies.
+    pub(super) fn has_forgotten_blocks(&self) -> bool {
+        self.height() < *self.forgotten_to.lock()
     }
 
     /// Writes and syncs the record of a block above the last one. Blocks in between are missing.

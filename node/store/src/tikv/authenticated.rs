@@ -7,7 +7,6 @@
 use std::{
     collections::HashMap,
     fs,
-    io::Write as _,
     ops::Range,
     path::{Path, PathBuf},
     sync::Arc,
@@ -22,7 +21,7 @@ use super::{
 };
 use crate::{
     Findings, Problem, StoreError,
-    files::{corrupt, io_error, replace},
+    files::{corrupt, io_error, replace_secret},
 };
 
 /// The size of the keyed hash (MAC). Guessing one takes 2^128 attempts.
@@ -45,7 +44,7 @@ impl Secret {
             return Ok(Self(secret));
         }
         let secret: [u8; 32] = cairn_base::clock::random();
-        replace(path, |file| file.write_all(&secret))?;
+        replace_secret(path, &secret)?;
         Ok(Self(secret))
     }
 

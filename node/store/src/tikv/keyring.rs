@@ -1,7 +1,7 @@
 //! The file `tikv.keys`, which has the key of each block's pieces. A rewritten block has a new key, and lies beside
 //! the old one in TiKV. So replacing this file commits the new version, and makes the old one unreadable.
 
-use std::{fs, io::Write, ops::Range, path::PathBuf};
+use std::{fs, ops::Range, path::PathBuf};
 
 use cairn_ledger::{block::Header, ids::Height};
 use cairn_tikv::{KeyTree, Pair, TreeKey};
@@ -10,7 +10,7 @@ use parking_lot::RwLock;
 use super::families::blocks;
 use crate::{
     StoreError,
-    files::{corrupt, io_error, replace},
+    files::{corrupt, io_error, replace_secret, sync_directory},
 };
 
 /// The last resort when a file on the volume cannot be rebuilt.
@@ -31,6 +31,8 @@ impl Keyring {
     /// Without the file the keys are new, and [`Keyring::create`] has to follow.
     pub(super) fn open(path: PathBuf) -> Result<Self, StoreError> {
         let tree = if path.exists() {
+            // The last process may have ended before this sync, and the blocks of the earlier keys are deleted next.
+            path.parent().map_or(Ok(()), sync_directory)?;
             let bytes = fs::read(&path).map_err(io_error("reading", &path))?;
             let what = format!("it is damaged: restore it, or {START_ANEW}");
             KeyTree::decode(&bytes).ok_or_else(|| corrupt(&path, 0, what))?
@@ -62,7 +64,7 @@ impl Keyring {
     pub(super) fn change(&self, change: impl FnOnce(&mut KeyTree)) -> Result<(), StoreError> {
         let mut tree = self.tree.read().clone();
         change(&mut tree);
-        replace(&self.path, |file| file.write_all(&tree.encode()))?;
+        replace_secret(&self.path, &tree.encode())?;
         *self.tree.write() = tree;
         Ok(())
     }
