@@ -13,6 +13,7 @@ metadata:
     {{- with $.Values.dashboards.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 data:
   {{ base $path }}: |
-    {{- $.Files.Get $path | nindent 4 }}
+    {{- /* Without indentation: `kubectl apply` copies the object into an annotation of at most 256 KiB. */}}
+    {{- regexReplaceAll "(?m)^ +" ($.Files.Get $path) "" | nindent 4 }}
 {{- end }}
 {{- end }}

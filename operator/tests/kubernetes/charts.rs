@@ -106,7 +106,9 @@ fn dashboards_are_complete_and_found_by_grafana() {
         assert_eq!(metadata["labels"]["team"], "ledger");
         for (name, dashboard) in map["data"].as_object().unwrap() {
             let file = fs::read_to_string(root().join("dashboards").join(name)).unwrap();
-            assert_eq!(*dashboard, *file, "{name} is not the one that is committed");
+            let [ours, committed] = [dashboard.as_str().unwrap(), &file]
+                .map(|it| it.lines().map(str::trim_start).collect::<Vec<_>>());
+            assert_eq!(ours, committed, "{name} is not the one that is committed");
             came.push(name.clone());
         }
     }
