@@ -160,9 +160,11 @@ fn nodes_on_an_abandoned_branch_stop_although_the_recovery_is_pruned() {
         run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
         run(&shell, "backup verify backup --genesis trusted.json");
     };
-    let prepend = |node: &Node, line: &str| {
-        let text = fs::read_to_string(node.config()).unwrap();
-        fs::write(node.config(), format!("{line}\n{text}")).unwrap();
+    let set = |node: &Node, section: &str, key: &str, value: toml::Value| {
+        let mut file: toml::Table = fs::read_to_string(node.config()).unwrap().parse().unwrap();
+        let section = file.entry(section).or_insert_with(|| toml::Table::new().into());
+        section.as_table_mut().unwrap().insert(key.to_owned(), value);
+        fs::write(node.config(), file.to_string()).unwrap();
     };
     let mut full = set_up(&federation, "full", 0);
     admit(&federation, &full);
@@ -171,7 +173,7 @@ fn nodes_on_an_abandoned_branch_stop_although_the_recovery_is_pruned() {
     back_up();
     let recovery = validator.end().unwrap() + 1;
     (0..17).for_each(|_| _ = validator.commits());
-    prepend(&full, "join.snapshot = false");
+    set(&full, "join", "snapshot", false.into());
     full.start();
     restart_pruning(&mut pruning);
     gets(&full, &validator.commits());
@@ -180,7 +182,7 @@ fn nodes_on_an_abandoned_branch_stop_although_the_recovery_is_pruned() {
 
     fs::remove_dir_all(validator.data()).unwrap();
     run(&shell, "backup restore backup --data validator-0/data");
-    prepend(validator, "federation.recover = 'automatic'");
+    set(validator, "federation", "recover", "automatic".into());
     validator.start();
     until("it votes again", || validator.status().filter(|it| it["voting"] == true));
     (0..36).for_each(|_| _ = validator.commits());
