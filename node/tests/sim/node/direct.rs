@@ -181,9 +181,16 @@ impl Node {
     pub(super) fn forget_batches(&mut self, block: &Block) {
         let Some(process) = &mut self.process else { return };
         let (height, body) = (block.header.height, block.body.iter().collect::<HashSet<_>>());
+        let has_erased = |bytes: &[u8]| {
+            block.marks().any(|(index, mark)| {
+                cairn_ledger::erasure::erased_form(bytes, &block.outcomes[index as usize], mark)
+                    .is_ok_and(|form| body.contains(&form))
+            })
+        };
         process.batches.held.retain(|_, (batch, _)| {
             let made = batch.origin().height;
-            let is_in = made < height && batch.transactions().iter().all(|it| body.contains(it));
+            let is_in = made < height
+                && batch.transactions().iter().all(|it| body.contains(it) || has_erased(it));
             !is_in && height.0 < made.0.saturating_add(LIFETIME.into())
         });
     }
