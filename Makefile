@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
-# How many seeds the simulation runs. Continuous integration runs 300.
+# How many seeds the simulation runs. Continuous integration runs 200.
 SIMULATION_SEEDS ?= 100
 # Tools that are not part of the project are kept outside the tree.
 TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/cairn-tools
