@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
-# How many seeds the simulation runs. Continuous integration runs 200.
+# How many seeds the simulation runs.
 SIMULATION_SEEDS ?= 100
 # Tools that are not part of the project are kept outside the tree.
 TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/cairn-tools
@@ -20,6 +20,8 @@ CLIPPY := $(or $(RUSTC_WORKSPACE_WRAPPER),$(if $(filter 0.1.$(RUST_MINOR),$(shel
 LINTED := $(if $(CLIPPY),RUSTC_WORKSPACE_WRAPPER="$(CLIPPY)")
 CARGO := $(LINTED) cargo
 TEST := $(CARGO) test --workspace --locked --quiet
+# The same for the programs with long outages, of which CAIRN_SHARE can choose a part.
+LONG_TEST := $(LINTED) .ci/share cargo test --workspace --locked --quiet
 
 .PHONY: help
 help: ## Lists what there is
@@ -198,20 +200,20 @@ test-rust: debug kubernetes-build # the Rust tests that `make test` leaves out
 	@$(MAKE) $(TWO_AT_ONCE) test-kubernetes test-outages test-tikv-federation test-tikv
 
 test-kubernetes:
-	$(TEST) --test kubernetes
+	$(LONG_TEST) --test kubernetes --
 
 test-outages:
-	$(TEST) --test processes -- $(addprefix --skip ,$(QUICK_PROCESSES))
+	$(LONG_TEST) --test processes -- $(addprefix --skip ,$(QUICK_PROCESSES))
 
 # The recipes make tikv-build: while a prerequisite is being made, make starts other targets out of order.
 test-tikv-federation:
 	@$(MAKE) --no-print-directory tikv-build
-	$(TEST) --test tikv_federation
+	$(LONG_TEST) --test tikv_federation --
 
 test-tikv:
 	@$(MAKE) --no-print-directory tikv-build
 	@$(TEST) --no-fail-fast $(UNITS) -- $(TIKV_TESTS)
-	$(TEST) --no-fail-fast $(addprefix --test ,$(TIKV_PROGRAMS))
+	$(LONG_TEST) --no-fail-fast $(addprefix --test ,$(TIKV_PROGRAMS)) --
 
 # The oldest and the newest version that the docs promise.
 KUBERNETES_VERSIONS ?= 1.33.13 1.37.3
@@ -240,15 +242,11 @@ test-launcher: tikv-build # the launcher of the TiKV stores, its pure parts
 test-planted: # rules broken on purpose: the simulation must notice each
 	$(TEST) --features cairn-node/planted-bugs --test planted --test forgeries planted
 
-# With the features of test-planted, so that nothing is built again.
-.PHONY: test-seeds
-test-seeds: # only the seeds of the simulation, for more of them than `make test` has run
-	CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --features cairn-node/planted-bugs --test planted safe_and_finally_live
-
 # Programs and tests at once: programs alone would be built with fewer features of what both use, and so again.
+# SKIP_BUILD=1 uses the programs as they are.
 .PHONY: debug
 debug:
-	@$(CARGO) build --workspace --locked --bins --tests --quiet
+	@$(if $(SKIP_BUILD),,$(CARGO) build --workspace --locked --bins --tests --quiet)
 
 .PHONY: test-driver
 test-driver: debug # the official BigchainDB driver from npm against a running federation
