@@ -22,7 +22,9 @@ mkdir "$data/project"
 cd "$data/project"
 "$venv/bin/pip" --quiet --disable-pip-version-check install --no-index --no-build-isolation --no-deps --target packages "$package"
 [ -e packages/cairn_client/py.typed ]
-awk '/^```/ { is_code = /python/; next } is_code' "$package"/{README,reference}.md >readme.py
-"$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$package/src" readme.py
+code_of() { awk '/^```/ { is_code = /python/; next } is_code' "$@"; }
+code_of "$package"/{README,reference}.md >readme.py
+code_of "$package/shards.md" >sharded.py
+"$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$package/src" readme.py sharded.py
 export PYTHONPATH=$PWD/packages
 "$venv/bin/pytest" --quiet -p no:cacheprovider --basetemp "$data/tests" "$package/tests" "$@"

@@ -16,6 +16,7 @@ export class Answer {
     readonly url: string,
     response: Response,
     readonly text: string,
+    readonly bytes?: ArrayBuffer,
   ) {
     this.status = response.status
     this.height = Number(response.headers.get('cairn-height')?.match(/^\d{1,15}$/) ?? 0)

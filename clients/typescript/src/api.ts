@@ -9,7 +9,18 @@ type Route = { [P in keyof paths]: P extends `/api/v2/${infer R}` ? R : never }[
 /** The parameters of a route, such as `Query<'assets'>`. */
 export type Query<R extends Route> = NonNullable<NonNullable<paths[`/api/v2/${R}`]['get']>['parameters']['query']>
 
-const AMOUNTS = new Set(['amount', 'own', 'joint', 'escrow_in', 'escrow_out', 'issued', 'retired', 'circulating'])
+const AMOUNTS = new Set([
+  'amount',
+  'own',
+  'joint',
+  'escrow_in',
+  'escrow_out',
+  'issued',
+  'retired',
+  'circulating',
+  'moved_out',
+  'moved_in',
+])
 const FREE_FORM = new Set(['data', 'metadata', 'definition', 'transaction'])
 
 /** Turns the amounts of an answer into bigint, in place. */

@@ -9,6 +9,8 @@ import { Rejected } from './errors.js'
 import { checkGroup, Group } from './group.js'
 import { Http, parted, route, type Settings } from './http.js'
 import type { PublicKey } from './keys.js'
+import { carryFrom, type LedgerLink, link, links, localAsset } from './links.js'
+import { awaitMove, type Moved } from './moves.js'
 import { open } from './opening.js'
 import { prepareTransfer, type Transfer } from './payment.js'
 import type { Prepared } from './prepared.js'
@@ -89,6 +91,31 @@ export class Client extends Reads {
   /** Who gives and gets what in a group. */
   review(group: Group): Promise<Party[]> {
     return review(this, group)
+  }
+
+  /** The links to other ledgers. */
+  links(): Promise<LedgerLink[]> {
+    return links(this)
+  }
+
+  /** The link with a name or the id of a chain. With an asset it has the tallies of that. */
+  link(name: string, asset?: string): Promise<LedgerLink> {
+    return link(this, name, asset)
+  }
+
+  /** The id that the other calls take for an asset: that of its voucher, if it has come over a link. */
+  localAsset(asset: string): Promise<string> {
+    return localAsset(this, asset)
+  }
+
+  /** Waits until this ledger, which has the lock, knows that a move has arrived. */
+  awaitMove(moved: Moved, timeoutMs?: number): Promise<void> {
+    return awaitMove(this, moved, timeoutMs)
+  }
+
+  /** Brings the notices of a linked ledger here, where they are verified. Repeating the call adds nothing. */
+  carryFrom(other: Client): Promise<Api['Carried']> {
+    return carryFrom(this, other)
   }
 
   /** The current reader key of a signing key. */

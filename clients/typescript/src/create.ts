@@ -1,15 +1,19 @@
 // Builds the CREATE of an asset, an issue or a statement.
 import type { Api } from './api.js'
 import { allOf, type Condition } from './conditions.js'
-import { hasCode, PaymentError } from './errors.js'
+import { hasCode, PaymentError, Transient, unlessAbsent, unlessTransient } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import type { PublicKey, Signer } from './keys.js'
 import { Prepared } from './prepared.js'
 import { Protection, type Seal } from './protection.js'
-import { currentIfAbsent, type Reads } from './reads.js'
+import { currentIfAbsent, Reads } from './reads.js'
 import type { Sent } from './sending.js'
 import { idempotencyKey, type Subject, type Terms, withTerms } from './terms.js'
 import { type Share, sharesOf } from './transaction.js'
+import { sleep } from './waiting.js'
+
+/** How long a creation waits for its class to reach the shard. */
+const CLASS_WITHIN_MS = 30_000
 
 export interface WriteOptions {
   metadata?: object | null
@@ -51,6 +55,8 @@ export interface ClassDefinition {
   data_schema?: object | boolean
   metadata_schema?: object | boolean
   unique?: string[]
+  /** With unique fields: the chain of the shard that creates all its assets. The default is the first. */
+  home?: string
   reissuable?: boolean
   salted?: boolean
   sealed?: { field: string; readers?: PublicKey[] }[]
@@ -110,9 +116,25 @@ async function classOf(client: Reads, { issue, class: given }: Create): Promise<
   if (issue && !name)
     throw new PaymentError(`asset ${issue} has no class, so its supply is fixed`, { code: 'SUPPLY_FIXED' })
   if (name === undefined) return undefined
-  const { version, definition } = await currentIfAbsent(client, () => client.class(name)).catch((error) => {
-    throw hasCode(error, 'NOT_FOUND') ? new PaymentError(`there is no class ${name}`, { code: 'CLASS_UNKNOWN' }) : error
-  })
+  const { version, definition } = await newestClass(client, name)
   const { unique } = definition as Partial<ClassDefinition>
   return { name, version, unique: issue || !unique?.length ? undefined : unique }
+}
+
+export async function currentClass(client: Reads, name: string): Promise<Api['ClassVersion']> {
+  return currentIfAbsent(client, () => client.class(name)).catch((error) => {
+    throw hasCode(error, 'NOT_FOUND') ? new PaymentError(`there is no class ${name}`, { code: 'CLASS_UNKNOWN' }) : error
+  })
+}
+
+/** A later shard waits until it has the version of the first, unless the first is down. */
+async function newestClass(client: Reads, name: string): Promise<Api['ClassVersion']> {
+  const { firstShard, state, signal } = client.http
+  const newest = state.shard?.first && (await unlessTransient(currentClass(new Reads(firstShard), name)))
+  if (!newest) return currentClass(client, name)
+  for (const end = performance.now() + CLASS_WITHIN_MS; performance.now() < end; await sleep(50, signal)) {
+    const own = await unlessAbsent(client.class(name))
+    if (own && own.version >= newest.version) return own
+  }
+  throw new Transient(`${state.shard?.name} lacks the current version of ${name}: check its link to the first shard`)
 }

@@ -1,6 +1,6 @@
 // The fields that the class of a write wants sealed.
 import type { ClassDefinition } from './create.js'
-import { hasCode, unlessPruned } from './errors.js'
+import { hasCode, unlessAbsent, unlessPruned } from './errors.js'
 import type { Content } from './fields.js'
 import type { PublicKey } from './keys.js'
 import { agreed, currentIfAbsent, type Reads } from './reads.js'
@@ -19,7 +19,9 @@ export async function demandsOf(client: Reads, { asset, metadata }: Content): Pr
   const [id, named] = [asset?.id ?? metadata?.$cairn?.issue, metadata?.$cairn?.class]
   const name = id ?? `${named?.name} ${named?.version}`
   if (known.has(name)) return known.get(name) as Demands
-  const origin = id ? await unlessPruned(client.transaction(id)) : undefined
+  const origin = id ? await unlessAbsent(unlessPruned(client.transaction(id))) : undefined
+  // A voucher has no CREATE. One that has not arrived yet must not be remembered as having no class.
+  if (id && !origin) await client.voucher(id)
   const demands = await (id && !origin ? fromState(client, id) : ofVersion(client, origin ? origin.terms.class : named))
   if (known.size >= REMEMBERED_MAX) known.clear()
   known.set(name, demands)
@@ -35,7 +37,7 @@ async function ofVersion(client: Reads, reference?: { name: string; version: num
   )
 }
 
-/** A node that has pruned the CREATE of an asset still knows its class. */
+/** A node knows the class of an asset also without its CREATE. */
 function fromState(client: Reads, asset: string): Promise<Demands> {
   return agreed<Demands>(client, `the class of ${asset}`, (at) =>
     at.class(asset).then(demandsIn, (error) => (hasCode(error, 'NOT_FOUND') ? {} : Promise.reject(error))),

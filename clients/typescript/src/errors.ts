@@ -37,6 +37,29 @@ export class PaymentError extends CairnError {
   override name = 'PaymentError'
 }
 
+/** The transaction `lock` has locked shares that have not reached the receiver, for the reason in `code`. */
+export class MoveError extends CairnError {
+  override name = 'MoveError'
+  readonly lock: string
+  /** A call with this key goes on with the move. */
+  readonly idempotencyKey: string
+
+  constructor(
+    message: string,
+    move: { lock: { id: string }; idempotencyKey: string },
+    details: { code: ErrorCode; cause?: unknown },
+  ) {
+    super(message, details)
+    this.lock = move.lock.id
+    this.idempotencyKey = move.idempotencyKey
+  }
+}
+
+/** No shard can take the call, for the reason in `code`. */
+export class ShardError extends CairnError {
+  override name = 'ShardError'
+}
+
 /** A field cannot be sealed or opened, for the reason in `code`. */
 export class SealError extends CairnError {
   override name = 'SealError'
@@ -62,6 +85,14 @@ export class OutcomeUnknown extends CairnError {
 /** Gives `undefined` in place of the error `PRUNED`. */
 export function unlessPruned<T>(read: Promise<T>): Promise<T | undefined> {
   return read.catch((error) => (hasCode(error, 'PRUNED') ? undefined : Promise.reject(error)))
+}
+
+export function unlessAbsent<T>(read: Promise<T>): Promise<T | undefined> {
+  return read.catch((error) => (hasCode(error, 'NOT_FOUND') ? undefined : Promise.reject(error)))
+}
+
+export function unlessTransient<T>(read: Promise<T>): Promise<T | undefined> {
+  return read.catch((error) => (error instanceof Transient ? undefined : Promise.reject(error)))
 }
 
 export function hasCode(error: unknown, ...codes: ErrorCode[]): boolean {

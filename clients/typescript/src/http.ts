@@ -20,9 +20,17 @@ export interface Settings {
 export interface ApiRequest {
   path: string
   query?: object
-  body?: string
+  body?: string | ArrayBuffer
   /** Becomes true when an attempt may have had an effect that no response shows. */
   isLost?: boolean
+}
+
+interface State {
+  urls: string[]
+  seenHeight: number
+  chain?: string
+  /** Its entry in a list of shards. The first shard has no `first`. */
+  shard?: { name: string; chain?: string; first?: State }
 }
 
 /** The codes with which Node.js fails before it sends anything. A browser gives no reason. */
@@ -33,7 +41,7 @@ export class Http {
 
   private constructor(
     /** Shared by all copies. Requests begin at the first URL. */
-    readonly state: { urls: string[]; seenHeight: number; chain?: string },
+    readonly state: State,
     settings: Settings,
     readonly signal?: AbortSignal,
   ) {
@@ -56,6 +64,12 @@ export class Http {
 
   get requestTimeoutMs(): number {
     return this.#settings.requestTimeoutMs ?? 30_000
+  }
+
+  /** The shard with the classes and the reader keys. Without shards it is this ledger. */
+  get firstShard(): Http {
+    const first = this.state.shard?.first
+    return first ? new Http(first, this.#settings, this.signal) : this
   }
 
   withSignal(signal: AbortSignal): Http {
@@ -163,7 +177,8 @@ export class Http {
     const timer = setTimeout(() => timeout.abort(new Error(`timeout after ${ms} ms`)), ms)
     try {
       const response = await this.open(url, request, headers, timeout.signal)
-      const answer = new Answer(url, response, await response.text())
+      const bytes = await response.arrayBuffer()
+      const answer = new Answer(url, response, new TextDecoder().decode(bytes), bytes)
       request.isLost ||= answer.hidesOutcome
       return answer
     } catch (error) {
@@ -186,7 +201,8 @@ export class Http {
     const { apiKey } = this.#settings
     const token = (typeof apiKey === 'function' ? await apiKey() : apiKey)?.trim()
     if (token && /[^ -~]/.test(token)) throw new TypeError('an API key must be printable ASCII')
-    return { ...(body && { 'content-type': 'application/json' }), ...(token && { authorization: `Bearer ${token}` }) }
+    const type = typeof body === 'string' ? 'application/json' : 'application/octet-stream'
+    return { ...(body && { 'content-type': type }), ...(token && { authorization: `Bearer ${token}` }) }
   }
 }
 

@@ -3,10 +3,11 @@ import { uriOf } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { route } from './http.js'
 import { canonical } from './json.js'
+import type { PublicKey } from './keys.js'
 import { type Reads, transactionIn } from './reads.js'
 import { type Sent, sentOf } from './sending.js'
 import type { Signed } from './signed.js'
-import { type Metadata, repeatable } from './terms.js'
+import { type IdempotencyKey, idempotencyKey, type Metadata, repeatable } from './terms.js'
 import type { Share } from './transaction.js'
 
 /** The committed transaction with the key in this metadata. Throws if it is another one than the caller wants. */
@@ -17,15 +18,9 @@ export async function findEarlier(
   min_height = 0,
 ): Promise<Sent | undefined> {
   if (!metadata?.$cairn?.idempotency) return undefined
-  const { payer, key } = metadata.$cairn.idempotency
-  const path = route`idempotency-keys/${payer}/${key}`
-  const answer = await client.http.read(path, { min_height })
-  if (answer.status === 404) return undefined
-  const earlier = await transactionIn(client, path, answer)
-  const used = earlier.terms.idempotency
-  if (used?.key !== key || used.payer !== payer || !(earlier.erased || earlier.isSignedBy(payer))) {
-    throw new InvalidAnswer(`${answer.url} shows a transaction that the payer has not signed with this idempotency key`)
-  }
+  const use = await useOf(client, metadata.$cairn.idempotency, min_height)
+  if (!use) return undefined
+  const { answer, earlier } = use
   const [theirs, own] = [earlier.terms, metadata.$cairn].map((it) => canonical(repeatable(it, Boolean(earlier.erased))))
   if (theirs !== own || !(await isSame(earlier))) {
     const message = `transaction ${earlier.id} has used the idempotency key with another asset, recipient, amount or metadata`
@@ -36,4 +31,21 @@ export async function findEarlier(
 
 export function isSameShare(left: Share, right?: Share): boolean {
   return left.amount === right?.amount && uriOf(left.to) === uriOf(right.to)
+}
+
+/** Whether a committed transaction has the key with this text. */
+export async function hasUsed(client: Reads, payer: PublicKey, text?: string): Promise<boolean> {
+  return text !== undefined && (await useOf(client, idempotencyKey(payer, text))) !== undefined
+}
+
+async function useOf(client: Reads, { payer, key }: IdempotencyKey, min_height = 0) {
+  const path = route`idempotency-keys/${payer}/${key}`
+  const answer = await client.http.read(path, { min_height })
+  if (answer.status === 404) return undefined
+  const earlier = await transactionIn(client, path, answer)
+  const used = earlier.terms.idempotency
+  if (used?.key !== key || used.payer !== payer || !(earlier.erased || earlier.isSignedBy(payer))) {
+    throw new InvalidAnswer(`${answer.url} shows a transaction that the payer has not signed with this idempotency key`)
+  }
+  return { answer, earlier }
 }

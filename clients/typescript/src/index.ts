@@ -10,16 +10,20 @@ export {
   CairnError,
   type ErrorCode,
   InvalidAnswer,
+  MoveError,
   OutcomeUnknown,
   PaymentError,
   Rejected,
   SealError,
+  ShardError,
   Transient,
 } from './errors.js'
 export { Group } from './group.js'
 export type { Settings } from './http.js'
 export { canonical, JsonNumber, parseExact } from './json.js'
 export { type PublicKey, publicKeyOf, type Signer, SigningKey } from './keys.js'
+export type { LedgerLink } from './links.js'
+export type { Move, Moved } from './moves.js'
 export type { FurtherReader } from './opening.js'
 export { type Connection, type Entry, Outbox, type Presigned, type Write } from './outbox.js'
 export type { Page, Pages } from './pages.js'
@@ -30,9 +34,12 @@ export { ReaderKeys } from './reader-keys.js'
 export { type ExpectedRead, type ProvenRead, type Receipt, Trust } from './receipts.js'
 export type { Party, Side } from './review.js'
 export type { Sent, Wait } from './sending.js'
+export { type Merged, Shards } from './shards/client.js'
+export type { OnShard, Shard, ShardList } from './shards/list.js'
+export { type Gathered, ShardedWallet, type ShardMove } from './shards/wallet.js'
 export { Signed } from './signed.js'
 export type { Split } from './split.js'
 export type { StreamEvent, Subscription } from './stream.js'
-export { attachment, idempotencyKey, randomSalt, type Subject, type Terms } from './terms.js'
+export { attachment, idempotencyKey, randomSalt, type Subject, type Terms, voucherId } from './terms.js'
 export type { OutputReference, Share, Transaction, Unspent } from './transaction.js'
 export { type Swap, Wallet } from './wallet.js'

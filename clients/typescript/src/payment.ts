@@ -12,7 +12,7 @@ import { type Made, madeOutputs, type Reads, unproven } from './reads.js'
 import { change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
-import { idempotencyKey, type Metadata, type Terms, withTerms } from './terms.js'
+import { idempotencyKey, type Metadata, type MoveTerm, type Terms, withTerms } from './terms.js'
 import {
   AMOUNT_MAX,
   nameOf,
@@ -79,7 +79,7 @@ export class Payment {
     client: Reads,
     transfer: Transfer,
     keys: PublicKey[],
-    how: { isDistinct?: boolean; signer?: Signer },
+    how: { isDistinct?: boolean; signer?: Signer; move?: MoveTerm },
   ): Promise<Payment> {
     const payment = new Payment(client, transfer, keys)
     const { idempotencyKey: text, amount, spend } = transfer
@@ -87,7 +87,9 @@ export class Payment {
     const request = amount === 'everything' ? [amount, ...(spend ?? []).map(nameOf)].join(' ') : undefined
     const hasKey = text !== undefined || (how.isDistinct && !spend)
     const idempotency = hasKey ? idempotencyKey(keys[0] ?? '', text, request) : undefined
-    const metadata = withTerms(await metadataOf(client, transfer, payment.#terms), { idempotency })
+    const metadata = withTerms(await metadataOf(client, transfer, { ...payment.#terms, move: how.move }), {
+      idempotency,
+    })
     // The copy keeps a field that the caller adds later from being sent in clear.
     payment.#metadata = parseExact(canonical(metadata, 'written')) as Metadata
     payment.protection = await Protection.of(
@@ -97,6 +99,18 @@ export class Payment {
       how.signer,
     )
     return payment
+  }
+
+  /** Checks a transfer, and returns its amount; `undefined` for everything. */
+  static amountOf(client: Reads, transfer: Transfer, keys: PublicKey[]): bigint | undefined {
+    return new Payment(client, transfer, keys).#amount
+  }
+
+  /** The amount that the keys can spend. It may stop counting at `enough`. */
+  static async spendable(client: Reads, asset: string, keys: PublicKey[], enough?: bigint): Promise<bigint> {
+    const payment = new Payment(client, { asset, to: keys[0], amount: enough || 'everything' }, keys)
+    const { own, shared } = await payment.#holdings(new Set(), Infinity)
+    return sum(own) + sum(shared)
   }
 
   get room(): number {
@@ -187,7 +201,7 @@ export class Payment {
   }
 
   /** Reads outputs until the own ones cover the amount. Other keys can spend the shared ones too. */
-  async #holdings(reserved: ReadonlySet<string>): Promise<{ own: Unspent[]; shared: Unspent[] }> {
+  async #holdings(reserved: ReadonlySet<string>, room = this.room): Promise<{ own: Unspent[]; shared: Unspent[] }> {
     const [own, shared]: [Unspent[], Unspent[]] = [[], []]
     const seen = new Set(reserved)
     const query = { asset_id: this.transfer.asset, spent: false, limit: 1000, min_height: this.height }
@@ -208,7 +222,7 @@ export class Payment {
           const list = keysOf(to).every((it) => this.keys.includes(it)) ? own : shared
           list.push({ output, to, amount: output.amount })
         }
-        if (this.#amount && sum(fitting(own, this.room)) >= this.#amount) break
+        if (this.#amount && sum(fitting(own, room)) >= this.#amount) break
       }
     }
     // After a conflict, payments at the same moment begin at different outputs.

@@ -5,14 +5,14 @@ import { route } from './http.js'
 import { canonical } from './json.js'
 import { keyBytes, type PublicKey } from './keys.js'
 import type { ReaderKeys } from './reader-keys.js'
-import { agreed, currentIfAbsent, PROVEN, type Reads } from './reads.js'
+import { agreed, currentIfAbsent, PROVEN, Reads } from './reads.js'
 import { randomSalt } from './terms.js'
 
 /** A validator could invent publications without end. */
 const ROTATIONS_MAX = 1000
 
 export async function readerKey(client: Reads, reader: PublicKey): Promise<string> {
-  const { key } = await lastPublished(client, reader)
+  const { key } = await lastPublished(new Reads(client.http.firstShard), reader)
   if (key) return key
   throw new SealError(`${reader} has no reader key on this chain: it must publish one`, { code: 'NO_READER_KEY' })
 }

@@ -1,12 +1,12 @@
 import type { Answer } from './answer.js'
 import type { Api, Query } from './api.js'
-import { CairnError, hasCode, InvalidAnswer, PaymentError, Transient } from './errors.js'
+import { CairnError, hasCode, InvalidAnswer, PaymentError, ShardError, Transient, unlessPruned } from './errors.js'
 import { type Http, parted, route } from './http.js'
 import { canonical } from './json.js'
 import type { PublicKey } from './keys.js'
 import { Pages } from './pages.js'
 import type { Signed } from './signed.js'
-import type { Terms } from './terms.js'
+import { type Terms, voucherId } from './terms.js'
 import type { OutputReference, Unspent } from './transaction.js'
 
 /** The reads of a `Client`. Each sees the client's earlier writes and reads. An unknown id throws `NOT_FOUND`. */
@@ -94,6 +94,23 @@ export class Reads {
     return new Pages(this.http, 'erasures', query)
   }
 
+  /** What this ledger knows of a move, by its id or that of its lock. */
+  async moveReport(id: string, query?: Query<'moves/{id}'>): Promise<Api['MoveReport']> {
+    return this.get(route`moves/${id}`, query)
+  }
+
+  /** The moves that are locked here. */
+  openMoves(query?: Query<'moves'>): Pages<Api['MoveReport']> {
+    return new Pages(this.http, 'moves', query)
+  }
+
+  /** The asset for which a voucher stands, which its id proves; `undefined` for an asset of this ledger. */
+  async voucher(id: string): Promise<Api['AssetHome'] | undefined> {
+    const home = (await unlessPruned(currentIfAbsent(this, () => this.asset(id))))?.home
+    if (!home || voucherId(home.chain_id, home.asset_id) === id) return home ?? undefined
+    throw new InvalidAnswer(`${id} is no voucher for ${home.asset_id}`)
+  }
+
   /** The amount of an asset that a key owns alone. */
   async balance(key: PublicKey, asset: string): Promise<bigint> {
     const [balance] = await this.balances(key, { asset_id: route`${asset}` }).toArray()
@@ -119,6 +136,12 @@ export class Reads {
     const { protocol, chain_id } = await this.status()
     if (!(protocol >= 3))
       throw new PaymentError(`the chain has protocol ${protocol}: upgrade it to 3`, { code: 'PROTOCOL' })
+    const { shard } = this.http.state
+    if (shard?.chain && shard.chain !== chain_id) {
+      const message = `the list has chain ${shard.chain} for ${shard.name}, and ${this.http.url} has ${chain_id}`
+      this.http.forgetChain()
+      throw new ShardError(message, { code: 'SHARD_LIST' })
+    }
     this.http.state.chain = chain_id
     return chain_id
   }

@@ -3,7 +3,7 @@ import { signatureIn } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { parseExact, type Spelling } from './json.js'
 import { isSignature, type PublicKey } from './keys.js'
-import type { Terms } from './terms.js'
+import { paidAsset, type Terms } from './terms.js'
 import { bodyOf, hashOf, idOf, sharesOf, type Transaction, type Unspent, withMessages } from './transaction.js'
 
 const BYTES_MAX = 65_536
@@ -31,7 +31,7 @@ export class Signed {
     if (!spelling) throw new InvalidAnswer('the id is not the hash of the transaction', { code: 'TX_ID_MISMATCH' })
     this.#spelling = spelling
     this.terms = this.fields.metadata?.$cairn ?? {}
-    this.asset = this.fields.asset?.id ?? this.terms.issue ?? this.id
+    this.asset = this.fields.asset?.id ?? paidAsset(this.terms) ?? this.id
   }
 
   /** The hash that no signature changes. */

@@ -20,9 +20,7 @@ export interface Split extends Transfer {
 
 export async function split(client: Client, described: Split, signers: [Signer, ...Signer[]]): Promise<Sent[]> {
   const { parts, issuer = signers[0], ...parent } = described
-  if (!parent.retire || parts.length < 1 || parts.length > 15)
-    throw new RangeError('a split needs retire, and 1 to 15 parts')
-  if (parts.some((it) => 'idempotencyKey' in it)) throw new TypeError('the idempotency key belongs to the whole split')
+  checkSplit(described)
   const [owners, key] = [signers.map((it) => it.publicKey), parent.idempotencyKey]
   const payment = await Payment.of(client, parent, owners, { signer: signers[0] })
   const creations = await Promise.all(
@@ -47,4 +45,9 @@ export async function split(client: Client, described: Split, signers: [Signer, 
     return client.sendGroup((await group.sign(...new Set([...signers, issuer]))).signed())
   }
   return (await earlier()) ?? send().catch((error) => earlierDespite(error, earlier()))
+}
+
+export function checkSplit({ retire, parts }: Split): void {
+  if (!retire || parts.length < 1 || parts.length > 15) throw new RangeError('a split needs retire, and 1 to 15 parts')
+  if (parts.some((it) => 'idempotencyKey' in it)) throw new TypeError('the idempotency key belongs to the whole split')
 }

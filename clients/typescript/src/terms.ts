@@ -1,7 +1,8 @@
 // The terms of a transaction: the members of `metadata.$cairn`.
 import { sha256 } from '@noble/hashes/sha2.js'
-import { bytesToHex, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
+import { bytesToHex, concatBytes, hexToBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import type { Api } from './api.js'
+import type { Condition } from './conditions.js'
 import type { PublicKey } from './keys.js'
 
 export type Subject = Api['Subject']
@@ -9,9 +10,31 @@ export type Subject = Api['Subject']
 export type IdempotencyKey = Api['IdempotencyTerm']
 
 /** Times are in milliseconds since 1970. The hash of a group is null while it is computed. */
-export interface Terms extends Omit<Api['Terms'], 'group' | 'salt'> {
+export interface Terms extends Omit<Api['Terms'], 'group' | 'salt' | 'move' | 'arrival' | 'refund'> {
+  move?: MoveTerm
+  arrival?: Payout
+  refund?: Payout
   salt?: string
   group?: Omit<Api['GroupTerm'], 'hash'> & { hash: string | null }
+}
+
+export interface Tally {
+  number: number
+  total: string
+}
+
+export interface MoveTerm {
+  to: string
+  output: number
+  until: number
+  refund: Condition
+  home_asset?: string
+  class?: { name: string; version: number }
+  tally?: Tally
+}
+
+interface Payout {
+  move: { from: string; to: string; lock: string; home: string; asset: string }
 }
 
 export type Metadata = { $cairn?: Terms; [name: string]: unknown } | null
@@ -27,6 +50,19 @@ export function idempotencyKey(payer: PublicKey, text = bytesToHex(randomBytes(3
   if (!text.trim()) throw new RangeError('an idempotency key must not be blank')
   const hash = (it: string) => bytesToHex(sha256(utf8ToBytes(it)))
   return { payer, key: hash(text), request: request && hash(request) }
+}
+
+/** The id that an asset has on every ledger but its home. */
+export function voucherId(homeChain: string, asset: string): string {
+  if (homeChain?.length !== 64 || asset?.length !== 64) throw new TypeError('an id has 64 hexadecimal digits')
+  return bytesToHex(sha256(concatBytes(utf8ToBytes('cairn/voucher/1'), hexToBytes(homeChain + asset))))
+}
+
+/** The asset of an issue, an arrival or a refund. */
+export function paidAsset({ issue, arrival, refund, chain }: Terms): string | undefined {
+  const move = (arrival ?? refund)?.move
+  if (!move) return issue
+  return move.home === chain ? move.asset : voucherId(move.home, move.asset)
 }
 
 /** A value for the term `salt`. */
@@ -47,6 +83,6 @@ export function withTerms(metadata: object | null | undefined, terms: Terms = {}
 
 /** The terms without those in which a repeated call can differ, or that an erasure has removed. */
 export function repeatable(terms: Terms, isErased: boolean): unknown {
-  const ignored = ['until', 'version', 'chain', 'group', 'salt', ...(isErased ? ['files', 'request'] : [])]
+  const ignored = ['until', 'version', 'chain', 'group', 'salt', 'tally', ...(isErased ? ['files', 'request'] : [])]
   return JSON.parse(JSON.stringify(terms, (name, value) => (ignored.includes(name) ? undefined : value)))
 }

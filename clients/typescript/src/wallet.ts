@@ -1,4 +1,4 @@
-import type { Client } from './client.js'
+import { Client } from './client.js'
 import { keysOf } from './conditions.js'
 import { type ClassDefinition, type Create, creationOf, earlierCreate } from './create.js'
 import { type ClassChanges, type Policy, voteForPolicy } from './declarations.js'
@@ -6,6 +6,7 @@ import { type Erase, type Erasures, erase } from './erasure.js'
 import { PaymentError } from './errors.js'
 import { Group } from './group.js'
 import type { PublicKey, Signer } from './keys.js'
+import { lock, type Move, type Moved } from './moves.js'
 import { type FurtherReader, newGrants } from './opening.js'
 import { earlierDespite, pay, sendNamed } from './payer.js'
 import { checkFuture, Payment, type Transfer } from './payment.js'
@@ -17,7 +18,7 @@ import { Reservations } from './reservations.js'
 import { checkSwap, type Side } from './review.js'
 import type { Sent } from './sending.js'
 import { type Split, split } from './split.js'
-import type { Subject } from './terms.js'
+import type { MoveTerm, Subject } from './terms.js'
 import type { OutputReference } from './transaction.js'
 
 export interface Swap extends Side {
@@ -65,19 +66,19 @@ export class Wallet {
 
   /** Pays once, and returns the change. Two equal calls are two payments, unless they have an idempotency key. */
   async transfer(transfer: Transfer): Promise<Sent> {
-    const { asset } = transfer
-    const payment = await Payment.of(this.client, { ...transfer }, this.#keys, {
-      isDistinct: true,
-      signer: this.#signers[0],
-    })
-    const reservations = this.#reservations.get(asset) ?? new Reservations()
-    this.#reservations.set(asset, reservations)
-    reservations.users++
-    try {
-      return await pay(payment, this.#signers, reservations)
-    } finally {
-      if (--reservations.users === 0) this.#reservations.delete(asset)
-    }
+    return this.#pay(transfer)
+  }
+
+  /** Moves shares over a link, and returns when they have arrived. */
+  async move(move: Move): Promise<Moved> {
+    const moved = await this.lock(move)
+    await this.client.awaitMove(moved, move.timeoutMs)
+    return moved
+  }
+
+  /** Locks the shares of a move, and does not wait for their arrival. A refund goes to all keys together. */
+  lock(move: Move): Promise<Moved> {
+    return lock(this.client, move, this.#keys, (transfer, term) => this.#pay(transfer, term))
   }
 
   /** Declares a version of a class. Repeating the call adds nothing. */
@@ -116,8 +117,9 @@ export class Wallet {
   /** Publishes the newest key. Returns `undefined` if it is the current one. `replace` gives up a lost secret. */
   async publishReaderKey(keys: ReaderKeys, { replace = false } = {}): Promise<Sent | undefined> {
     const to = this.publicKey
-    const next = await nextPublication(this.client, to, keys, replace)
-    return next && this.#send(Prepared.create(next.data, [to], { shares: [{ to, amount: 1n }], terms: next.terms }))
+    const first = new Wallet(new Client(this.client.http.firstShard), ...this.#signers)
+    const next = await nextPublication(first.client, to, keys, replace)
+    return next && first.#send(Prepared.create(next.data, [to], { shares: [{ to, amount: 1n }], terms: next.terms }))
   }
 
   /** Adds a reader to fields that these keys open. Repeating the call adds nothing. */
@@ -172,6 +174,23 @@ export class Wallet {
       checkFuture(group.until)
     }
     return this.client.sendGroup((await group.sign(this.#signers[0])).signed())
+  }
+
+  async #pay(transfer: Transfer, move?: MoveTerm): Promise<Sent> {
+    const { asset } = transfer
+    const payment = await Payment.of(this.client, { ...transfer }, this.#keys, {
+      isDistinct: true,
+      move,
+      signer: this.#signers[0],
+    })
+    const reservations = this.#reservations.get(asset) ?? new Reservations()
+    this.#reservations.set(asset, reservations)
+    reservations.users++
+    try {
+      return await pay(payment, this.#signers, reservations)
+    } finally {
+      if (--reservations.users === 0) this.#reservations.delete(asset)
+    }
   }
 
   async #endEscrow(role: 'receiver' | 'sender', named: string | OutputReference, metadata?: object): Promise<Sent> {

@@ -10,30 +10,35 @@ from .errors import (
     CairnError,
     Insufficient,
     InvalidAnswer,
+    MoveError,
     NotFound,
     OutcomeUnknown,
     PaymentError,
     Pruned,
     Rejected,
     SealError,
+    ShardError,
     Transient,
     VerifyError,
 )
 from .exchange import Swap
 from .group import Group
 from .keys import Signer, SigningKey
+from .moves import Move, Moved
 from .payments import Escrow, Transfer
 from .postgres import AsyncOutbox, Entry, Outbox, Presigned
 from .reader_keys import ReaderKeys
 from .receipts import Receipt
 from .sending import Sent
+from .shards import AsyncShards, Merged, OnShard, Shards
 from .terms import File, attachment
-from .transaction import OutputReference, Parsed, Prepared, Share, Unspent
+from .transaction import OutputReference, Parsed, Prepared, Share, Unspent, voucher_id
 from .verifier import Expected, Proven, ProvenRead, Trust
 
 __all__ = [
     "AsyncClient",
     "AsyncOutbox",
+    "AsyncShards",
     "CairnError",
     "CertifiedRead",
     "Client",
@@ -48,7 +53,12 @@ __all__ = [
     "Group",
     "Insufficient",
     "InvalidAnswer",
+    "Merged",
+    "Move",
+    "MoveError",
+    "Moved",
     "NotFound",
+    "OnShard",
     "Outbox",
     "OutcomeUnknown",
     "OutputReference",
@@ -65,6 +75,8 @@ __all__ = [
     "SealError",
     "SealedField",
     "Sent",
+    "ShardError",
+    "Shards",
     "Share",
     "Signer",
     "SigningKey",
@@ -77,4 +89,5 @@ __all__ = [
     "VerifyError",
     "attachment",
     "open_fields",
+    "voucher_id",
 ]

@@ -8,6 +8,8 @@ from . import (
     erasure,
     events,
     exchange,
+    links,
+    moves,
     payments,
     readers,
     reads,
@@ -46,6 +48,18 @@ class Client(Transport):
     review = blocking(exchange.review)
     accept = blocking(exchange.accept)
     split = blocking(splits.split)
+    move = blocking(moves.move)
+    lock = blocking(moves.lock)
+    await_move = blocking(moves.await_move)
+    voucher = blocking(reads.voucher)
+    move_report = blocking(links.move_report)
+    local_asset = blocking(links.local_asset)
+    notice_request = blocking(links.notice_request)
+    notices = blocking(links.notices)
+    deliver = blocking(links.deliver)
+    link = blocking(links.link)
+    open_moves = blocking_items(links.open_moves)
+    links = blocking(links.links)
     reader_key = blocking(readers.reader_key)
     publish_reader_key = blocking(sealing.publish_reader_key)
     open = blocking(sealing.open_sealed)
@@ -106,6 +120,18 @@ class AsyncClient(AsyncTransport):
     review = awaitable(exchange.review)
     accept = awaitable(exchange.accept)
     split = awaitable(splits.split)
+    move = awaitable(moves.move)
+    lock = awaitable(moves.lock)
+    await_move = awaitable(moves.await_move)
+    voucher = awaitable(reads.voucher)
+    move_report = awaitable(links.move_report)
+    local_asset = awaitable(links.local_asset)
+    notice_request = awaitable(links.notice_request)
+    notices = awaitable(links.notices)
+    deliver = awaitable(links.deliver)
+    link = awaitable(links.link)
+    open_moves = async_items(links.open_moves)
+    links = awaitable(links.links)
     reader_key = awaitable(readers.reader_key)
     publish_reader_key = awaitable(sealing.publish_reader_key)
     open = awaitable(sealing.open_sealed)

@@ -1,23 +1,26 @@
 """Creates assets, further shares, statements and classes."""
 
+import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 from typing import Any
-from urllib.parse import quote
 
 from . import reads
 from .canonical import Json
 from .conditions import all_of
-from .effects import Flow, call
-from .errors import PaymentError
+from .effects import Flow, Sleep, call
+from .errors import NotFound, PaymentError, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, protection_of
-from .response import answer_of
 from .sending import Sent, send
 from .session import Session
 from .terms import Draft, metadata_of, recipients
 from .transaction import TERMS, Parsed, Prepared, Share
+
+# How long a creation waits for its class to reach the shard.
+_CLASS_WITHIN_S = 30
 
 
 @dataclass(frozen=True)
@@ -110,10 +113,25 @@ def _class_of(session: Session, asset: Create) -> Flow[Json | None]:
         name = origin.terms["class"]["name"]
     if name is None:
         return None
-    listed = yield from reads.current_if_absent(session, f"classes/{quote(name, '')}")
-    with answer_of(session.url):
-        current = {**listed["definition"], "version": listed["version"]}
+    current = yield from _newest_class(session, name)
     reference = {"name": name, "version": current["version"]}
     if current.get("unique") and asset.issue is None:
         reference["unique"] = sorted(current["unique"])
     return reference
+
+
+def _newest_class(session: Session, name: str) -> Flow[Json]:
+    """A later shard waits until it has the version of the first, unless the first is down."""
+    newest = None
+    if session.first_shard and session.first_shard is not session:
+        with suppress(Transient):
+            newest = yield from reads.listed_class(session.first_shard, name)
+    if not newest:
+        return (yield from reads.listed_class(session, name))
+    end = time.monotonic() + _CLASS_WITHIN_S
+    while time.monotonic() < end:
+        with suppress(NotFound):
+            if (own := (yield from reads.listed_class(session, name)))["version"] >= newest["version"]:
+                return own
+        yield Sleep(0.05)
+    raise Transient(f"{session.shard} lacks the current version of {name}: check its link to the first shard")

@@ -3,7 +3,7 @@
 from . import reads
 from .canonical import Json
 from .effects import Flow
-from .errors import NotFound, Pruned
+from .errors import NotFound
 from .session import Session, with_query
 from .transaction import TERMS
 
@@ -16,9 +16,9 @@ def demands_of(session: Session, content: Json) -> Flow[dict[str, list[str]]]:
     asset = content["asset"].get("id") or terms.get("issue")
     name = asset or repr(terms.get("class"))
     if (known := session.demands.get(name)) is None:
-        try:
-            terms = (yield from reads.transaction(session, asset)).terms if asset else terms
-        except Pruned:
+        origin = (yield from reads.creation(session, asset)) if asset else None
+        terms = origin.terms if origin else terms
+        if asset and not origin:
             known = yield from _from_state(session, asset)
         else:
             known = (yield from _of_version(session, terms["class"])) if "class" in terms else {}
@@ -40,7 +40,7 @@ def _of_version(session: Session, reference: Json) -> Flow[dict[str, list[str]]]
 
 
 def _from_state(session: Session, asset: str) -> Flow[dict[str, list[str]]]:
-    """A node that has pruned the CREATE of an asset still knows its class."""
+    """A node knows the class of an asset also without its CREATE."""
 
     def demands(at: Session) -> Flow[dict[str, list[str]]]:
         try:

@@ -18,6 +18,10 @@ class Request:
     is_stream: bool = False
 
 
+class Binary(bytes):
+    """A body that is no JSON."""
+
+
 class Receive:
     """Gives the next bytes of the open stream, and none at its end."""
 

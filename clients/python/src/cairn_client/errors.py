@@ -1,5 +1,7 @@
 """Errors. An invalid argument is a `ValueError` or a `TypeError` instead."""
 
+from typing import Self
+
 
 class CairnError(Exception):
     """`code` is a stable code of the API, and `field` the path of the invalid field."""
@@ -35,6 +37,21 @@ class PaymentError(CairnError):
 
 class Insufficient(PaymentError):
     """The keys can spend less than the amount."""
+
+
+class MoveError(CairnError):
+    """Transaction `lock` has locked shares that have not reached the receiver, for the reason in `code`."""
+
+    lock: str
+    idempotency_key: str | None
+
+    def of(self, lock: str, idempotency_key: str | None) -> Self:
+        self.lock, self.idempotency_key = lock, idempotency_key
+        return self
+
+
+class ShardError(CairnError):
+    """No shard can take the call, for the reason in `code`."""
 
 
 class SealError(CairnError):

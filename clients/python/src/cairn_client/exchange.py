@@ -37,6 +37,12 @@ class Swap:
         for amount in (*self.give.values(), *self.get.values()):
             checked_amount(amount)
 
+    def leg(self, asset: str, to: str, amount: int) -> Transfer:
+        """The transfer of one of its assets."""
+        return Transfer(
+            asset, to={to: amount}, metadata=self.metadata.get(asset), seal=self.seal.get(asset, {})
+        )
+
 
 def bind(session: Session, members: Sequence[Prepared], until: Deadline) -> Flow[Group]:
     """Make a group of unsigned transactions."""
@@ -52,10 +58,7 @@ def offer(session: Session, swap: Swap, key: Signer, *, to: str, until: Deadline
     members = []
     for amounts, sender, receiver in ((swap.give, key.public, to), (swap.get, to, key.public)):
         for asset, amount in amounts.items():
-            transfer = Transfer(
-                asset, to={receiver: amount}, metadata=swap.metadata.get(asset), seal=swap.seal.get(asset, {})
-            )
-            members.append((yield from prepare_transfer(session, transfer, sender)))
+            members.append((yield from prepare_transfer(session, swap.leg(asset, receiver, amount), sender)))
     group = yield from bind(session, members, until)
     return (yield from _sign_swap(session, group, swap, key))
 

@@ -14,13 +14,13 @@ from .protection import Protection
 from .response import answer_of
 from .sending import Sent, committed
 from .session import Session
-from .terms import Draft
+from .terms import Draft, key_of
 from .transaction import TERMS, Parsed
 
 D = TypeVar("D", bound=Draft)
 _USED = "IDEMPOTENCY_KEY_USED"
 # Terms that depend on the moment of a call, and terms that an erasure removes.
-_CHANGING = {"until", "version", "chain", "group", "salt"}
+_CHANGING = {"until", "version", "chain", "group", "salt", "tally"}
 _ERASABLE = {"files", "request"}
 
 
@@ -28,7 +28,16 @@ def with_key(draft: D) -> D:
     """A random key makes equal calls differ, and signing again safe whatever a validator says."""
     if draft.idempotency_key is not None:
         return draft
-    return replace(draft, idempotency_key=secrets.token_hex(16))
+    return replace(draft, idempotency_key=random_key())
+
+
+def random_key() -> str:
+    return secrets.token_hex(16)
+
+
+def has_used(session: Session, payer: str, text: str | None) -> Flow[bool]:
+    """Whether a committed transaction has the key with this text."""
+    return text is not None and bool((yield from _use_of(session, {"payer": payer, "key": key_of(text)})))
 
 
 @dataclass
@@ -64,18 +73,9 @@ class Once:
     def earlier(self) -> Flow[Sent | None]:
         if not (key := self.metadata.get(TERMS, {}).get("idempotency")):
             return None
-        path = f"idempotency-keys/{key['payer']}/{key['key']}"
-        try:
-            report = yield from self.session.read(path)
-        except NotFound:
+        if not (use := (yield from _use_of(self.session, key))):
             return None
-        with answer_of(self.session.url):
-            found = yield from reads.transaction_in(self.session, path, report)
-            used = found.terms["idempotency"]
-            is_signed = found.erased or key["payer"] in found.signers()
-            if (used["payer"], used["key"]) != (key["payer"], key["key"]) or not is_signed:
-                raise ValueError(f"the payer has not signed {found.id} with this idempotency key")
-            sent = committed(report | {"resubmitted": True}, found)
+        found, sent = use
         ignored = _CHANGING | _ERASABLE if found.erased else _CHANGING
         theirs, own = (canonical(_without(it, ignored)) for it in (found.terms, self.metadata[TERMS]))
         if theirs != own or not self.is_same(found) or not self.protection.matches(found):
@@ -84,6 +84,21 @@ class Once:
                 _USED,
             )
         return sent
+
+
+def _use_of(session: Session, key: Json) -> Flow[tuple[Parsed, Sent] | None]:
+    path = f"idempotency-keys/{key['payer']}/{key['key']}"
+    try:
+        report = yield from session.read(path)
+    except NotFound:
+        return None
+    with answer_of(session.url):
+        found = yield from reads.transaction_in(session, path, report)
+        used = found.terms["idempotency"]
+        is_signed = found.erased or key["payer"] in found.signers()
+        if (used["payer"], used["key"]) != (key["payer"], key["key"]) or not is_signed:
+            raise ValueError(f"the payer has not signed {found.id} with this idempotency key")
+        return found, committed(report | {"resubmitted": True}, found)
 
 
 def _without(terms: object, names: set[str]) -> object:

@@ -21,6 +21,11 @@ class Erased(TypedDict):
     signers: list[str]
 
 
+class AssetHome(TypedDict):
+    chain_id: str
+    asset_id: str
+
+
 class Holder(TypedDict):
     transaction_id: str
     output_index: int
@@ -32,6 +37,7 @@ class Holder(TypedDict):
 class Asset(_Classified):
     id: str
     kind: NotRequired[str]
+    home: NotRequired[AssetHome | None]
     amount: int
     data: Json | None
     metadata: Json | None
@@ -51,11 +57,13 @@ class AssetNow(Asset):
 
 class Output(Holder):
     asset_id: str
+    home: NotRequired[AssetHome | None]
     condition: Json
     created: Moment
     metadata: Json | None
     spent_by: str | None
     retired: NotRequired[bool]
+    moved_to: NotRequired[str | None]
     pruned: NotRequired[bool]
     erased: NotRequired[Erased | None]
 
@@ -68,6 +76,8 @@ class Step(Moment):
     outputs: list[Json]
     action: NotRequired[str]
     asset_id: NotRequired[str]
+    home: NotRequired[AssetHome | None]
+    move_id: NotRequired[str | None]
     files: NotRequired[list[Json]]
     erased: NotRequired[Erased | None]
 
@@ -122,11 +132,13 @@ class Amounts(TypedDict):
 
 class Balance(Amounts):
     asset_id: str
+    home: NotRequired[AssetHome | None]
 
 
 class Movement(TypedDict):
     transaction_id: str
     asset_id: str
+    home: NotRequired[AssetHome | None]
     kind: str
     net: Amounts
     balance: Amounts
@@ -156,6 +168,7 @@ class Holding(TypedDict):
 class OpenEscrow(TypedDict):
     output: Json
     asset_id: str
+    home: NotRequired[AssetHome | None]
     amount: int
     sender: str
     receiver: str
@@ -164,8 +177,11 @@ class OpenEscrow(TypedDict):
 
 class Supply(TypedDict):
     as_of: int
+    home: NotRequired[AssetHome | None]
     issued: int
     retired: int
+    moved_out: int
+    moved_in: int
     circulating: int
     holders: int
 
@@ -205,3 +221,32 @@ class ErasurePlan(TypedDict):
     items: list[PlanItem]
     declarations: list[Json]
     refused_transfers: NotRequired[list[str]]
+
+
+class LinkStatus(TypedDict):
+    name: str
+    chain: str
+    state: Literal["open", "frozen", "closed"]
+    open_moves: int
+    oldest_move_seconds: int
+    problem: str | None
+
+
+class LedgerLink(TypedDict):
+    link: Json
+    status: LinkStatus
+    tallies: NotRequired[Json | None]
+
+
+class MoveReport(TypedDict):
+    id: str
+    state: Literal["locked", "settled", "refunded", "arrived"]
+    transaction: str
+    record: Json | None
+    problem: str | None
+    as_of: int
+
+
+class Carried(TypedDict):
+    transactions: int
+    problem: str | None

@@ -189,25 +189,14 @@ def payment_of(
     signer: Signer | None = None,
     *,
     is_keyed: bool = True,
+    lock: Json | None = None,
 ) -> Flow[_Payment]:
     # Named outputs identify a payment by themselves.
     if is_keyed and not transfer.spend:
         transfer = with_key(transfer)
-    shares = recipients(transfer)
-    terms: Json = {}
-    if transfer.retire:
-        terms["retire"] = len(shares)
-        shares.append(Share(keys[0], checked_amount(transfer.retire)))
-    if escrow := transfer.escrow:
-        terms["escrow"] = [
-            {"output": len(shares), "receiver": escrow.receiver, "until": unix_ms(escrow.until)}
-        ]
-        shares.append(Share(all_of([escrow.receiver, keys[0]]), checked_amount(escrow.amount)))
+    shares, terms = shares_of(transfer, keys[0])
     owners = [it.condition for it in shares]
-    if bool(shares) == bool(transfer.everything_to):
-        raise ValueError("a transfer needs `to`, `retire` or `escrow`, or else `everything_to` alone")
-    checked_amount(total(shares) or 1)
-    metadata = yield from metadata_of(session, transfer, keys[0], terms)
+    metadata = yield from metadata_of(session, transfer, keys[0], terms | {"move": lock})
     if transfer.everything_to:
         owners = [checked_condition(transfer.everything_to)]
         if transfer.idempotency_key:
@@ -219,6 +208,24 @@ def payment_of(
     taken = len(canonical(metadata)) + OWNER_BYTES * sum(len(keys_of(it)) for it in owners)
     wallet = Wallet(session, transfer.asset, keys, ROOM_BYTES - taken - protection.added_bytes())
     return _Payment(transfer, wallet, shares, protection.content["metadata"], protection)
+
+
+def shares_of(transfer: Transfer, payer: str) -> tuple[list[Share], Json]:
+    """The outputs without the change, and the terms about them. A transfer of everything has none yet."""
+    shares = recipients(transfer)
+    terms: Json = {}
+    if transfer.retire:
+        terms["retire"] = len(shares)
+        shares.append(Share(payer, checked_amount(transfer.retire)))
+    if escrow := transfer.escrow:
+        terms["escrow"] = [
+            {"output": len(shares), "receiver": escrow.receiver, "until": unix_ms(escrow.until)}
+        ]
+        shares.append(Share(all_of([escrow.receiver, payer]), checked_amount(escrow.amount)))
+    if bool(shares) == bool(transfer.everything_to):
+        raise ValueError("a transfer needs `to`, `retire` or `escrow`, or else `everything_to` alone")
+    checked_amount(total(shares) or 1)
+    return shares, terms
 
 
 def _send_named(

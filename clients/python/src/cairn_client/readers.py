@@ -13,7 +13,7 @@ _ROTATIONS_MAX = 1000
 
 def reader_key(session: Session, reader: str) -> Flow[str]:
     """The current reader key of a signing key."""
-    _, key = yield from last_published(session, reader)
+    _, key = yield from last_published(session.first_shard or session, reader)
     if key is None:
         raise SealError(f"{reader} has no reader key on this chain: it must publish one", "NO_READER_KEY")
     return key

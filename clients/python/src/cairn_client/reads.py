@@ -6,12 +6,20 @@ from urllib.parse import quote
 from . import models
 from .canonical import Json, checked_id
 from .effects import Emit, Flow, Items
-from .errors import NotFound
+from .errors import NotFound, Pruned
 from .response import answer_of
 from .session import Session
-from .transaction import Parsed
+from .transaction import Parsed, voucher_id
 
-_AMOUNTS = {"amount", "issued", "retired", "circulating", *models.Amounts.__annotations__}
+_AMOUNTS = {
+    "amount",
+    "issued",
+    "retired",
+    "circulating",
+    "moved_out",
+    "moved_in",
+    *models.Amounts.__annotations__,
+}
 _FREE_FORM = {"data", "metadata", "definition", "transaction"}
 
 
@@ -71,17 +79,46 @@ def transaction_in(session: Session, path: str, report: Json) -> Flow[Parsed]:
 
 
 def current_class(session: Session, name: str) -> Flow[Json]:
-    """The definition of a class, from its latest declaration."""
-    return (yield from class_declaration(session, name)).data or {}
-
-
-def class_declaration(session: Session, name: str) -> Flow[Parsed]:
+    """The definition of a class, from its latest declaration. Two validators must have one that was carried."""
     listed = yield from current_if_absent(session, f"classes/{quote(name, '')}")
     with answer_of(session.url):
         found = yield from transaction(session, listed["id"])
+        if found.terms.get("declares") == "delivery":
+            return (yield from session.agreed(lambda at: listed_class(at, name), f"the class {name}"))
         if found.terms.get("declares") != "class" or not found.data or found.data["name"] != name:
             raise ValueError(f"{found.id} does not declare the class {name}")
-    return found
+    return found.data
+
+
+def listed_class(session: Session, name: str) -> Flow[Json]:
+    """The same as the word of one validator."""
+    listed = yield from current_if_absent(session, f"classes/{quote(name, '')}")
+    with answer_of(session.url):
+        return {**listed["definition"], "version": listed["version"]}
+
+
+def voucher(session: Session, id: str) -> Flow[models.AssetHome | None]:
+    """The asset for which a voucher stands, which its id proves. `None` for an asset of this ledger."""
+    try:
+        found = yield from current_if_absent(session, f"assets/{checked_id(id)}")
+    except Pruned:
+        return None
+    with answer_of(session.url):
+        home: models.AssetHome | None = found.get("home")
+        if home and voucher_id(home["chain_id"], home["asset_id"]) != id:
+            raise ValueError(f"{id} is no voucher for {home['asset_id']}")
+    return home
+
+
+def creation(session: Session, asset: str) -> Flow[Parsed | None]:
+    """The CREATE of an asset. A voucher has none, and a node may have pruned it."""
+    try:
+        return (yield from transaction(session, asset))
+    except NotFound:
+        yield from voucher(session, asset)
+    except Pruned:
+        pass
+    return None
 
 
 def balance(session: Session, /, owner: str, asset: str, **query: object) -> Flow[int]:

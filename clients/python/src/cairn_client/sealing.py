@@ -21,6 +21,7 @@ def publish_reader_key(
     session: Session, keys: ReaderKeys, reader: Signer, *, replace: bool = False
 ) -> Flow[Sent | None]:
     """Publish the newest key. Gives `None` if it is the current one. `replace` gives up a lost secret."""
+    session = session.first_shard or session
     number, current = yield from readers.last_published(session, reader.public, may_be_pruned=replace)
     if current == keys.newest:
         return None

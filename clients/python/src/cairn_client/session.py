@@ -7,7 +7,7 @@ from urllib.parse import parse_qs, urlencode
 
 from .canonical import Json
 from .effects import Flow, Request, Sleep, T, call
-from .errors import CairnError, InvalidAnswer, PaymentError, Pruned, Transient
+from .errors import CairnError, InvalidAnswer, PaymentError, Pruned, ShardError, Transient
 from .response import PRUNED, Response, answer_of
 
 RETRY_AFTER_MAX_S = 10
@@ -16,6 +16,11 @@ PROVEN = object()
 
 
 class Session:
+    # In a list of shards: its name, the chain that the list has for it, and the shard with the reader keys.
+    shard: str | None = None
+    listed_chain: str | None = None
+    first_shard: "Session | None" = None
+
     def __init__(
         self, urls: str | Sequence[str], retries: int, request_timeout: float, decision_timeout: float
     ) -> None:
@@ -151,7 +156,14 @@ class Session:
             with answer_of(self.url):
                 if status.get("protocol", 1) < 3:
                     raise PaymentError("terms and idempotency keys need protocol 3: upgrade the chain")
-                chain = self._chain = str(status["chain_id"])
+                chain = str(status["chain_id"])
+            if self.listed_chain not in (None, chain):
+                message = (
+                    f"the list has chain {self.listed_chain} for {self.shard}, and {self.url} has {chain}"
+                )
+                self.fail_over(self.url)
+                raise ShardError(message, "SHARD_LIST")
+            self._chain = chain
         return chain
 
     def forget_chain(self) -> None:

@@ -23,10 +23,7 @@ def split(
     session: Session, parent: Transfer, parts: Sequence[Create], owner: Signer, issuer: Signer | None = None
 ) -> Flow[list[Sent]]:
     """Retire shares and create the parts, all or none. The idempotency key of `parent` names the whole call."""
-    if not parent.retire or not 1 <= len(parts) <= 15:
-        raise ValueError("a split needs a transfer with `retire`, and 1 to 15 parts")
-    if any(it.idempotency_key is not None for it in parts):
-        raise ValueError("the idempotency key of a split belongs to its transfer")
+    check(parent, parts)
     parent, issuer = with_key(parent), issuer or owner
     creations, uses = [], [(yield from payment_of(session, parent, [owner.public], owner)).once()]
     for at, part in enumerate(parts):
@@ -50,6 +47,13 @@ def split(
         if isinstance(error, OutcomeUnknown):
             error.idempotency_key = parent.idempotency_key
         raise
+
+
+def check(parent: Transfer, parts: Sequence[Create]) -> None:
+    if not parent.retire or not 1 <= len(parts) <= 15:
+        raise ValueError("a split needs a transfer with `retire`, and 1 to 15 parts")
+    if any(it.idempotency_key is not None for it in parts):
+        raise ValueError("the idempotency key of a split belongs to its transfer")
 
 
 def _earlier(uses: Sequence[Once]) -> Flow[list[Sent]]:

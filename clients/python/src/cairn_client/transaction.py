@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from hashlib import sha3_256
+from hashlib import sha3_256, sha256
 from typing import Any, NamedTuple, Self
 
 from . import conditions
@@ -73,7 +73,7 @@ class Parsed(Body):
         with reading("a signed transaction"):
             super().__init__(fields)
             self.id: str = fields["id"]
-            self.asset: str = (fields["asset"] or {}).get("id") or self.terms.get("issue") or self.id
+            self.asset: str = (fields["asset"] or {}).get("id") or _paid_asset(self.terms) or self.id
             self._signatures = [conditions.signatures_in(it["fulfillment"]) for it in fields["inputs"]]
         self.erased: Json | None = fields.get("erased") if allows_erased else None
         if self.erased and (self.data is not None or self.metadata):
@@ -213,6 +213,11 @@ def checked_amount(amount: int) -> int:
     return amount
 
 
+def voucher_id(home_chain: str, asset: str) -> str:
+    """The id that an asset has on every ledger but its home."""
+    return sha256(b"cairn/voucher/1" + bytes.fromhex(checked_id(home_chain) + checked_id(asset))).hexdigest()
+
+
 def check_limits(signed: bytes) -> None:
     """Check the size and the names in data and metadata, as a validator does."""
     if len(signed) > _BYTES_MAX:
@@ -228,6 +233,14 @@ def reading(what: str) -> Iterator[None]:
         yield
     except (LookupError, TypeError, AttributeError, RecursionError) as error:
         raise ValueError(f"not {what}: {error!r}") from error
+
+
+def _paid_asset(terms: Json) -> str | None:
+    """The asset of an issue, an arrival or a refund."""
+    if not (payout := terms.get("arrival") or terms.get("refund")):
+        return terms.get("issue")
+    home, asset = payout["move"]["home"], str(payout["move"]["asset"])
+    return asset if home == terms["chain"] else voucher_id(home, asset)
 
 
 def _check_names(value: object) -> None:

@@ -12,7 +12,7 @@ from typing import Any, Concatenate, ParamSpec, Self
 
 import httpx
 
-from .effects import Call, Emit, Flow, Invoke, Items, Receive, Request, Sleep, T
+from .effects import Binary, Call, Emit, Flow, Invoke, Items, Receive, Request, Sleep, T
 from .response import LOST, UNREACHABLE, Response
 from .session import Session
 
@@ -20,7 +20,7 @@ P = ParamSpec("P")
 _CONNECT_TIMEOUT_S = 5
 
 
-class _Settings:
+class Settings:
     def __init__(
         self,
         urls: str | Sequence[str],
@@ -40,7 +40,8 @@ class _Settings:
         raise NotImplementedError
 
     def _arguments(self, request: Request) -> dict[str, Any]:
-        headers = {"Content-Type": "application/json"} if request.body else {}
+        kind = "application/octet-stream" if isinstance(request.body, Binary) else "application/json"
+        headers = {"Content-Type": kind} if request.body else {}
         if self._api_key is not None:
             token = (self._api_key() if callable(self._api_key) else self._api_key).strip()
             if not (token and token.isascii() and token.isprintable()):
@@ -55,7 +56,7 @@ class _Settings:
         }
 
 
-class Transport(_Settings):
+class Transport(Settings):
     def close(self) -> None:
         self._http.close()
 
@@ -101,7 +102,7 @@ class Transport(_Settings):
                         yield item
 
 
-class AsyncTransport(_Settings):
+class AsyncTransport(Settings):
     async def aclose(self) -> None:
         await self._http.aclose()
 

@@ -3,7 +3,6 @@
 import random
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import accumulate
 
@@ -41,8 +40,7 @@ class Wallet:
             held = yield from self._holdings(amount)
         amount = amount or total(held) or 1
         if total(held) < amount:
-            with suppress(Pruned):
-                yield from reads.transaction(self.session, self.asset)
+            yield from reads.creation(self.session, self.asset)
             raise Insufficient(
                 f"{'+'.join(self.keys)} has only {total(held)} of {self.asset}, and {amount} are needed"
             )
@@ -62,6 +60,10 @@ class Wallet:
             if made != it or not _is_free(self._makers[it.output.transaction_id].terms, it):
                 raise InvalidAnswer(f"{self.session.url}: {it.output} differs from its transaction")
         return chosen
+
+    def spendable(self, enough: int | None = None) -> Flow[int]:
+        """The amount that the keys can spend. It may stop counting at `enough`."""
+        return total((yield from self._holdings(enough)))
 
     def named(self, outputs: Sequence[OutputReference]) -> Flow[list[Unspent]]:
         """Outputs as their transactions have them. They may be spent."""

@@ -1,0 +1,186 @@
+"""Moves shares to a linked ledger: locks them, and waits until the validators have carried them."""
+
+import random
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass, field, replace
+from typing import Any
+
+from . import base58, links, reads
+from .canonical import Json, checked_id
+from .conditions import Condition, all_of
+from .effects import Flow, Sleep
+from .errors import CairnError, MoveError, NotFound, PaymentError, Rejected, Transient
+from .idempotency import random_key
+from .keys import Signer
+from .payments import Transfer, payment_of
+from .protection import Seal
+from .response import answer_of
+from .sending import Sent
+from .session import Session
+from .terms import Deadline, unix_ms
+from .transaction import checked_amount
+from .wallet import Wallet
+
+# It outlasts a restart of the other ledger, and a clock that is minutes behind.
+_DEADLINE_S = 15 * 60
+# How often a lock takes the next tally of a link with a cap. Each time another move was faster.
+_TALLIES_MAX = 200
+_POLL_S = 5.0
+
+
+@dataclass(frozen=True)
+class Move:
+    """Shares for a receiver on a linked ledger or a shard. With `amount=None` it is all that the keys have.
+
+    `until` is the deadline of the arrival, and `timeout` the seconds that a call waits for a hop.
+    """
+
+    asset: str
+    _: KW_ONLY
+    to_ledger: str
+    to: Condition
+    amount: int | None
+    idempotency_key: str | None = None
+    metadata: Mapping[str, Any] | None = None
+    seal: Seal = field(default_factory=dict)
+    until: Deadline | None = None
+    timeout: float = 60
+
+    def __post_init__(self) -> None:
+        if self.amount is not None:
+            checked_amount(self.amount)
+
+
+@dataclass(frozen=True)
+class Moved:
+    """A move whose lock is committed. Both ledgers know it by its `id`."""
+
+    id: str
+    lock: Sent
+    amount: int
+    from_shard: str | None
+    to_ledger: str
+    idempotency_key: str | None
+
+
+def move(session: Session, move: Move, owner: Signer, *more: Signer) -> Flow[Moved]:
+    """Move shares over a link, and return when they have arrived."""
+    moved = yield from lock(session, move, owner, *more)
+    yield from await_move(session, moved, move.timeout)
+    return moved
+
+
+def lock(session: Session, move: Move, owner: Signer, *more: Signer) -> Flow[Moved]:
+    """Lock the shares of a move, and do not wait for their arrival. A refund goes to all keys together."""
+    move = keyed(move)
+    yield from session.chain_for_terms()
+    with answer_of(session.url):
+        # One validator alone could send the shares to another linked ledger.
+        found = yield from session.agreed(
+            lambda at: links.link(at, move.to_ledger), "the link", lambda it: it["link"]["chain"]
+        )
+        link = found["link"]
+        name, chain = str(link["name"]), checked_id(link["chain"])
+    sent = yield from _send_lock(session, move, (chain, link.get("cap") is not None), [owner, *more])
+    try:
+        with answer_of(session.url):
+            amount = move.amount or (yield from reads.transaction(session, sent.id)).outputs[0].amount
+            id = (yield from links.move_report(session, sent.id))["id"]
+    except CairnError as error:
+        raise _under_way(sent, move.idempotency_key, error) from error
+    return Moved(id, sent, amount, session.shard, name, move.idempotency_key)
+
+
+def await_move(session: Session, moved: Moved, timeout: float = 60) -> Flow[None]:
+    """Wait until this ledger, which has the lock, knows that a move has arrived."""
+
+    def state(at: Session) -> Flow[str]:
+        return (yield from links.move_report(at, moved.lock.id))["state"]
+
+    end = time.monotonic() + timeout
+    while True:
+        wait = max(0, min(end - time.monotonic(), _POLL_S, session.request_timeout / 2))
+        try:
+            report = yield from links.move_report(session, moved.lock.id, int(wait * 1000))
+            found: object = report.get("state")
+            # After a false refund the caller would pay twice.
+            if found == "refunded":
+                found = yield from session.agreed(state, "the refund")
+            why = report.get("problem") or f"it has no outcome after {timeout} s"
+        except CairnError as error:
+            found, why = None, str(error)
+        if found == "settled":
+            return
+        if found == "refunded":
+            message = f"move {moved.id} has expired, and its shares are back: a new move needs another key"
+            raise MoveError(message, "REFUNDED").of(moved.lock.id, moved.idempotency_key)
+        if time.monotonic() >= end:
+            raise _under_way(moved.lock, moved.idempotency_key, why)
+        session.fail_over(session.url)
+        yield Sleep(0.05)
+
+
+def keyed(move: Move) -> Move:
+    return move if move.idempotency_key is not None else replace(move, idempotency_key=random_key())
+
+
+def together(keys: Sequence[Signer]) -> Condition:
+    """The condition that needs all keys, in the order that the command gives them."""
+    return all_of(sorted({it.public for it in keys}, key=base58.decode))
+
+
+def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Sequence[Signer]) -> Flow[Sent]:
+    (chain, has_cap), owners = link, [it.public for it in keys]
+    transfer = Transfer(
+        move.asset,
+        to=[(move.to, move.amount)] if move.amount else (),
+        everything_to=None if move.amount else move.to,
+        metadata=move.metadata,
+        seal=move.seal,
+        idempotency_key=move.idempotency_key,
+    )
+    term = yield from _term(session, move, chain, together(keys))
+    for attempt in range(_TALLIES_MAX):
+        if (has_cap or attempt) and "home_asset" not in term:
+            term["tally"] = yield from _next_tally(session, move, owners)
+        payment = yield from payment_of(session, transfer, owners, keys[0], lock=term)
+        try:
+            return (yield from payment.once().run(payment.pay(keys)))
+        except Rejected as error:
+            if error.code != "MOVE_TALLY":
+                raise
+        yield Sleep(random.uniform(0, 0.1))
+    raise Transient(f"other moves have taken the next tally {_TALLIES_MAX} times")
+
+
+def _term(session: Session, move: Move, chain: str, refund: Condition) -> Flow[Json]:
+    until = int(time.time() + _DEADLINE_S) * 1000 if move.until is None else unix_ms(move.until)
+    owner = (
+        refund if isinstance(refund, str) else {"threshold": refund.threshold, "of": [*refund.subconditions]}
+    )
+    term: Json = {"to": chain, "output": 0, "until": until, "refund": owner}
+    if home := (yield from reads.voucher(session, move.asset)):
+        if home["chain_id"] != chain:
+            message = f"{move.asset} has come from chain {home['chain_id']}, and can only move back there"
+            raise PaymentError(message, "MOVE_ASSET")
+        term["home_asset"] = home["asset_id"]
+    with suppress(NotFound), answer_of(session.url):
+        version = yield from session.read(f"classes/{move.asset}")
+        term["class"] = {"name": version["name"], "version": version["version"]}
+    return term
+
+
+def _next_tally(session: Session, move: Move, owners: list[str]) -> Flow[Json]:
+    yield from session.current_height()
+    amount = move.amount or (yield from Wallet(session, move.asset, owners).spendable())
+    link = yield from links.link(session, move.to_ledger, move.asset)
+    with answer_of(session.url):
+        last = (link["tallies"] or {})["out"][0]
+        return {"number": last["number"] + 1, "total": str(int(last["total"]) + amount)}
+
+
+def _under_way(lock: Sent, key: str | None, why: object) -> MoveError:
+    message = f"{lock.id} has locked the shares, which will arrive or return by themselves: {why}"
+    return MoveError(message, "UNDER_WAY").of(lock.id, key)

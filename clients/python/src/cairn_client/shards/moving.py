@@ -1,0 +1,189 @@
+"""Moves between shards: on request, and to bring a payer's shares together."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from .. import links, moves
+from ..conditions import checked_condition, uri
+from ..effects import Flow
+from ..errors import CairnError, Insufficient, MoveError, OutcomeUnknown, Rejected, ShardError, Transient
+from ..idempotency import has_used
+from ..keys import Signer
+from ..moves import Move, Moved, together
+from ..payments import Transfer, shares_of
+from ..wallet import Wallet, total
+from .finding import id_on, locate
+from .listing import OnShard, Shard, ShardSet
+
+# What some keys can spend on each shard that has any, the home first.
+Spread = dict[Shard, int]
+
+
+def move(
+    shards: ShardSet, move: Move, owner: Signer, *more: Signer, from_: str | None = None
+) -> Flow[list[Moved]]:
+    """Move shares, and return when they have arrived. Vouchers go through their home, in two hops."""
+    keys, move = [owner, *more], replace(moves.keyed(move), to_ledger=move.to_ledger.lower())
+    home, _ = yield from locate(shards, move.asset)
+    # A wrong receiver or name must not leave the shares half way.
+    uri(checked_condition(move.to))
+    if move.to_ledger != home.shard:
+        yield from links.link(home, _link_to(shards, move.to_ledger))
+    source = shards.named(from_) if from_ is not None else (yield from _source(home, move, keys))
+    if source.shard == move.to_ledger:
+        raise _already_there(move)
+    if home.shard in (source.shard, move.to_ledger):
+        return [(yield from _hop(source, move, keys))]
+    try:
+        first = yield from _hop(source, replace(move, to_ledger=home.shard, to=together(keys)), keys)
+    except (MoveError, OutcomeUnknown) as error:
+        error.add_note(f"This is the first hop, to {home.shard}. Only a further call makes the second.")
+        raise
+    try:
+        return [first, (yield from _hop(home, replace(move, amount=first.amount), keys))]
+    except (MoveError, OutcomeUnknown):
+        raise
+    except CairnError as error:
+        message = f"the shares have reached their home, {home.shard}, and the second hop failed: {error}"
+        raise MoveError(message, "SECOND_HOP").of(first.lock.id, move.idempotency_key) from error
+
+
+def gather(
+    shards: ShardSet, transfer: Transfer, shard: str, owner: Signer, *more: Signer
+) -> Flow[OnShard[Transfer]]:
+    """A transfer as the client of a shard takes it. What the keys lack there moves first, each to itself."""
+    target, keys = shards.named(shard), {it.public: it for it in (owner, *more)}
+    asset, amount = transfer.asset, total(shares_of(transfer, owner.public)[0])
+    local = replace(transfer, asset=(yield from id_on(shards, shard, asset)))
+
+    def is_paid() -> Flow[bool]:
+        return has_used(target, owner.public, transfer.idempotency_key)
+
+    if (
+        transfer.spend
+        or (amount and (yield from covers(target, list(keys), asset, amount)))
+        or (yield from is_paid())
+    ):
+        return target.answered(local)
+    spread = yield from holdings(shards, asset, list(keys))
+    # Only now has the validator every block.
+    if (yield from is_paid()):
+        return target.answered(local)
+    missing = (yield from _wanted(shards, spread, amount)) - spread.get(target, 0)
+    parts = []
+    for source, key in ((it, key) for it in spread if it is not target for key in keys):
+        if missing > 0 and (part := min(missing, (yield from _spendable(source, [key], asset)))):
+            parts.append((source, keys[key], Move(asset, to_ledger=shard, to=key, amount=part)))
+            missing -= part
+    if missing > 0:
+        raise _scattered(spread)
+    moved = []
+    for it in parts:
+        moved += yield from _move_first(*it, transfer)
+    return target.answered(local, moved)
+
+
+def holdings(shards: ShardSet, asset: str, keys: Sequence[str]) -> Flow[Spread]:
+    home, _ = yield from locate(shards, asset)
+    yield from shards.catch_up()
+    spread = {}
+    for shard in shards.beginning_with(home):
+        if held := (yield from _spendable(shard, keys, asset)):
+            spread[shard] = held
+    return spread
+
+
+def covers(shard: Shard, keys: Sequence[str], asset: str, amount: int) -> Flow[bool]:
+    return (yield from _spendable(shard, keys, asset, amount)) >= amount
+
+
+def _spendable(shard: Shard, keys: Sequence[str], asset: str, enough: int | None = None) -> Flow[int]:
+    local = yield from id_on(shard.shards, shard.shard, asset)
+    with shard.needed():
+        return (yield from Wallet(shard, local, keys).spendable(enough))
+
+
+def _move_first(source: Shard, key: Signer, part: Move, payment: Transfer) -> Flow[list[Moved]]:
+    try:
+        try:
+            return (yield from move(source.shards, part, key, from_=source.shard))
+        except Rejected as error:
+            if error.code != "CLASS_SCHEMA":
+                raise
+        # The class of the asset asks for metadata in every transaction.
+        part = replace(part, metadata=payment.metadata, seal=payment.seal)
+        return (yield from move(source.shards, part, key, from_=source.shard))
+    except Insufficient:
+        # Another payment was faster, and this one finds out what is left.
+        return []
+    except (MoveError, OutcomeUnknown) as error:
+        raise Transient(
+            f"nothing was paid, because the payer's shares have to move first: {error}"
+        ) from error
+
+
+def _hop(source: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Moved]:
+    shards = source.shards
+    asset = yield from id_on(shards, source.shard, move.asset)
+    local = replace(move, asset=asset, to_ledger=_link_to(shards, move.to_ledger))
+    moved = yield from moves.move(source, local, *keys)
+    # Later reads there see the arrival. The move is done also if that shard is down by now.
+    with suppress(CairnError):
+        yield from shards.named(move.to_ledger).current_height()
+    return moved
+
+
+def _link_to(shards: ShardSet, name: str) -> str:
+    """The list may name a shard otherwise than the links do."""
+    return next((it.listed_chain for it in shards.all if it.shard == name), None) or name
+
+
+def _source(home: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Shard]:
+    """The hop that reaches the receiver must leave the same shard in every run.
+
+    That is the home, or for a move to the home the only shard with enough.
+    """
+    shards, owners, goes_home = home.shards, [it.public for it in keys], move.to_ledger == home.shard
+
+    def has_run(shard: Shard) -> Flow[bool]:
+        return has_used(shard, owners[0], move.idempotency_key)
+
+    if (
+        move.amount
+        and not goes_home
+        and ((yield from covers(home, owners, move.asset, move.amount)) or (yield from has_run(home)))
+    ):
+        return home
+    spread = yield from holdings(shards, move.asset, owners)
+    for shard in sorted(shards.all, key=lambda it: it is home):
+        if shard.shard != move.to_ledger and (yield from has_run(shard)):
+            return shard
+    yield from _wanted(shards, spread, move.amount)
+    if not (away := {it: held for it, held in spread.items() if it.shard != move.to_ledger}):
+        raise _already_there(move)
+    enough = [it for it, held in away.items() if held >= (move.amount or sum(away.values()))]
+    is_partial = move.amount is None and away != spread and move.to != together(keys)
+    if is_partial or not enough or (goes_home and len(enough) > 1):
+        raise _scattered(spread)
+    return enough[0]
+
+
+def _wanted(shards: ShardSet, spread: Spread, amount: int | None) -> Flow[int]:
+    held = sum(spread.values())
+    if not amount or amount > held:
+        yield from shards.check_complete()
+    if held < (amount or 1):
+        raise Insufficient(f"the keys have only {held} on all shards, and {amount or 1} are needed")
+    return amount or held
+
+
+def _scattered(spread: Spread) -> ShardError:
+    held = ", ".join(f"{amount} on {it.shard}" for it, amount in spread.items())
+    return ShardError(
+        f"the keys have {held}: name the shard to take them from, or move them to one", "SCATTERED"
+    )
+
+
+def _already_there(move: Move) -> ShardError:
+    return ShardError(f"the shares are on {move.to_ledger} already: transfer them", "ALREADY_THERE")

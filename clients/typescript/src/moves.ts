@@ -1,0 +1,142 @@
+// Moves shares to a linked ledger: locks them, and waits until the validators have carried them.
+import { bytesToHex } from '@noble/hashes/utils.js'
+import { allOf, type Condition } from './conditions.js'
+import type { WriteOptions } from './create.js'
+import { hasCode, InvalidAnswer, MoveError, PaymentError, unlessAbsent } from './errors.js'
+import { keyBytes, type PublicKey } from './keys.js'
+import { link } from './links.js'
+import { Payment, type Transfer } from './payment.js'
+import { agreed, type Reads } from './reads.js'
+import type { Sent } from './sending.js'
+import { type MoveTerm, randomSalt, type Tally } from './terms.js'
+import { outputOf } from './transaction.js'
+import { sleep } from './waiting.js'
+
+/** It outlasts a restart of the other ledger, and a clock that is minutes behind. */
+const DEADLINE_MS = 15 * 60_000
+/** How often a lock takes the next tally of a link with a cap. Each time another move was faster. */
+const TALLIES_MAX = 200
+const POLL_MS = 5000
+
+/** Shares for a receiver on another ledger. `until` is the deadline of their arrival, at most a day ahead. */
+export interface Move extends Omit<WriteOptions, 'files'> {
+  asset: string
+  /** The name of a link or a shard. */
+  toLedger: string
+  to: Condition
+  amount: bigint | 'everything'
+  /** How long a call waits for a hop. The default is a minute. */
+  timeoutMs?: number
+}
+
+/** A move whose lock is committed. */
+export interface Moved {
+  /** Both ledgers know it by this id. */
+  id: string
+  lock: Sent
+  amount: bigint
+  from?: string
+  toLedger: string
+  idempotencyKey: string
+}
+
+/** Checks the options, and adds a random idempotency key, with which signing again is safe. */
+export function checkedMove(move: Move): Move & { idempotencyKey: string } {
+  const { asset, toLedger, to, amount, until, timeoutMs, idempotencyKey = randomSalt(), ...rest } = move
+  const unknown = Object.keys(rest).find((it) => it !== 'metadata' && it !== 'seal')
+  if (unknown) throw new TypeError(`a move has no option ${unknown}`)
+  if (!asset || !toLedger || !to) throw new TypeError('a move needs asset, toLedger, to and amount')
+  if (!Number.isSafeInteger(until ?? 0) || !((timeoutMs ?? 0) >= 0))
+    throw new TypeError('until and timeoutMs are in milliseconds')
+  outputOf({ to, amount: amount === 'everything' ? 1n : amount })
+  return { ...move, toLedger: toLedger.toLowerCase(), idempotencyKey }
+}
+
+export async function lock(
+  client: Reads,
+  move: Move,
+  keys: PublicKey[],
+  pay: (transfer: Transfer, term: MoveTerm) => Promise<Sent>,
+): Promise<Moved> {
+  const { toLedger, until = Date.now() + DEADLINE_MS, timeoutMs: _, ...transfer } = checkedMove(move)
+  await client.chainForTerms()
+  // One validator alone could send the shares to another linked ledger.
+  const read = async (at: Reads) => (await link(at, toLedger)).link
+  const { name, chain, cap } = await agreed(client, `the link ${toLedger}`, read, (it) => it.chain)
+  const term = { to: chain, output: 0, until, refund: together(keys), ...(await originOf(client, move.asset, chain)) }
+  for (let attempt = 0; attempt < TALLIES_MAX; attempt++) {
+    const tally = (cap || attempt > 0) && !term.home_asset ? await nextTally(client, move, keys) : undefined
+    const sent = await pay(transfer, { ...term, tally }).catch((error) =>
+      hasCode(error, 'MOVE_TALLY') ? undefined : Promise.reject(error),
+    )
+    if (sent) return described(client, { lock: sent, toLedger: name, idempotencyKey: transfer.idempotencyKey })
+    await sleep(100 * Math.random(), client.http.signal)
+  }
+  throw new PaymentError(`other moves took the next tally ${TALLIES_MAX} times`, { code: 'CONTENDED' })
+}
+
+export async function awaitMove(client: Reads, moved: Moved, timeoutMs = 60_000): Promise<void> {
+  const [{ http }, end] = [client, performance.now() + timeoutMs]
+  for (;;) {
+    const waitMs = Math.max(0, Math.min(end - performance.now(), POLL_MS, http.requestTimeoutMs / 2))
+    const { state, problem } = await outcome(client, moved.lock.id, Math.floor(waitMs))
+    if (state === 'settled') return
+    if (state === 'refunded') {
+      const message = `move ${moved.id} has expired, and its shares are back: a new move needs another idempotency key`
+      throw new MoveError(message, moved, { code: 'REFUNDED' })
+    }
+    if (performance.now() >= end || http.signal?.aborted)
+      throw underWay(moved, problem ?? `it has no outcome after ${timeoutMs} ms`)
+    http.failOver(http.url)
+    await sleep(50)
+  }
+}
+
+/** The condition that needs all keys, in the order that the command gives them. */
+export function together(keys: readonly PublicKey[]): Condition {
+  const digits = (key: PublicKey) => bytesToHex(keyBytes(key))
+  return allOf(keys.toSorted((left, right) => (digits(left) < digits(right) ? -1 : 1)))
+}
+
+async function outcome(client: Reads, lock: string, wait_ms: number): Promise<{ state?: string; problem?: unknown }> {
+  try {
+    const { state, problem } = await client.moveReport(lock, { wait_ms })
+    if (state !== 'refunded') return { state, problem }
+    // After a false refund the caller would pay twice.
+    return { state: await agreed(client, 'the refund', async (at) => (await at.moveReport(lock)).state) }
+  } catch (problem) {
+    return { problem }
+  }
+}
+
+async function originOf(client: Reads, asset: string, to: string): Promise<Pick<MoveTerm, 'home_asset' | 'class'>> {
+  const home = await client.voucher(asset)
+  if (home && home.chain_id !== to) {
+    const message = `${asset} has come from chain ${home.chain_id}, and can only move back there`
+    throw new PaymentError(message, { code: 'MOVE_ASSET' })
+  }
+  const own = await unlessAbsent(client.class(asset))
+  return { home_asset: home?.asset_id, class: own && { name: own.name, version: own.version } }
+}
+
+async function nextTally(client: Reads, { asset, amount, toLedger }: Move, keys: PublicKey[]): Promise<Tally> {
+  await client.currentHeight()
+  const moved = amount === 'everything' ? await Payment.spendable(client, asset, keys) : amount
+  const last = (await link(client, toLedger, asset)).tallies?.out[0]
+  if (!last) throw new InvalidAnswer(`${client.http.url} gave no tallies`)
+  return { number: last.number + 1, total: String(BigInt(last.total) + moved) }
+}
+
+async function described(client: Reads, known: Omit<Moved, 'id' | 'amount'>): Promise<Moved> {
+  try {
+    const [{ id }, signed] = await Promise.all([client.moveReport(known.lock.id), client.transaction(known.lock.id)])
+    return { ...known, id, amount: signed.output(0).amount, from: client.http.state.shard?.name }
+  } catch (cause) {
+    throw underWay(known, cause)
+  }
+}
+
+function underWay(moved: Pick<Moved, 'lock' | 'idempotencyKey'>, cause: unknown): MoveError {
+  const message = `${moved.lock.id} has locked the shares, which will arrive or return by themselves: ${cause}`
+  return new MoveError(message, moved, { code: 'UNDER_WAY', cause })
+}

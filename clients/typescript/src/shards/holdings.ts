@@ -1,0 +1,49 @@
+// What some keys can spend of an asset on each shard.
+import { PaymentError, ShardError } from '../errors.js'
+import type { PublicKey } from '../keys.js'
+import { Payment } from '../payment.js'
+import { sum } from '../transaction.js'
+import { idOn, locate } from './finding.js'
+import { needed, type Shard, type ShardSet } from './list.js'
+
+/** The shards that have any, the home first. */
+export type Spread = { shard: Shard; amount: bigint }[]
+
+export class Holdings {
+  constructor(
+    readonly set: ShardSet,
+    readonly asset: string,
+    readonly keys: PublicKey[],
+  ) {}
+
+  /** It may stop counting at `enough`. */
+  async on(shard: Shard, enough?: bigint): Promise<bigint> {
+    return Payment.spendable(shard, await idOn(this.set, shard, this.asset), this.keys, enough)
+  }
+
+  async cover(shard: Shard, amount: bigint): Promise<boolean> {
+    return (await needed(shard, this.on(shard, amount))) >= amount
+  }
+
+  async spread(): Promise<Spread> {
+    const [home] = await locate(this.set, this.asset)
+    const answers = await this.set.askAll(async (shard) => ({ shard, amount: await this.on(shard) }))
+    const held = answers.map((it) => it.value).filter((it) => it.amount > 0n)
+    return held.sort((left, right) => Number(right.shard === home) - Number(left.shard === home))
+  }
+
+  /** The amount of a call, by default everything. Throws if all shards together have less. */
+  async wanted(spread: Spread, amount?: bigint): Promise<bigint> {
+    const held = sum(spread)
+    if (!amount || amount > held) await this.set.checkComplete()
+    if (held >= (amount ?? 1n)) return amount ?? held
+    const message = `${this.keys.join(', ')} can spend ${held} of ${this.asset} on all shards, not ${amount ?? 'any'}`
+    throw new PaymentError(message, { code: 'INSUFFICIENT' })
+  }
+}
+
+export function scattered(spread: Spread): ShardError {
+  const held = spread.map((it) => `${it.amount} on ${it.shard.name}`).join(', ')
+  const message = `the keys have ${held}: name the shard to take them from, or move them to one`
+  return new ShardError(message, { code: 'SCATTERED' })
+}

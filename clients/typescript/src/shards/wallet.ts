@@ -1,0 +1,217 @@
+import type { Create } from '../create.js'
+import { hasCode, MoveError, OutcomeUnknown, PaymentError, ShardError, Transient } from '../errors.js'
+import { Group } from '../group.js'
+import { hasUsed } from '../idempotency.js'
+import type { PublicKey, Signer } from '../keys.js'
+import { checkedMove, type Move, type Moved, together } from '../moves.js'
+import { checkFuture, Payment, type Transfer } from '../payment.js'
+import type { Side } from '../review.js'
+import type { Sent } from '../sending.js'
+import { checkSplit, type Split } from '../split.js'
+import { sum } from '../transaction.js'
+import { type Swap, Wallet } from '../wallet.js'
+import type { Shards } from './client.js'
+import { idOn, locate } from './finding.js'
+import { Holdings, scattered } from './holdings.js'
+import { answered, type OnShard, type Shard, type ShardSet } from './list.js'
+import { forCreate, forMove, forSwap, forTransfer } from './placement.js'
+
+/** How often a payment chooses its shard. Each time another payment of the same keys has taken the shares. */
+const CHOICES_MAX = 20
+
+export interface Gathered<T> extends OnShard<T> {
+  /** The moves that have brought the wallet's shares to this shard first. */
+  moves: Moved[]
+}
+
+export interface ShardMove extends Move {
+  /** The shard that has the shares. By default the wallet finds it. */
+  from?: string
+}
+
+/** Writes with some keys, each time on the right shard. */
+export class ShardedWallet {
+  readonly publicKey: PublicKey
+  readonly #set: ShardSet
+  readonly #signers: [Signer, ...Signer[]]
+  readonly #keys: PublicKey[]
+  #wallets: Wallet[]
+
+  constructor(
+    readonly shards: Shards,
+    ...signers: [Signer, ...Signer[]]
+  ) {
+    this.#set = shards.set
+    this.#wallets = shards.all.map((it) => new Wallet(it, ...signers))
+    this.#keys = [...new Set(signers.map((it) => it.publicKey))]
+    this.#signers = signers
+    this.publicKey = signers[0].publicKey
+  }
+
+  /** The same wallet, whose calls end with the signal. */
+  withSignal(signal: AbortSignal): ShardedWallet {
+    const wallet = new ShardedWallet(this.shards.withSignal(signal), ...this.#signers)
+    wallet.#wallets = this.#wallets.map((it) => it.withSignal(signal))
+    return wallet
+  }
+
+  /** The wallet of one shard, for all other calls. */
+  on(shard: string | Shard): Wallet {
+    const own = this.#set.named(typeof shard === 'string' ? shard : shard.name)
+    return this.#wallets[this.#set.all.indexOf(own)] as Wallet
+  }
+
+  /** Creates on the shard of the asset or class that it depends on, or of its idempotency key, or on any. */
+  async create(asset: Create): Promise<OnShard<Sent>> {
+    const shard = await forCreate(this.#set, asset, this.publicKey)
+    const sent = await this.on(shard).create(asset)
+    this.#set.remember(sent.asset, shard)
+    return answered(shard, sent)
+  }
+
+  /** Pays where the keys have enough, or else at the home. A keyed payment or a retirement is always made there. */
+  async transfer(transfer: Transfer): Promise<Gathered<Sent>> {
+    const [[, asset], moves] = [await locate(this.#set, transfer.asset), [] as Moved[]]
+    for (let choices = 0; choices < CHOICES_MAX; choices++) {
+      const shard = await forTransfer(this.#set, transfer, this.#keys)
+      const local = await this.gather(transfer, shard.name)
+      moves.push(...local.moves)
+      try {
+        return { ...answered(shard, { ...(await this.on(shard).transfer(local.value)), asset }), moves }
+      } catch (error) {
+        if (transfer.spend || !hasCode(error, 'INSUFFICIENT')) throw error
+      }
+    }
+    throw new PaymentError(`other payments took the shares ${CHOICES_MAX} times`, { code: 'CONTENDED' })
+  }
+
+  /** Moves shares, and returns when they have arrived. Vouchers go through their home, in two hops. */
+  async move({ from, ...wanted }: ShardMove): Promise<Moved[]> {
+    const move = checkedMove(wanted)
+    const home = await this.shards.home(move.asset)
+    // A wrong name must not leave the shares half way.
+    if (move.toLedger !== home.name) await home.link(this.#linkTo(move.toLedger))
+    const source = from === undefined ? await forMove(this.#set, move, this.#keys) : this.#set.named(from)
+    if (source.name === move.toLedger)
+      throw new ShardError(`the shares are on ${source.name} already: transfer them`, { code: 'ALREADY_THERE' })
+    if (source === home || move.toLedger === home.name) return [await this.#hop(source, move)]
+    const first = await this.#hop(source, { ...move, toLedger: home.name, to: together(this.#keys) }).catch((error) => {
+      if (isOfLock(error)) error.message += `; this is the hop to ${home.name}, and a further call makes the second`
+      throw error
+    })
+    const second = await this.#hop(home, { ...move, amount: first.amount }).catch((cause) => {
+      const message = `the shares have reached their home, ${home.name}, and the second hop failed: ${cause}`
+      throw isOfLock(cause) ? cause : new MoveError(message, first, { code: 'SECOND_HOP', cause })
+    })
+    return [first, second]
+  }
+
+  /** A transfer as the client of a shard takes it. What the keys lack there moves first, each to itself. */
+  async gather(transfer: Transfer, shard: string): Promise<Gathered<Transfer>> {
+    const [target, moves] = [this.#set.named(shard), [] as Moved[]]
+    for (const part of await this.#missing(transfer, target)) {
+      const signer = this.#signers.find((it) => it.publicKey === part.to) as Signer
+      const wallet = this.#keys.length === 1 ? this : new ShardedWallet(this.shards, signer)
+      moves.push(...(await wallet.#moveFirst(part, transfer)))
+    }
+    return { ...answered(target, { ...transfer, asset: await idOn(this.#set, target, transfer.asset) }), moves }
+  }
+
+  /** Offers a swap on a shard where the other party has its side. The own side moves there first. */
+  async offer(swap: Swap): Promise<Gathered<Group>> {
+    checkFuture(swap.until)
+    const [shard, moves] = [await forSwap(this.#set, swap, this.publicKey), [] as Moved[]]
+    for (const [asset, amount] of Object.entries(swap.gives)) {
+      const leg = { asset, amount, to: swap.with, metadata: swap.metadata?.[asset], seal: swap.seal?.[asset] }
+      moves.push(...(await new ShardedWallet(this.shards, this.#signers[0]).gather(leg, shard.name)).moves)
+    }
+    const [metadata, seal] = [await this.#local(shard, swap.metadata), await this.#local(shard, swap.seal)]
+    const group = await this.on(shard).offer({ ...swap, ...(await this.#localSide(shard, swap)), metadata, seal })
+    return { ...answered(shard, group), moves }
+  }
+
+  /** Signs and sends an offer on its shard, if this key gives and gets exactly `expected`. */
+  async accept(offer: Group | string, expected: Side): Promise<OnShard<Sent[]>> {
+    const group = typeof offer === 'string' ? new Group(offer) : offer
+    const shard = await this.#set.ofChain(group.members[0]?.terms.chain)
+    return answered(shard, await this.on(shard).accept(group, await this.#localSide(shard, expected)))
+  }
+
+  /** Splits on the shard that creates the parts. The shares move there first. */
+  async split(described: Split): Promise<Gathered<Sent[]>> {
+    checkSplit(described)
+    const { parts, issuer: _, ...parent } = described
+    const shard = await forCreate(this.#set, { ...parts[0], parents: [parent.asset] }, this.publicKey)
+    const { value, moves } = await this.gather(parent, shard.name)
+    return { ...answered(shard, await this.on(shard).split({ ...described, asset: value.asset })), moves }
+  }
+
+  async #missing(transfer: Transfer, target: Shard): Promise<ShardMove[]> {
+    const [{ asset }, amount] = [transfer, Payment.amountOf(target, transfer, this.#keys)]
+    const holdings = new Holdings(this.#set, asset, this.#keys)
+    const isPaid = () => hasUsed(target, this.publicKey, transfer.idempotencyKey)
+    if (transfer.spend || (amount && (await holdings.cover(target, amount))) || (await isPaid())) return []
+    const spread = await holdings.spread()
+    // Only now has the validator every block.
+    if (await isPaid()) return []
+    let missing = (await holdings.wanted(spread, amount)) - sum(spread.filter((it) => it.shard === target))
+    const parts: ShardMove[] = []
+    for (const { shard } of spread.filter((it) => it.shard !== target)) {
+      for (const to of this.#keys) {
+        const held = missing > 0n ? await new Holdings(this.#set, asset, [to]).on(shard) : 0n
+        if (held === 0n) continue
+        parts.push({ asset, from: shard.name, toLedger: target.name, to, amount: held < missing ? held : missing })
+        missing -= held
+      }
+    }
+    if (missing > 0n) throw scattered(spread)
+    return parts
+  }
+
+  async #moveFirst(part: ShardMove, { metadata, seal }: Transfer): Promise<Moved[]> {
+    try {
+      // The class of the asset may ask for metadata in every transaction.
+      return await this.move(part).catch((error) =>
+        hasCode(error, 'CLASS_SCHEMA') ? this.move({ ...part, metadata, seal }) : Promise.reject(error),
+      )
+    } catch (cause) {
+      // Another payment was faster, and this one finds out what is left.
+      if (hasCode(cause, 'INSUFFICIENT')) return []
+      if (!isOfLock(cause)) throw cause
+      throw new Transient(`nothing was paid, because the payer's shares have to move first: ${cause}`, { cause })
+    }
+  }
+
+  async #hop(source: Shard, move: Move): Promise<Moved> {
+    const asset = await idOn(this.#set, source, move.asset)
+    const moved = await this.on(source).move({ ...move, asset, toLedger: this.#linkTo(move.toLedger) })
+    // Later reads there see the arrival. The move is done also if that shard is down by now.
+    const target = this.#set.all.find((it) => it.name === move.toLedger)
+    await target?.currentHeight().catch(() => {})
+    return moved
+  }
+
+  /** The list may name a shard otherwise than the links do. */
+  #linkTo(name: string): string {
+    return this.#set.all.find((it) => it.name === name)?.http.state.shard?.chain ?? name
+  }
+
+  async #localSide(shard: Shard, { gives, gets }: Side): Promise<Side> {
+    return { gives: await this.#local(shard, gives), gets: await this.#local(shard, gets) }
+  }
+
+  async #local<T>(shard: Shard, values: Record<string, T> = {}): Promise<Record<string, T>> {
+    const local: Record<string, T> = {}
+    for (const [asset, value] of Object.entries(values)) {
+      const id = await idOn(this.#set, shard, asset)
+      if (id in local) throw new TypeError('the swap names an asset twice, once by the id of its voucher')
+      local[id] = value
+    }
+    return local
+  }
+}
+
+/** Whether an error is about shares that were locked, or may be. */
+function isOfLock(error: unknown): error is MoveError | OutcomeUnknown {
+  return error instanceof MoveError || error instanceof OutcomeUnknown
+}

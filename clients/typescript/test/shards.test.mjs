@@ -1,0 +1,127 @@
+// Three shards of one validator each, together with the command.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { appendFileSync, readFileSync } from 'node:fs'
+import { createInterface } from 'node:readline'
+import { after, test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
+import { Client, ReaderKeys, ShardedWallet, Shards, SigningKey } from 'cairn-client'
+import { writeKeyFile } from 'cairn-client/node'
+import { cairn, newOwner, run, sparePort, until } from './harness.mjs'
+import { candidates } from './node_modules/cairn-client/dist/shards/placement.js'
+
+const start = `dev --data cairn-shards --validators 1 --shards 3 --base-port ${sparePort + 30}`
+const dev = spawn(process.env.CAIRN, start.split(' '), { stdio: ['ignore', 'pipe', 'inherit'] })
+after(() => dev.kill() && once(dev, 'exit'))
+for await (const line of createInterface(dev.stdout)) if (line === 'ready') break
+
+const list = JSON.parse(readFileSync('cairn-shards/shards.json'))
+const shards = new Shards(list, { retries: 100 })
+const amounts = async (owner, asset) => (await shards.balance(owner, asset)).shards.map((it) => it.value)
+
+async function account(shard) {
+  const key = SigningKey.generate()
+  const [wallet, owner] = [new ShardedWallet(shards, key), key.publicKey]
+  const { asset } = await wallet.on(shard).create({ shares: Array(4).fill({ to: owner, amount: 25n }) })
+  return { key, wallet, owner, asset }
+}
+
+test('all languages place a creation alike', () => {
+  for (const it of JSON.parse(readFileSync(`${process.env.ROOT}/clients/shard-vectors.json`)).candidates)
+    assert.deepEqual(candidates(it.issuer, it.text, it.shards), it.candidates)
+})
+
+test('the page runs', async () => {
+  assert.equal(await run(process.execPath, 'sharded.js'), '1 20n\n30n\n')
+})
+
+test('a refund needs a second validator', async () => {
+  for (const [others, code] of Object.entries({ refunded: 'REFUNDED', locked: 'UNDER_WAY' })) {
+    const fetch = async (url) => Response.json({ state: url.startsWith('http://a') ? 'refunded' : others })
+    const client = new Client('http://a,http://b,http://c', { fetch })
+    await assert.rejects(client.awaitMove({ lock: { id: 'a' } }, 0), { code })
+  }
+})
+
+test('a keyed creation is found with any number of keyed shards', async () => {
+  const [key, ids] = [SigningKey.generate(), new Set()]
+  const idempotencyKey = [...Array(1000).keys()].map(String).find((it) => candidates(key.publicKey, it, 3).length === 3)
+  for (const keyed_shards of [2, 1, 3]) {
+    const made = await new ShardedWallet(new Shards({ ...list, keyed_shards }), key).create({ idempotencyKey })
+    assert.deepEqual([made.shard, ids.add(made.value.id).size], ['shard-1', 1])
+  }
+})
+
+test('a voucher moves through its home once, also if the command repeats it', async () => {
+  const [{ key, wallet, owner, asset }, to] = [await account('shard-0'), newOwner()]
+  await wallet.move({ asset, toLedger: 'Shard-1', to: owner, amount: 'everything' })
+  const onward = { asset, toLedger: 'shard-2', to, amount: 10n, idempotencyKey: 'onward' }
+  await assert.rejects(wallet.move({ ...onward, toLedger: 'shard-9' }), { code: 'LINK_UNKNOWN' })
+  await assert.rejects(wallet.move({ ...onward, idempotency_key: 'misspelled' }), TypeError)
+  const [first, second] = await wallet.move(onward)
+  assert.deepEqual([first.toLedger, second.id], ['shard-0', (await wallet.move(onward)).at(-1).id])
+  await writeKeyFile('mover.key', key)
+  const flags = '--idempotency-key onward --key mover.key --shards cairn-shards/shards.json'
+  await cairn(`asset move ${asset} 10 --to-ledger shard-2 --to ${to} ${flags}`)
+  assert.deepEqual(await amounts(owner, asset), [0n, 90n, 0n])
+  assert.deepEqual((await shards.balances(to)).total, { [asset]: 10n })
+  assert.equal((await shards.home(await shards.idOn('shard-2', asset))).name, 'shard-0')
+  await assert.rejects(wallet.transfer({ asset, to, amount: 91n }), { code: 'INSUFFICIENT' })
+  await assert.rejects(shards.balance(to, first.lock.id), { code: 'NOT_FOUND' })
+})
+
+test('a swap and a split move first', async () => {
+  const [alice, bob] = await Promise.all(['shard-0', 'shard-2'].map(account))
+  const [gold, euro] = [{ [alice.asset]: 4n }, { [bob.asset]: 9n }]
+  const offer = await alice.wallet.offer({ with: bob.owner, gives: gold, gets: euro, until })
+  await bob.wallet.accept(offer.value.toText(), { gives: euro, gets: gold })
+  const split = await bob.wallet.split({ asset: alice.asset, retire: 3n, parts: [{ data: { ring: 1 } }] })
+  assert.deepEqual(
+    [offer, split].flatMap((it) => [it.shard, it.moves[0].amount]),
+    ['shard-2', 4n, 'shard-0', 3n],
+  )
+  const held = {}
+  for await (const { shard, value } of shards.holders(alice.asset)) held[shard] = value.amount
+  assert.deepEqual(held, { 'shard-0': 96n, 'shard-2': 1n })
+})
+
+test('a class has its home, and seals on every shard', async () => {
+  const [wallet, keys] = [new ShardedWallet(shards, SigningKey.generate()), ReaderKeys.generate()]
+  const to = wallet.publicKey
+  await wallet.on('shard-1').publishReaderKey(keys)
+  const sealed = [{ field: 'metadata.price', readers: [to] }]
+  await wallet.on(shards.first).declareClass({ name: 'gem', unique: ['serial'], home: list.shards[1].chain_id, sealed })
+  const { asset } = (await wallet.create({ class: 'gem', data: { serial: 1 } })).value
+  await wallet.move({ asset, toLedger: 'shard-2', to, amount: 1n })
+  const sold = await wallet.transfer({ asset, to, amount: 1n, metadata: { price: 5 } })
+  assert.equal((await shards.shard('shard-2').open(sold.value.id, keys))['metadata.price'].value, 5)
+  assert.equal((await wallet.transfer({ asset, retire: 1n })).shard, 'shard-1')
+})
+
+test('a wrong list gives no sum', async () => {
+  const [a, b, c] = list.shards
+  const read = async (...entries) => new Shards({ shards: entries }).balances(newOwner())
+  await assert.rejects(read(a, b), /lacks the shard shard-2/)
+  await assert.rejects(read(a, { ...b, urls: c.urls }, { ...c, urls: b.urls }), /the list has chain/)
+  await assert.rejects(read(a, b, { ...b, name: 'again' }), /two shards have/)
+})
+
+test('locks take turns on a link with a cap', { timeout: 120_000 }, async ({ signal }) => {
+  appendFileSync('cairn-shards/links.toml', 'cap = 1000\n')
+  const { wallet, owner, asset } = await account('shard-0')
+  while (!(await shards.first.link('shard-2')).link.cap) await setTimeout(100, undefined, { signal })
+  await Promise.all([1n, 2n, 3n].map((amount) => wallet.move({ asset, toLedger: 'shard-2', to: owner, amount })))
+  assert.deepEqual({ ...(await shards.first.link('shard-2', asset)).tallies.out[0] }, { number: 3, total: '6' })
+})
+
+// It kills a shard, so it is the last.
+test('a shard that is down fails only the calls that need it', async () => {
+  const { wallet, owner: to, asset } = await account('shard-2')
+  process.kill(Number(readFileSync('cairn-shards/shard-1/validator-0/pid')), 'SIGKILL')
+  assert.equal((await wallet.transfer({ asset, to, amount: 1n })).shard, 'shard-2')
+  await assert.rejects(shards.balance(to, asset), /needs shard shard-1/)
+  const waiting = await wallet.move({ asset, toLedger: 'shard-1', to, amount: 1n, timeoutMs: 0 }).catch((it) => it)
+  assert.equal(waiting.code, 'UNDER_WAY')
+  assert.equal((await shards.shard('shard-2').moveReport(waiting.lock)).state, 'locked')
+})
