@@ -17,15 +17,15 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::layout::ValidatorHome;
+use super::{layout::ValidatorHome, shards};
 use cairn_base::clock::Stopwatch;
 use cairn_base::exit::Failure;
 use cairn_console::note;
 
 /// Interval at which the processes are polled.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Timeout of a readiness request.
+/// Timeout of a request to an admin port.
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the start waits for observers.
@@ -42,13 +42,13 @@ struct RunningValidator<'a> {
 }
 
 /// Runs the validators until SIGINT or SIGTERM. Calls `ready` once, when all running validators are
-/// ready.
+/// ready, with the nodes that are.
 ///
 /// # Errors
 /// If a process cannot be started, too few start for a quorum, or all of them have exited.
 pub(super) fn supervise(
     homes: &[ValidatorHome],
-    ready: impl FnOnce() -> Result<(), Failure>,
+    ready: impl AsyncFnOnce(&[&ValidatorHome]) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     // A single thread: the children get a signal when the thread that started them ends.
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -120,14 +120,14 @@ fn start(home: &ValidatorHome) -> Result<RunningValidator<'_>, Failure> {
         Ok(child)
     };
     let child = launch()
-        .map_err(|error| Failure::general(format!("cannot start {}: {error}", home.name)))?;
+        .map_err(|error| Failure::general(format!("cannot start {}: {error}", home.label())))?;
     Ok(RunningValidator { home, child, ready: false, ended: false })
 }
 
 async fn watch(
     children: &mut [RunningValidator<'_>],
     stop: &mut StopSignals,
-    ready: impl FnOnce() -> Result<(), Failure>,
+    ready: impl AsyncFnOnce(&[&ValidatorHome]) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let (mut ready, started) = (Some(ready), Stopwatch::start());
     loop {
@@ -140,9 +140,9 @@ async fn watch(
         if ready.is_some() {
             let settled = async {
                 for running in children.iter_mut().filter(|r| !r.ready && !r.ended) {
-                    running.ready = is_ready(running.home.ports()[2].1).await;
+                    running.ready = ask_admin(running.home, "/readyz").await.is_some();
                     if running.ready {
-                        note!("{} is ready", running.home.name);
+                        note!("{} is ready", running.home.label());
                     }
                 }
                 // An observer is never ready without a quorum, or after its revocation.
@@ -157,18 +157,17 @@ async fn watch(
             };
             if settled && let Some(ready) = ready.take() {
                 for late in children.iter().filter(|it| !it.ready && !it.ended) {
-                    note!("{} is not ready; its node.log has the reason", late.home.name);
+                    note!("{} is not ready; its node.log has the reason", late.home.label());
                 }
-                let validators = children.iter().filter(|it| !it.home.is_observer);
-                let (running, all) =
-                    (validators.clone().filter(|it| !it.ended).count(), validators.count());
-                if !is_quorum(running as u64, all as u64) {
-                    return Err(Failure::general(format!(
-                        "only {running} of {all} validators have started, which is no quorum; \
-                         DIR/NAME/node.log has the reason"
-                    )));
+                children
+                    .chunk_by(|a, b| a.home.shard == b.home.shard)
+                    .try_for_each(check_quorum)?;
+                let running = children.iter().filter(|it| it.ready && !it.ended);
+                let running = Vec::from_iter(running.map(|it| it.home));
+                tokio::select! {
+                    announced = ready(&running) => announced?,
+                    () = stop.received() => return Ok(()),
                 }
-                ready()?;
             }
         }
         tokio::select! {
@@ -178,13 +177,28 @@ async fn watch(
     }
 }
 
+fn check_quorum(ledger: &[RunningValidator<'_>]) -> Result<(), Failure> {
+    let validators = ledger.iter().filter(|it| !it.home.is_observer);
+    let (running, all) = (validators.clone().filter(|it| !it.ended).count(), validators.count());
+    if is_quorum(running as u64, all as u64) {
+        return Ok(());
+    }
+    let home = ledger[0].home;
+    let of = home.shard.map(|index| format!(" of {}", shards::name(index))).unwrap_or_default();
+    Err(Failure::general(format!(
+        "only {running} of {all} validators{of} have started, which is no quorum; \
+         {}/node.log has the reason",
+        home.directory.with_file_name("NAME").display()
+    )))
+}
+
 /// Reports processes that have exited; the others continue.
 fn report_ended(children: &mut [RunningValidator<'_>]) {
     for running in children.iter_mut().filter(|running| !running.ended) {
         if let Ok(Some(status)) = running.child.try_wait() {
             running.ended = true;
             let log = running.home.directory.join("node.log");
-            note!("{} ended with {status}{}", running.home.name, last_log_line(&log, status));
+            note!("{} ended with {status}{}", running.home.label(), last_log_line(&log, status));
         }
     }
 }
@@ -200,16 +214,20 @@ fn last_log_line(log: &std::path::Path, status: ExitStatus) -> String {
     line.map_or_else(String::new, |line| format!(": {line}"))
 }
 
-async fn is_ready(port: u16) -> bool {
+/// The body of a successful answer at a node's admin port.
+pub(super) async fn ask_admin(home: &ValidatorHome, path: &str) -> Option<String> {
     let ask = async {
-        let mut stream = TcpStream::connect(("127.0.0.1", port)).await?;
-        let request = "GET /readyz HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n\r\n";
+        let mut stream = TcpStream::connect(("127.0.0.1", home.ports()[2].1)).await?;
+        // An answer in HTTP/1.0 has no chunks, and ends with the connection.
+        let request = format!("GET {path} HTTP/1.0\r\nhost: 127.0.0.1\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
-        let mut status = [0; 12];
-        stream.read_exact(&mut status).await?;
-        io::Result::Ok(&status == b"HTTP/1.1 200")
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).await?;
+        io::Result::Ok(answer)
     };
-    matches!(timeout(READY_TIMEOUT, ask).await, Ok(Ok(true)))
+    let answer = timeout(READY_TIMEOUT, ask).await.ok()?.ok()?;
+    let (head, body) = answer.split_once("\r\n\r\n")?;
+    (head.split(' ').nth(1) == Some("200")).then(|| body.to_owned())
 }
 
 /// Sends SIGTERM to all, waits, and sends SIGKILL to those that still run.
@@ -233,7 +251,7 @@ async fn end(children: &mut [RunningValidator<'_>]) {
         for running in children.iter_mut().filter(|running| !running.ended) {
             note!(
                 "{} did not end within {} s and was killed",
-                running.home.name,
+                running.home.label(),
                 STOP_TIMEOUT.as_secs()
             );
             running.ended = running.child.wait().is_ok();

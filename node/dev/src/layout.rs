@@ -21,10 +21,11 @@ use std::{
 
 use cairn_ledger::{
     genesis::{Genesis, Validator},
+    ids::PublicKey,
     protocol::Protocol,
 };
 
-use super::observers;
+use super::{observers, shards};
 use crate::genesis;
 use cairn_base::clock;
 use cairn_base::exit::{ExitCode, Failure};
@@ -34,6 +35,8 @@ use cairn_server::config::{Config, OrderKind, Overrides, StoreKind};
 /// Options of `cairn dev`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DevOptions<'p> {
+    /// The index of this ledger, if the directory has shards.
+    pub(super) shard: Option<u16>,
     pub(super) validators: Option<u16>,
     pub(super) observers: u16,
     pub(super) protocol: Option<u16>,
@@ -50,6 +53,7 @@ pub(super) struct ValidatorHome {
     pub(super) name: String,
     pub(super) directory: PathBuf,
     pub(super) is_observer: bool,
+    pub(super) shard: Option<u16>,
     first_port: u16,
 }
 
@@ -63,11 +67,32 @@ pub(super) const BASE_PORT: u16 = 9984;
 const PORTS: [&str; 4] = ["API", "second WebSocket port", "admin", "mesh"];
 const PORT_STEP: u16 = 10;
 
+/// TiKV's servers take the ports of so many validators.
+const TIKV_PLACES: u16 = 10;
+
+impl DevOptions<'_> {
+    pub(super) fn uses_tikv(&self) -> bool {
+        self.order == OrderKind::Tikv || self.store == StoreKind::Tikv
+    }
+}
+
 impl ValidatorHome {
     fn new(directory: &Path, index: u16, base_port: u16) -> Self {
         let name = format!("validator-{index}");
         let directory = directory.join(&name);
-        Self { name, directory, is_observer: false, first_port: base_port + PORT_STEP * index }
+        Self {
+            name,
+            directory,
+            is_observer: false,
+            shard: None,
+            first_port: base_port + PORT_STEP * index,
+        }
+    }
+
+    /// Its name among the nodes of all shards.
+    pub(super) fn label(&self) -> String {
+        let shard = self.shard.map(|index| shards::name(index) + "/");
+        shard.unwrap_or_default() + &self.name
     }
 
     /// Each port with its purpose.
@@ -99,15 +124,26 @@ pub(super) fn all_homes(
     let observers = (0..plan.observers).map(|index| {
         let name = format!("observer-{index}");
         let first_port = plan.base_port + PORT_STEP * (observers_at(validators, plan) + index);
-        ValidatorHome { directory: directory.join(&name), name, is_observer: true, first_port }
+        ValidatorHome {
+            directory: directory.join(&name),
+            name,
+            is_observer: true,
+            shard: None,
+            first_port,
+        }
     });
-    homes(directory, validators, plan.base_port).into_iter().chain(observers).collect()
+    let all = homes(directory, validators, plan.base_port).into_iter().chain(observers);
+    all.map(|home| ValidatorHome { shard: plan.shard, ..home }).collect()
 }
 
 /// The place of the first observer's ports. Those of TiKV's servers come before.
 fn observers_at(validators: u16, plan: &DevOptions<'_>) -> u16 {
-    let in_tikv = plan.order == OrderKind::Tikv || plan.store == StoreKind::Tikv;
-    validators + if in_tikv && plan.observers > 0 { 10 } else { 0 }
+    validators + if plan.uses_tikv() && plan.observers > 0 { TIKV_PLACES } else { 0 }
+}
+
+/// The number of ports that one ledger takes, with those of TiKV's servers.
+pub(super) fn port_span(validators: u16, plan: &DevOptions<'_>) -> u16 {
+    PORT_STEP * (validators + plan.observers + if plan.uses_tikv() { TIKV_PLACES } else { 0 })
 }
 
 /// The admin ports of a federation with default options.
@@ -116,7 +152,7 @@ pub fn admin_ports() -> Vec<u16> {
     homes.iter().map(|home| home.ports()[2].1).collect()
 }
 
-fn genesis_file(directory: &Path) -> PathBuf {
+pub(super) fn genesis_file(directory: &Path) -> PathBuf {
     directory.join("genesis.json")
 }
 
@@ -194,6 +230,31 @@ pub(super) fn check(validators: u16, plan: &DevOptions<'_>) -> Result<(), Failur
     Ok(())
 }
 
+/// Fails unless the chain has protocol 3, or may have been upgraded to it.
+pub(super) fn require_protocol_3(
+    directory: &Path,
+    plan: &DevOptions<'_>,
+    flag: &str,
+) -> Result<(), Failure> {
+    let founded = genesis::read(&genesis_file(directory)).ok().map(|it| it.protocol());
+    let has_changed = cairn_server::History::was_changed(&directory.join("validator-0/data"));
+    match founded.or(plan.protocol) {
+        Some(protocol @ (1 | 2)) if !has_changed => {
+            let why = format!("{flag} needs protocol 3, and the chain has {protocol}");
+            Err(Failure::new(ExitCode::Usage, why))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The name of a chain, also in the labels for Prometheus.
+pub(super) fn chain_name(shard: Option<u16>) -> String {
+    match shard {
+        None | Some(0) => "dev".to_owned(),
+        Some(index) => format!("dev-{}", shards::name(index)),
+    }
+}
+
 /// The first port after those of the validators.
 pub(super) fn port_after(validators: u16, plan: &DevOptions<'_>) -> u16 {
     plan.base_port.saturating_add(PORT_STEP * validators)
@@ -210,8 +271,7 @@ pub(super) fn create_files(
     make_directory(&directory.join("members"))?;
     let path = genesis_file(directory);
     if !path.exists() {
-        let protocol = plan.protocol.unwrap_or(Protocol::NEWEST.number());
-        genesis::write_new(&path, &create_genesis(directory, &homes, protocol)?)?;
+        genesis::write_new(&path, &create_genesis(directory, &homes, plan)?)?;
     }
     let tikv = match plan.pd {
         Some(pd) => {
@@ -234,12 +294,25 @@ pub(super) fn create_files(
                 ),
             ));
         }
-        let sections =
-            observer.map(|key| observers::section(home, key)).unwrap_or_default() + &tikv;
+        let sections = sections(home, observer) + &tikv;
         write(&home.config_file(), &config_text(home, &homes, plan, &sections))?;
     }
-    write(&targets_file(directory), &format!("{:#}\n", targets(&homes)))?;
+    write_targets(directory, &homes)?;
     Ok(homes)
+}
+
+/// The part of a configuration that observers and shards add.
+fn sections(home: &ValidatorHome, observer: Option<PublicKey>) -> String {
+    let settings = observer.map(|key| observers::settings(home, key)).unwrap_or_default();
+    let links = match home.shard {
+        None => "",
+        Some(0) => "links = \"../links.toml\"\n",
+        Some(_) => "links = \"../../links.toml\"\n",
+    };
+    if home.is_observer || (settings.is_empty() && links.is_empty()) {
+        return settings;
+    }
+    format!("\n[federation]\n{settings}{links}")
 }
 
 /// The key prefix of the chain in TiKV. An existing chain keeps its prefix; a new one gets a unique
@@ -256,7 +329,7 @@ fn prefix(homes: &[ValidatorHome], genesis: &Genesis) -> String {
 fn create_genesis(
     directory: &Path,
     homes: &[ValidatorHome],
-    protocol: u16,
+    plan: &DevOptions<'_>,
 ) -> Result<Genesis, Failure> {
     let mut validators = Vec::with_capacity(homes.len());
     for home in homes {
@@ -270,7 +343,8 @@ fn create_genesis(
             power: 1,
         });
     }
-    Genesis::of_protocol(protocol, "dev".to_owned(), clock::random(), validators)
+    let protocol = plan.protocol.unwrap_or(Protocol::NEWEST.number());
+    Genesis::of_protocol(protocol, chain_name(plan.shard), clock::random(), validators)
         .map_err(|error| Failure::new(ExitCode::Genesis, error))
 }
 
@@ -302,13 +376,16 @@ pub(super) fn base_port(directory: &Path) -> Option<u16> {
     first_config(directory).map(|config| config.listen.api.port())
 }
 
+/// Replaces a file in one step, because validators and clients may be reading it.
 pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    fs::write(path, text)
+    let draft = path.with_extension("new");
+    fs::write(&draft, text)
+        .and_then(|()| fs::rename(&draft, path))
         .map_err(|error| Failure::general(format!("cannot write {}: {error}", path.display())))
 }
 
-fn targets_file(directory: &Path) -> PathBuf {
-    directory.join("prometheus.json")
+pub(super) fn write_targets(directory: &Path, homes: &[ValidatorHome]) -> Result<(), Failure> {
+    write(&directory.join("prometheus.json"), &format!("{:#}\n", targets(homes)))
 }
 
 /// Targets for Prometheus, with the labels that the operator's PodMonitor sets on Kubernetes and
@@ -319,7 +396,8 @@ fn targets(homes: &[ValidatorHome]) -> serde_json::Value {
         let mut target = serde_json::json!({
             "targets": [format!("127.0.0.1:{admin}")],
             "labels": {
-                "namespace": "dev", "cairndb_io_cluster": "dev", "cairndb_io_validator": home.name,
+                "namespace": "dev", "cairndb_io_cluster": chain_name(home.shard),
+                "cairndb_io_validator": home.name,
             },
         });
         if home.is_observer {
@@ -371,12 +449,13 @@ fn config_text(
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
 
-    const PLAN: DevOptions<'static> = DevOptions {
+    pub(crate) const PLAN: DevOptions<'static> = DevOptions {
+        shard: None,
         validators: None,
         observers: 0,
         protocol: None,
@@ -387,10 +466,10 @@ mod tests {
     };
 
     /// A temporary directory for a test, removed when dropped.
-    struct Scratch(PathBuf);
+    pub(crate) struct Scratch(pub(crate) PathBuf);
 
     impl Scratch {
-        fn new(test: &str) -> Self {
+        pub(crate) fn new(test: &str) -> Self {
             let path =
                 std::env::temp_dir().join(format!("cairn-dev-{test}-{}", std::process::id()));
             let _ = fs::remove_dir_all(&path);

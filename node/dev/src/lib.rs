@@ -3,9 +3,11 @@
 mod children;
 pub mod genesis;
 mod layout;
+mod links;
 pub mod logs;
 mod observers;
 mod servers;
+mod shards;
 mod stop;
 
 use std::{
@@ -22,6 +24,7 @@ pub use self::layout::{admin_ports, is_config};
 use self::{
     layout::{DevOptions, ValidatorHome},
     servers::Servers,
+    shards::Ledger,
 };
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_console::{
@@ -29,9 +32,8 @@ use cairn_console::{
     print::{self, Printed},
 };
 use cairn_server::config::{OrderKind, StoreKind};
-use cairn_sink::DevSql;
+use cairn_sink::{DevSink, DevSql};
 
-/// Run a federation on this machine, to try it out.
 /// Run a federation on this machine, to try it out
 #[derive(Debug, Args)]
 #[command(
@@ -39,13 +41,15 @@ use cairn_sink::DevSql;
     after_help = "\
 Validator i, counted from 0, listens on 127.0.0.1: API on base+10*i, second WebSocket port on +1,
 admin on +2, mesh on +3. All data is in the directory; the next start continues the chain.
-Logs are in DIR/NAME/node.log.
+Logs are in DIR/NAME/node.log. The first shard is DIR itself; shard k is DIR/shard-k, on ports that are
+100*k higher, or more if a shard needs more. DIR/shards.json lists them for clients.
 
 Examples:
   cairn dev
   cairn dev --validators 7 --data ./seven --base-port 20000
   cairn dev stop                                             ends it, from another terminal
   cairn dev --observers 2                                    two more that follow without a vote
+  cairn dev --shards 4                                       four linked ledgers; a later start can add more
   cairn dev --order direct                                   no log: proposers order the batches
   cairn dev --order tikv --store tikv                        log and state in TiKV
   CAIRN_TRACES_ENDPOINT=http://127.0.0.1:4318 cairn dev      sends traces to OpenTelemetry
@@ -61,6 +65,10 @@ pub struct Arguments {
     /// Number of observers, on the ports after the validators [default: as many as DIR has]
     #[arg(long, value_parser = clap::value_parser!(u16).range(0..=32))]
     observers: Option<u16>,
+    /// Number of linked ledgers, each with these validators and observers; it can only grow
+    /// [default: as many as DIR has]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=16))]
+    shards: Option<u16>,
     /// 1 or 2 for the rules of earlier programs; validators never change in 1 [default: 3, or the one
     /// that DIR was created with]
     #[arg(long, value_parser = genesis::protocol_number())]
@@ -106,7 +114,8 @@ pub fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
         note!("everything is kept in {}", directory.display());
     }
     let (order, store) = kinds(arguments, &directory)?;
-    let mut plan = DevOptions {
+    let plan = DevOptions {
+        shard: None,
         validators: arguments.validators,
         observers: arguments.observers.unwrap_or_else(|| observers::count(&directory)),
         protocol: arguments.protocol,
@@ -116,53 +125,85 @@ pub fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
             .unwrap_or(layout::BASE_PORT),
         order,
         store,
-        pd: arguments.pd.as_deref(),
+        pd: None,
     };
-    let validators = layout::count(&directory, &plan)?;
-    layout::check(validators, &plan)?;
-    observers::check(&directory, &plan)?;
-    std::fs::create_dir_all(&directory).map_err(|error| {
-        Failure::new(
-            ExitCode::DataDirectory,
-            format!("cannot make {}: {error}; --data names another", directory.display()),
-        )
-    })?;
-    let _alone = lock(&directory)?;
-    check_ports(&layout::all_homes(&directory, validators, &plan))?;
-    let mut sql = arguments.sql.then(|| DevSql::start(&directory, plan.base_port)).transpose()?;
-    let in_tikv = order == OrderKind::Tikv || store == StoreKind::Tikv;
-    // Dropped last: the validators must exit before their store does.
-    let servers = if in_tikv && plan.pd.is_none() {
-        Some(Servers::start(&directory.join("tikv"), layout::port_after(validators, &plan))?)
-    } else {
-        None
-    };
-    if let Some(servers) = &servers {
-        plan.pd = Some(&servers.pd);
-    }
-    let homes = layout::create_files(&directory, &plan)?;
-    children::supervise(&homes, || {
-        if let Some(sql) = &mut sql {
-            sql.follow(homes.iter().take(validators.into()).map(|home| home.ports()[0].1))?;
-        }
-        let _ = print::out(&addresses(&homes, sql.as_ref(), output));
-        let _ = print::out("ready\n");
-        Ok(())
-    })?;
+    let ledgers = shards::plan(&directory, arguments.shards, &plan)?;
+    let _alone = ledgers.iter().map(|it| lock(&it.directory)).collect::<Result<Vec<_>, _>>()?;
+    serve(arguments, &ledgers, output)?;
     Ok(Printed::nothing())
 }
 
-fn addresses(homes: &[ValidatorHome], sql: Option<&DevSql>, output: Output) -> String {
-    if output == Output::Table {
-        let (port, sql) =
-            (homes[0].ports()[0].1, sql.map(DevSql::instructions).unwrap_or_default());
-        return format!("explorer: http://127.0.0.1:{port}\n\n{sql}{}", urls_table(homes));
+fn serve(arguments: &Arguments, ledgers: &[Ledger], output: Output) -> Result<(), Failure> {
+    let Ledger { directory, plan, .. } = &ledgers[0];
+    let has_shards = plan.shard.is_some();
+    let homes = Vec::from_iter(ledgers.iter().flat_map(|ledger| ledger.homes.clone()));
+    check_ports(&homes)?;
+    let sinks = ledgers.iter().map(|ledger| DevSink {
+        directory: ledger.directory.clone(),
+        base_port: ledger.plan.base_port,
+        urls: ledger.urls(),
+        cluster: layout::chain_name(ledger.plan.shard),
+    });
+    let mut sql = arguments.sql.then(|| DevSql::start(sinks.collect(), has_shards)).transpose()?;
+    // Dropped last: the validators must exit before their store does.
+    let servers = if plan.uses_tikv() && arguments.pd.is_none() {
+        let port = layout::port_after(layout::count(directory, plan)?, plan);
+        Some(Servers::start(&directory.join("tikv"), port)?)
+    } else {
+        None
+    };
+    let pd = servers.as_ref().map(|servers| servers.pd.as_str()).or(arguments.pd.as_deref());
+    for ledger in ledgers {
+        layout::create_files(&ledger.directory, &DevOptions { pd, ..ledger.plan })?;
     }
-    let mut json = urls_json(homes);
+    if has_shards {
+        layout::write_targets(directory, &homes)?;
+        links::write(ledgers, &[])?;
+    }
+    children::supervise(&homes, async |running| {
+        if has_shards {
+            links::wait(ledgers, running).await?;
+            shards::write_list(directory, ledgers)?;
+        }
+        if let Some(sql) = &mut sql {
+            sql.follow()?;
+        }
+        let addresses = match output {
+            Output::Table => addresses(&ledgers[0], &homes, sql.as_ref()),
+            Output::Json => format!("{:#}\n", addresses_json(ledgers, sql.as_ref())?),
+        };
+        let _ = print::out(&(addresses + "ready\n"));
+        Ok(())
+    })
+}
+
+fn addresses(first: &Ledger, homes: &[ValidatorHome], sql: Option<&DevSql>) -> String {
+    let (port, sql) = (homes[0].ports()[0].1, sql.map(DevSql::instructions).unwrap_or_default());
+    let shards = first.plan.shard.map_or_else(String::new, |_| {
+        let file = shards::list_file(&first.directory);
+        let file = std::path::absolute(&file).unwrap_or(file).display().to_string();
+        format!("shards: export CAIRN_SHARDS='{}'\n\n", file.replace('\'', r"'\''"))
+    });
+    format!("explorer: http://127.0.0.1:{port}\n\n{shards}{sql}{}", urls_table(homes))
+}
+
+fn addresses_json(ledgers: &[Ledger], sql: Option<&DevSql>) -> Result<serde_json::Value, Failure> {
+    let mut json = urls_json(&ledgers[0].homes);
     if let Some(sql) = sql {
         json["database"] = sql.url().into();
     }
-    format!("{json:#}\n")
+    if ledgers[0].plan.shard.is_some() {
+        let shard = |ledger: &Ledger| {
+            let mut json = urls_json(&ledger.homes);
+            json["name"] = ledger.name().into();
+            json["chain"] = ledger.chain()?.to_string().into();
+            json["directory"] = json!(ledger.directory);
+            Ok(json)
+        };
+        json["shards"] = ledgers.iter().map(shard).collect::<Result<_, Failure>>()?;
+        json["shards_file"] = json!(shards::list_file(&ledgers[0].directory));
+    }
+    Ok(json)
 }
 
 /// The log and the store to use. If the chain exists, options that differ from it are an error.
@@ -197,10 +238,13 @@ fn lock_file(directory: &Path) -> PathBuf {
     directory.join(".lock")
 }
 
-/// Locks the directory: two instances would overwrite each other's files.
+/// Makes and locks the directory: two instances would overwrite each other's files.
 fn lock(directory: &Path) -> Result<File, Failure> {
     let path = lock_file(directory);
     let fail = |why: String| Failure::new(ExitCode::DataDirectory, why);
+    std::fs::create_dir_all(directory).map_err(|error| {
+        fail(format!("cannot make {}: {error}; --data names another", directory.display()))
+    })?;
     let mut file = File::options()
         .write(true)
         .create(true)
@@ -227,7 +271,7 @@ fn check_ports(homes: &[ValidatorHome]) -> Result<(), Failure> {
                     ExitCode::PortBusy,
                     format!(
                         "port {port} ({what} of {}) cannot be used: {error}; --base-port chooses others",
-                        home.name
+                        home.label()
                     ),
                 ));
             }
@@ -241,7 +285,7 @@ fn urls_table(homes: &[ValidatorHome]) -> String {
     rows.extend(homes.iter().map(|home| {
         let [(_, api), _, (_, admin), _] = home.ports();
         vec![
-            home.name.clone(),
+            home.label(),
             format!("http://127.0.0.1:{api}"),
             format!("http://127.0.0.1:{admin}"),
             home.directory.display().to_string(),

@@ -11,6 +11,7 @@ use std::{
 use clap::Args;
 use serde_json::json;
 
+use crate::shards;
 use cairn_base::exit::Failure;
 use cairn_console::{
     Output, number,
@@ -26,10 +27,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cairn logs\n  \
-    cairn logs validator-2 --follow\n\n\
+    cairn logs validator-2 --follow\n  \
+    cairn logs shard-1 shard-2/validator-0\n\n\
     On Kubernetes: kubectl logs POD. With systemd: journalctl --unit cairn")]
 pub struct Arguments {
-    /// Only these validators
+    /// Only these validators or shards
     validators: Vec<String>,
     /// Number of recent lines to show
     #[arg(long, default_value_t = 50, value_parser = number::within(0, u64::MAX))]
@@ -89,15 +91,31 @@ pub fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
     Ok(Printed::nothing())
 }
 
-fn logs(directory: &Path, wanted: &[String]) -> Result<Vec<Log>, Failure> {
+impl Log {
+    /// `shard-1/validator-2` has that name, and each of its parts.
+    fn is_called(&self, name: &str) -> bool {
+        self.name == name || self.name.split('/').any(|part| part == name)
+    }
+}
+
+fn logs_in(directory: &Path, prefix: &str) -> Vec<Log> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut logs: Vec<Log> = entries
-        .map(|entry| {
-            (entry.file_name().to_string_lossy().into_owned(), entry.path().join("node.log"))
-        })
-        .filter(|(_, path)| path.exists())
-        .map(|(name, path)| Log { name, path, at: 0 })
-        .collect();
+    let logs = entries.map(|entry| Log {
+        name: format!("{prefix}{}", entry.file_name().to_string_lossy()),
+        path: entry.path().join("node.log"),
+        at: 0,
+    });
+    logs.filter(|log| log.path.exists()).collect()
+}
+
+fn logs(directory: &Path, wanted: &[String]) -> Result<Vec<Log>, Failure> {
+    let shard = |index| shards::directory_of(directory, index);
+    let mut logs = if shards::list_file(directory).exists() || shard(1).exists() {
+        let indexes = (0..u16::MAX).take_while(|index| shard(*index).exists());
+        indexes.flat_map(|index| logs_in(&shard(index), &(shards::name(index) + "/"))).collect()
+    } else {
+        logs_in(directory, "")
+    };
     logs.sort_by(|a, b| a.name.cmp(&b.name));
     let names: Vec<&str> = logs.iter().map(|log| log.name.as_str()).collect();
     if names.is_empty() {
@@ -106,10 +124,10 @@ fn logs(directory: &Path, wanted: &[String]) -> Result<Vec<Log>, Failure> {
             "{directory} has no logs: cairn dev has not run there; --data names its directory"
         )));
     }
-    if let Some(unknown) = wanted.iter().find(|name| !names.contains(&name.as_str())) {
+    if let Some(unknown) = wanted.iter().find(|name| !logs.iter().any(|log| log.is_called(name))) {
         return Err(Failure::general(format!("there is no {unknown}, only {}", names.join(", "))));
     }
-    logs.retain(|log| wanted.is_empty() || wanted.contains(&log.name));
+    logs.retain(|log| wanted.is_empty() || wanted.iter().any(|name| log.is_called(name)));
     Ok(logs)
 }
 

@@ -1,4 +1,4 @@
-//! `cairn dev --sql`: a PostgreSQL on this machine, with sink and resolver.
+//! `cairn dev --sql`: a PostgreSQL on this machine, with sink and resolver for each ledger.
 
 mod child;
 mod postgres;
@@ -19,26 +19,53 @@ use self::{child::Child, postgres::Installation};
 const SINK_PORT: u16 = 4;
 const POSTGRES_PORT: u16 = 5;
 
+/// The schema of a ledger without shards, or else of the views over all shards.
+const SCHEMA: &str = "cairn";
+
+/// Exists if the first sink of a directory was that of a shard.
+const SHARDED_FILE: &str = "database.sharded";
+
+/// The ledger of one sink.
+#[derive(Debug)]
+pub struct DevSink {
+    /// Its directory.
+    pub directory: PathBuf,
+    /// The API port of its first validator.
+    pub base_port: u16,
+    /// The APIs to follow.
+    pub urls: Vec<String>,
+    /// Its label for Prometheus.
+    pub cluster: String,
+}
+
+impl DevSink {
+    fn port(&self) -> u16 {
+        self.base_port.saturating_add(SINK_PORT)
+    }
+}
+
 /// The processes, which end when this is dropped or this process dies.
 #[derive(Debug)]
 pub struct DevSql {
     // Fields are dropped in this order.
-    sink: Option<Child>,
+    running: Vec<Child>,
     _postgres: Child,
     url: String,
-    directory: PathBuf,
-    sink_port: u16,
+    sinks: Vec<DevSink>,
+    /// The schema of the views over all shards.
+    merged: Option<&'static str>,
 }
 
 impl DevSql {
-    /// Starts PostgreSQL, with the data of the last start in this directory.
+    /// Starts PostgreSQL, with the data of the last start in the directory of the first ledger.
     ///
     /// # Errors
     /// When none is installed, a port is in use, or it does not start.
-    pub fn start(directory: &Path, base_port: u16) -> Result<Self, Failure> {
+    pub fn start(sinks: Vec<DevSink>, are_shards: bool) -> Result<Self, Failure> {
+        let directory = &sinks[0].directory;
         let installation = Installation::find(directory)?;
-        let [sink_port, port] = [SINK_PORT, POSTGRES_PORT].map(|it| base_port.saturating_add(it));
-        for port in [sink_port, port] {
+        let port = sinks[0].base_port.saturating_add(POSTGRES_PORT);
+        for port in sinks.iter().map(DevSink::port).chain([port]) {
             TcpListener::bind(("127.0.0.1", port)).map_err(|error| {
                 let why = format!(
                     "port {port} (--sql) cannot be used: {error}; --base-port chooses others"
@@ -49,7 +76,8 @@ impl DevSql {
         let (_postgres, url) = installation
             .start(directory, port)
             .map_err(|error| Failure::general(format!("PostgreSQL does not start: {error}")))?;
-        Ok(Self { sink: None, _postgres, url, directory: directory.to_owned(), sink_port })
+        let merged = are_shards.then(|| merged_schema(directory));
+        Ok(Self { running: Vec::new(), _postgres, url, sinks, merged })
     }
 
     /// The URL of the database, with its password.
@@ -59,53 +87,60 @@ impl DevSql {
 
     /// How to connect, for people.
     pub fn instructions(&self) -> String {
-        let file = self.directory.join(postgres::URL_FILE);
-        format!("SQL: psql {}\n     {} has this URL\n\n", self.url, file.display())
+        let file = self.sinks[0].directory.join(postgres::URL_FILE);
+        let merged = self.merged.map(|schema| format!("     the schema {schema} has all shards\n"));
+        let (url, merged) = (&self.url, merged.unwrap_or_default());
+        format!("SQL: psql {url}\n     {} has this URL\n{merged}\n", file.display())
     }
 
-    /// Starts sink and resolver for the validators at these ports, and waits until the tables exist.
+    /// Starts sink and resolver of each ledger, and waits until the tables exist.
     ///
     /// # Errors
     /// When they do not become ready.
-    pub fn follow(&mut self, api_ports: impl Iterator<Item = u16>) -> Result<(), Failure> {
-        // The command takes a limited number of URLs.
-        let urls: Vec<_> =
-            api_ports.take(8).map(|port| format!("http://127.0.0.1:{port}")).collect();
-        self.start_sink(&urls.join(","))
-            .and_then(|()| self.add_target())
+    pub fn follow(&mut self) -> Result<(), Failure> {
+        (0..self.sinks.len())
+            .try_for_each(|index| self.start_sink(index))
+            .and_then(|()| self.add_targets())
             .map_err(|error| Failure::general(format!("the sink does not start: {error}")))
     }
 
-    /// Adds the sink to the targets of Prometheus, which each start writes anew.
-    fn add_target(&self) -> io::Result<()> {
-        let file = self.directory.join("prometheus.json");
+    /// Adds the sinks to the targets of Prometheus, which each start writes anew.
+    fn add_targets(&self) -> io::Result<()> {
+        let file = self.sinks[0].directory.join("prometheus.json");
         let mut targets: Vec<Value> = serde_json::from_slice(&fs::read(&file)?)?;
-        targets.push(json!({
-            "targets": [format!("127.0.0.1:{}", self.sink_port)],
-            "labels": { "namespace": "dev", "cairndb_io_cluster": "dev", "cairndb_io_sink": "postgres" },
-        }));
+        targets.extend(self.sinks.iter().map(|sink| json!({
+            "targets": [format!("127.0.0.1:{}", sink.port())],
+            "labels": { "namespace": "dev", "cairndb_io_cluster": sink.cluster, "cairndb_io_sink": "postgres" },
+        })));
         fs::write(file, format!("{:#}\n", Value::Array(targets)))
     }
 
-    fn start_sink(&mut self, urls: &str) -> io::Result<()> {
-        let (home, listen) = (self.directory.join("sink"), format!("127.0.0.1:{}", self.sink_port));
-        fs::create_dir_all(&home)?;
+    fn start_sink(&mut self, index: usize) -> io::Result<()> {
+        let sink = &self.sinks[index];
+        let (home, listen) = (sink.directory.join("sink"), format!("127.0.0.1:{}", sink.port()));
         let mut command = Child::command(&std::env::current_exe()?);
-        command.args([
-            "sink",
-            "postgres",
-            "--profile",
-            "/dev/null",
-            "--url",
-            urls,
-            "--listen",
-            &listen,
-        ]);
+        command.args(["sink", "postgres", "--profile", "/dev/null"]);
+        command.args(["--url", &sink.urls.join(","), "--listen", &listen]);
+        if let Some(merged) = self.merged {
+            let is_older = index == 0 && merged != SCHEMA;
+            let schema = if is_older { SCHEMA.to_owned() } else { format!("{SCHEMA}_{index}") };
+            command.args(["--schema", &schema, "--merge-into", merged]);
+            if index == 0 && !is_older {
+                fs::write(sink.directory.join(SHARDED_FILE), "")?;
+            }
+        }
+        fs::create_dir_all(&home)?;
         command.env("CAIRN_DATABASE", &self.url);
-        let sink = self.sink.insert(Child::start("the sink", command, home.join("node.log"))?);
-        sink.wait_until(|_| {
+        self.running.push(Child::start("the sink", command, home.join("node.log"))?);
+        self.running[index].wait_until(|_| {
             let probe = ureq::get(format!("http://{listen}/readyz")).config().proxy(None);
             probe.timeout_global(Some(Duration::from_secs(1))).build().call().is_ok()
         })
     }
+}
+
+/// A ledger that had its tables before it became a shard keeps their schema.
+fn merged_schema(directory: &Path) -> &'static str {
+    let is_taken = directory.join("sink").exists() && !directory.join(SHARDED_FILE).exists();
+    if is_taken { "cairn_all" } else { SCHEMA }
 }

@@ -16,7 +16,7 @@ pub use cairn_feed::Remotes;
 pub use self::{
     arguments::{LedgerFlags, RunFlags, SinkCommand},
     command::{LedgerAccess, SinkReport},
-    dev::DevSql,
+    dev::{DevSink, DevSql},
     hosted::SinkHost,
     sections::{SinkSections, SinksConfig},
 };
