@@ -12,16 +12,28 @@ use std::{
 /// earlier lines.
 const LAYERS: &[&[&str]] = &[
     &["json", "simd"],
+    &["primitives"],
     &["base", "heap", "ledger", "metrics", "testing", "verifier"],
-    &["api-types", "consensus", "keys", "mesh", "seal", "tables", "telemetry", "tikv"],
+    &[
+        "api-types",
+        "consensus",
+        "keys",
+        "mesh",
+        "moves",
+        "seal",
+        "store-traits",
+        "tables",
+        "telemetry",
+        "tikv",
+    ],
     &["client", "console", "direct", "monitor", "order", "signer", "store"],
-    &["history", "mempool"],
+    &["context", "history", "mempool", "store-change"],
     &["archive", "chain", "feed", "query"],
-    &["accounts", "erasure", "events", "observer", "pruning", "search", "sql"],
+    &["accounts", "erasure", "events", "links", "observer", "pruning", "search", "sql"],
     &["api", "outbox"],
     &["explorer", "sink"],
     &["server"],
-    &["dev"],
+    &["dev", "linking"],
     &["cli"],
     &["faults", "fuzz"],
 ];
@@ -34,7 +46,9 @@ const LINES_MAX: usize = 15_000;
 const PURE: &[(&str, &[&str])] = &[
     ("json", &["thiserror"]),
     ("simd", &["blake3", "curve25519-dalek", "fearless_simd"]),
-    ("ledger", &["blake3", "cairn-json", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
+    ("primitives", &["blake3", "cairn-json", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "sha2", "thiserror"]),
+    ("ledger", &["blake3", "cairn-json", "cairn-primitives", "cairn-simd", "five8", "hex", "serde", "serde_json", "sha2", "thiserror"]),
+    ("moves", &["cairn-ledger", "hex", "serde", "serde_json", "sha2"]),
     ("consensus", &["cairn-ledger", "malachite-core", "malachite-types", "thiserror"]),
     ("direct", &["blake3", "bytes", "cairn-consensus", "cairn-ledger", "foldhash"]),
 ];

@@ -1,5 +1,6 @@
 //! `cairn balance`, `cairn statement`, `cairn asset holders` and `cairn asset supply`.
 
+mod shards;
 mod sheet;
 pub(super) mod statement;
 
@@ -24,12 +25,15 @@ use crate::{
     certified::ReadSource,
     client::{Client, failure},
     dates::{self, Moment},
+    ledgers::Ledgers,
     names::{self, AssetName},
     print::Printed,
     profile::Signer,
 };
 
 const PAGE_ROWS: u64 = 1000;
+const BALANCE_HEAD: [&str; 6] = ["asset", "own", "joint", "escrow_in", "escrow_out", "asset_id"];
+const HOLDERS_HEAD: [&str; 3] = ["amount", "held", "holder"];
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
@@ -81,13 +85,17 @@ pub(super) fn balance(
     BalanceArguments { account, when }: &BalanceArguments,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let (client, owner, query) = account.open(context)?;
+    let (ledgers, owner) = account.open(context)?;
+    if when.merges(&ledgers) {
+        return shards::balance(&ledgers.parts(account.asset.as_ref())?, (owner, when), context);
+    }
+    let (client, query) = account.on_one(&ledgers, "--as-of")?;
     // The head of a statement has the height of a date, and whether it is final.
     let first = when.select(query.clone().page_size(1), "--at");
     let cutoff = when_indexed(|| client.library().account_statement(&owner, first.clone()))?.cutoff;
     explain(cutoff, when.last_ms());
-    let head = ["asset", "own", "joint", "escrow_in", "escrow_out", "asset_id"];
-    let mut sheet = Sheet::new(&client, context, &head);
+
+    let mut sheet = Sheet::new(&client, context, &BALANCE_HEAD);
     let pages = || client.library().balances(&owner, query.clone().as_of(cutoff.as_of));
     sheet.add(pages, |sheet, balance: &Balance| {
         let (name, id) = (sheet.asset_name(&balance.asset_id)?, balance.asset_id.to_string());
@@ -98,40 +106,54 @@ pub(super) fn balance(
 }
 
 pub(super) fn holders(arguments: &AssetArguments, context: &Context) -> Result<Printed, Failure> {
-    let (client, SupplyAt { cutoff, supply }) = arguments.supply(context)?;
-    let mut sheet = Sheet::new(&client, context, &["amount", "held", "holder"]);
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    if arguments.when.merges(&ledgers) {
+        return shards::holders(&ledgers.parts(Some(&arguments.asset))?, &arguments.when, context);
+    }
+    let (client, SupplyAt { cutoff, supply }) = arguments.supply(&ledgers)?;
+    let mut sheet = Sheet::new(&client, context, &HOLDERS_HEAD);
     let query = Query::new().as_of(cutoff.as_of).page_size(PAGE_ROWS);
     sheet.add(
         || client.library().holders(&supply.asset_id, query.clone()),
-        |_, holding: &Holding| {
-            let Holding { public_keys, signatures, escrow_receiver, amount } = holding;
-            let keys = public_keys.iter().filter(|key| Some(**key) != *escrow_receiver);
-            let keys = keys.map(names::shown).collect::<Vec<_>>().join(", ");
-            let (held, holder) = match (escrow_receiver, public_keys.len()) {
-                (Some(receiver), _) => {
-                    ("in escrow".to_owned(), format!("from {keys} for {}", names::shown(receiver)))
-                }
-                (None, 1) => ("alone".to_owned(), keys),
-                (None, all) => (format!("jointly, {signatures} of {all}"), keys),
-            };
-            Ok((vec![amount.to_string(), held, holder], merged([json!(holding), json!(cutoff)])))
-        },
+        |_, holding| Ok((holding_cells(holding), merged([json!(holding), json!(cutoff)]))),
     )?;
     sheet.flush().map(|()| Printed::nothing())
 }
 
+fn holding_cells(holding: &Holding) -> Vec<String> {
+    let Holding { public_keys, signatures, escrow_receiver, amount } = holding;
+    let keys = public_keys.iter().filter(|key| Some(**key) != *escrow_receiver);
+    let keys = keys.map(names::shown).collect::<Vec<_>>().join(", ");
+    let (held, holder) = match (escrow_receiver, public_keys.len()) {
+        (Some(receiver), _) => {
+            ("in escrow".to_owned(), format!("from {keys} for {}", names::shown(receiver)))
+        }
+        (None, 1) => ("alone".to_owned(), keys),
+        (None, all) => (format!("jointly, {signatures} of {all}"), keys),
+    };
+    vec![amount.to_string(), held, holder]
+}
+
 pub(super) fn supply(arguments: &AssetArguments, context: &Context) -> Result<Printed, Failure> {
-    let (_, answer) = arguments.supply(context)?;
-    let Supply { asset_id, issued, retired, circulating, holders } = answer.supply;
-    let fields = [
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    let (supply, json) = match arguments.when.merges(&ledgers) {
+        true => shards::supply(&ledgers.parts(Some(&arguments.asset))?, &arguments.when)?,
+        false => arguments.supply(&ledgers).map(|(_, answer)| (answer.supply, json!(answer)))?,
+    };
+    let Supply { asset_id, issued, retired, circulating, holders, moved_out, moved_in, .. } =
+        supply;
+    let mut fields = vec![
         ("asset_id", asset_id.to_string()),
         ("issued", issued.to_string()),
         ("retired", retired.to_string()),
         ("circulating", circulating.to_string()),
         ("holders", holders.to_string()),
     ];
+    if (moved_out, moved_in) != (0, 0) {
+        fields.extend([("moved_out", moved_out.to_string()), ("moved_in", moved_in.to_string())]);
+    }
     if !context.is_csv {
-        return Ok(Printed::fields(&fields, json!(answer)));
+        return Ok(Printed::fields(&fields, json));
     }
     let (head, cells): (Vec<_>, Vec<_>) = fields.into_iter().unzip();
     Ok(Printed { table: line(&head) + &line(&cells), json: None })
@@ -157,8 +179,8 @@ pub(super) fn when_indexed<T>(
 }
 
 impl AssetArguments {
-    fn supply(&self, context: &Context) -> Result<(Client, SupplyAt), Failure> {
-        let client = self.source.client(context, Client::reading)?;
+    fn supply(&self, ledgers: &Ledgers) -> Result<(Client, SupplyAt), Failure> {
+        let client = ledgers.only("--as-of")?;
         let (asset, query) = (self.asset.resolve(&client)?, self.when.select(Query::new(), "--at"));
         let supply = when_indexed(|| client.library().supply(&asset, query.clone()))?;
         explain(supply.cutoff, self.when.last_ms());
@@ -167,8 +189,8 @@ impl AssetArguments {
 }
 
 impl Account {
-    /// The client, the owner, and a query for the asset.
-    fn open(&self, context: &Context) -> Result<(Client, PublicKey, Query), Failure> {
+    /// The ledgers, and the owner.
+    fn open(&self, context: &Context) -> Result<(Ledgers, PublicKey), Failure> {
         let owner = match self.owner {
             Some(owner) => owner,
             None => match &signers(&self.signer, context)
@@ -183,16 +205,26 @@ impl Account {
                 }
             },
         };
-        let client = self.source.client(context, Client::reading)?;
+        Ok((self.source.ledgers(context, Ledgers::reading)?, owner))
+    }
+
+    /// The only ledger, and a query for the asset.
+    fn on_one(&self, ledgers: &Ledgers, subject: &str) -> Result<(Client, Query), Failure> {
+        let client = ledgers.only(subject)?;
         let mut query = Query::new().page_size(PAGE_ROWS);
         if let Some(asset) = &self.asset {
             query = query.asset(&asset.resolve(&client)?);
         }
-        Ok((client, owner, query))
+        Ok((client, query))
     }
 }
 
 impl When {
+    /// A height has a meaning on one shard only.
+    fn merges(&self, ledgers: &Ledgers) -> bool {
+        ledgers.shards().is_some() && self.as_of.is_none()
+    }
+
     fn select(&self, query: Query, flag: &str) -> Query {
         match (self.at, self.as_of) {
             (Some(at), _) => {

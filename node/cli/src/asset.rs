@@ -7,6 +7,7 @@ pub(super) mod history;
 mod idempotency;
 mod import;
 mod list;
+mod moving;
 mod quantity;
 mod recipient;
 mod relations;
@@ -32,12 +33,12 @@ pub(super) use self::{
     quantity::Quantity,
     sending::{Sending, Wait, send, send_advising, sent_as},
     show::{owners, required_signers, signers_of},
-    writing::{Annotations, Delivery},
+    writing::{Annotations, Delivery, placed},
 };
 use super::{
     Context,
-    client::Client,
     json::Json,
+    ledgers::Ledgers,
     pasted::pasted,
     print::Printed,
     profile::{Connection, Signer},
@@ -67,6 +68,13 @@ pub(super) enum Command {
         Each call pays once, also beside others. Only with --idempotency-key or --spend can it be repeated.\n\
         The remainder goes back to the owners of the spent outputs.")]
     Transfer(transfer::Arguments),
+    /// Move shares to a key on a linked ledger or another shard, and wait until they have arrived
+    #[command(after_help = "Examples:\n  \
+        cairn asset move diamond/A-17 --to-ledger south --to buyer --key seller.key\n  \
+        cairn asset move KWH 500 --to-ledger shard-2 --to buyer --idempotency-key order-17\n\n\
+        Shares that have not arrived by the deadline return. Each call moves once; with the same\n\
+        --idempotency-key it goes on with the first one. --shard names the shard that has the shares.")]
+    Move(moving::Arguments),
     /// Issue more of an asset whose class is reissuable
     #[command(after_help = "Example:\n  \
         cairn asset issue KWH 5000 --to wind-park --key agency.key --idempotency-key meter-7-december\n\n\
@@ -143,6 +151,7 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
         Command::Retire(arguments) => circulation::retire(&arguments, context),
         Command::Split(arguments) => split::run(&arguments, context),
         Command::Transfer(arguments) => transfer::run(&arguments, context),
+        Command::Move(arguments) => moving::run(&arguments, context),
         Command::Show(arguments) => show::run(&arguments, context),
         Command::History(arguments) => history::run(&arguments, context),
         Command::List(arguments) => list::run(&arguments, context),
@@ -157,7 +166,8 @@ pub(super) fn receipt(
     ReceiptArguments { id, block, index, checkpoint, without_data, connection }: &ReceiptArguments,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = Client::new(connection, context)?;
+    let ledgers = Ledgers::open(connection, context)?;
+    let client = id.map_or_else(|| ledgers.only("--block"), |id| ledgers.having(&id))?;
     let path = match (id, block.zip(*index)) {
         (Some(id), _) => format!("/api/v2/transactions/{id}/receipt"),
         (None, Some((block, index))) => format!("/api/v2/blocks/{block}/receipts/{index}"),

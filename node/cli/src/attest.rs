@@ -9,11 +9,14 @@ use super::{
     Context,
     asset::{Annotations, cells, json_text, only_signer, sent_as, signers},
     certified::ReadSource,
-    client::{Client, failure, text},
+    client::{failure, text},
+    json::Json,
+    ledgers::Ledgers,
+    ledgers::Part,
     names::{self, AssetName},
     pages,
     pasted::pasted,
-    print::{Printed, cell},
+    print::{Printed, Rows, cell},
     profile::{Connection, Signer},
 };
 
@@ -95,7 +98,7 @@ pub(super) struct List {
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Asset { asset, data, statement } => statement.make(
-            |client| asset.resolve(client).map(Subject::Asset),
+            |ledgers| ledgers.resolve(asset).map(Subject::Asset),
             data.clone(),
             context,
         ),
@@ -104,7 +107,8 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             statement.make(|_| Ok(Subject::Key(*subject)), named.or(data.clone()), context)
         }
         Command::Revoke { id, signer, connection } => {
-            let (client, keys) = (Client::new(connection, context)?, signers(signer, context)?);
+            let (client, keys) =
+                (Ledgers::open(connection, context)?.having(id)?, signers(signer, context)?);
             let sent = client.library().revoke(id, &Vec::from_iter(&keys)).map_err(failure)?;
             Ok(sent_as(&sent, &[("revoked", json!(id))]))
         }
@@ -115,16 +119,18 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 impl Statement {
     fn make(
         &self,
-        subject: impl Fn(&Client) -> Result<Subject, Failure>,
+        subject: impl Fn(&Ledgers) -> Result<Subject, Failure>,
         data: Option<String>,
         context: &Context,
     ) -> Result<Printed, Failure> {
-        let client = Client::new(&self.connection, context)?;
+        let ledgers = Ledgers::open(&self.connection, context)?;
         let issuer = only_signer(&self.signer, context)?;
         let content = Create::new(json_text("--data", data.as_deref().unwrap_or("null"))?);
         let content = self.class.iter().fold(self.annotations.on_create(content)?, Create::class);
-        let sent =
-            client.library().attest(subject(&client)?, &content, &issuer).map_err(failure)?;
+        let subject = subject(&ledgers)?;
+        let client =
+            ledgers.choose(|all| all.for_create(&content.clone().about(subject), &issuer))?;
+        let sent = client.library().attest(subject, &content, &issuer).map_err(failure)?;
         Ok(sent_as(&sent, &[("statement", json!(sent.id))]))
     }
 }
@@ -133,27 +139,34 @@ fn list(
     List { asset, about_key, issuer, source }: &List,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = source.client(context, Client::reading)?;
-    let asset = asset.as_ref().map(|name| name.resolve(&client)).transpose()?;
-    asset.iter().try_for_each(|id| client.check_asset(id))?;
-    let subject = asset.map(Subject::Asset).or(about_key.map(Subject::Key));
-    let query =
-        issuer.iter().fold(subject.into_iter().fold(Query::new(), Query::about), Query::issuer);
-    let head = ["statement", "status", "by", "data", "files", "about"];
-    pages::print_all(client.library().pages("/api/v2/statements", query), &head, context, |it| {
-        let about = &it["about"];
-        vec![
-            text(&it["id"]),
-            if it["revoked"].is_null() { "in force" } else { "revoked" }.to_owned(),
-            it["issuers"].elements().iter().map(names::cell).collect::<Vec<_>>().join(" and "),
-            cell(&cells::data(it)),
-            it["files"]
-                .elements()
+    let rows = Rows::new(context.output, &["statement", "status", "by", "data", "files", "about"]);
+    source.ledgers(context, Ledgers::reading)?.print_each(
+        asset.as_ref(),
+        rows,
+        |Part { client, asset, .. }, rows| {
+            asset.iter().try_for_each(|id| client.check_asset(id))?;
+            let subject = asset.map(Subject::Asset).or(about_key.map(Subject::Key));
+            let query = issuer
                 .iter()
-                .map(|file| cell(&file["name"]))
-                .collect::<Vec<_>>()
-                .join(", "),
-            if about["key"].is_null() { text(&about["asset"]) } else { names::cell(&about["key"]) },
-        ]
-    })
+                .fold(subject.into_iter().fold(Query::new(), Query::about), Query::issuer);
+            pages::print_all(client.library().pages("/api/v2/statements", query), rows, line)
+        },
+    )
+}
+
+fn line(it: &Json) -> Vec<String> {
+    let about = &it["about"];
+    vec![
+        text(&it["id"]),
+        if it["revoked"].is_null() { "in force" } else { "revoked" }.to_owned(),
+        it["issuers"].elements().iter().map(names::cell).collect::<Vec<_>>().join(" and "),
+        cell(&cells::data(it)),
+        it["files"]
+            .elements()
+            .iter()
+            .map(|file| cell(&file["name"]))
+            .collect::<Vec<_>>()
+            .join(", "),
+        if about["key"].is_null() { text(&about["asset"]) } else { names::cell(&about["key"]) },
+    ]
 }

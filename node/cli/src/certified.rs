@@ -9,7 +9,9 @@ use clap::Args;
 use crate::{
     Context,
     client::{Client, failure, notice},
-    dates, deadline, number,
+    dates, deadline,
+    ledgers::Ledgers,
+    number,
     profile::Connection,
     verify::read_trust,
 };
@@ -36,6 +38,18 @@ pub(crate) struct ReadSource {
 }
 
 impl ReadSource {
+    /// The ledgers of `plain`. A trust file is of one chain, so `--certified` needs one shard.
+    pub(crate) fn ledgers(
+        &self,
+        context: &Context,
+        plain: fn(&Connection, &Context) -> Result<Ledgers, Failure>,
+    ) -> Result<Ledgers, Failure> {
+        match self.certified {
+            true => self.client(context, Client::new).map(Ledgers::from),
+            false => plain(&self.connection, context),
+        }
+    }
+
     /// A client that verifies each read; without `--certified`, that of `plain`.
     pub(crate) fn client(
         &self,

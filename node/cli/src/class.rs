@@ -12,8 +12,9 @@ use super::{
     asset::{json_text, sent_as, signers},
     client::{Client, failure},
     json::Json,
+    ledgers::Ledgers,
     names, pages,
-    print::{Printed, cell, clip},
+    print::{Printed, Rows, cell, clip},
     profile::{Connection, Signer},
     transactions::cosign,
 };
@@ -60,6 +61,9 @@ pub(super) struct Create {
     /// A field of the data in which no two assets have the same value; repeat it for each. These never change
     #[arg(long, value_name = "FIELD", value_parser = field)]
     unique: Vec<String>,
+    /// With --unique and shards: the shard that creates all its assets, for ever [default: the first]
+    #[arg(long, value_name = "SHARD", requires = "unique")]
+    home: Option<String>,
     #[command(flatten)]
     version: Version,
 }
@@ -122,10 +126,17 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Create(arguments) => create(arguments, context),
         Command::Update(arguments) => update(arguments, context),
         Command::Show { name, at_version, connection } => {
-            show(&Client::reading(connection, context)?, name, *at_version)
+            show(&Ledgers::reading(connection, context)?.first()?, name, *at_version)
         }
-        Command::List { connection } => list(&Client::reading(connection, context)?, context),
+        Command::List { connection } => {
+            list(&Ledgers::reading(connection, context)?.first()?, context)
+        }
     }
+}
+
+/// Whether a transaction has brought a class from the first shard.
+pub(super) fn is_carried(declaration: &cairn_client::Parsed) -> bool {
+    matches!(declaration.declaration(), Some(cairn_ledger::transaction::Declaration::Delivery(_)))
 }
 
 /// A version in words, for its readers and its co-signers.
@@ -140,6 +151,7 @@ pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> 
     };
     fields.extend([("changes", changes), ("reissuable", cell(&Json::Bool(class.reissuable)))]);
     fields.extend(class.unique.iter().map(|field| ("unique", field.clone())));
+    fields.extend(class.home.map(|chain| ("created on", format!("chain {chain}"))));
     fields.extend(privacy::described(class));
     let schemas =
         [("data schema", &class.data_schema), ("metadata schema", &class.metadata_schema)];
@@ -150,11 +162,16 @@ pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> 
 }
 
 fn create(
-    Create { issuer, unique, version }: &Create,
+    Create { issuer, unique, home, version }: &Create,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = Client::new(&version.connection, context)?;
+    let client = Ledgers::open(&version.connection, context)?.first()?;
     let keys = signers(&version.signer, context)?;
+    let home = home.as_ref().map(|name| {
+        let shards =
+            client.library().shards().ok_or_else(|| Failure::general("--home needs --shards"))?;
+        shards.shard(name.trim()).and_then(|it| it.chain_for_terms()).map_err(failure)
+    });
     let signing = version.signing(&keys);
     let class = version.applied_to(ClassDefinition {
         name: version.name.clone(),
@@ -162,6 +179,7 @@ fn create(
         issuers: if issuer.is_empty() { signing.clone() } else { issuer.clone() },
         administrators: signing,
         unique: unique.clone(),
+        home: home.transpose()?,
         ..ClassDefinition::default()
     })?;
     check_unique(&class)?;
@@ -173,7 +191,7 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     if let Some(key) = add_issuer.iter().find(|key| remove_issuer.contains(key)) {
         return Err(Failure::general(format!("{} is both added and removed", names::shown(key))));
     }
-    let client = Client::new(&version.connection, context)?;
+    let client = Ledgers::open(&version.connection, context)?.first()?;
     let keys = signers(&version.signer, context)?;
     let (current, declaration) =
         client.library().class_to_change(&version.name).map_err(failure)?;
@@ -288,6 +306,7 @@ fn check_unique(class: &ClassDefinition) -> Result<(), Failure> {
 
 fn show(client: &Client, name: &str, version: Option<u32>) -> Result<Printed, Failure> {
     let read = |version| match client.library().class_definition(name, version) {
+        Ok((class, it)) if is_carried(&it) => Ok((class, it.id(), None)),
         Ok((class, it)) => Ok((class, it.id(), Some(Vec::from_iter(it.signers(0).copied())))),
         Err(error) if error.is_pruned() => client
             .library()
@@ -318,8 +337,7 @@ fn list(client: &Client, context: &Context) -> Result<Printed, Failure> {
     let head = ["class", "version", "issuers", "unique", "reissuable", "description"];
     pages::print_all(
         client.library().pages("/api/v2/classes", Query::new()),
-        &head,
-        context,
+        &mut Rows::new(context.output, &head),
         |class| {
             let definition = &class["definition"];
             vec![
@@ -332,4 +350,5 @@ fn list(client: &Client, context: &Context) -> Result<Printed, Failure> {
             ]
         },
     )
+    .map(|()| Printed::nothing())
 }

@@ -83,6 +83,11 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let request = arguments.request(&client, &keys)?;
     let plan = client.library().plan_erasure(&request).map_err(failure)?;
     preview::check(&plan)?;
+    if let Some(shard) = client.library().shard_name().filter(|_| !arguments.asset.is_empty()) {
+        note!(
+            "this erases on {shard} alone: cairn asset history shows the transactions on other shards"
+        );
+    }
     if let Some(member) = &member {
         client.library().member_name(member.public()).map_err(failure)?;
     }

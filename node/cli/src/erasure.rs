@@ -18,7 +18,9 @@ use crate::{
     Context,
     certified::ReadSource,
     client::{Client, failure},
-    dates, deadline, names, number,
+    dates, deadline,
+    ledgers::Ledgers,
+    names, number,
     pasted::pasted,
     print::{self, Printed, Row, Rows},
     profile::Connection,
@@ -80,13 +82,16 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             require_all(&status)?;
         }
         Command::List { from, connection } => {
-            let mut rows =
+            let rows =
                 Rows::new(context.output, &["ERASURE", "BLOCK", "TIME", "TRANSACTIONS", "BY"]);
-            for page in Client::reading(connection, context)?.library().erasures(Height(*from)) {
-                if !rows.print(page.map_err(failure)?.items.iter().map(row).collect())? {
-                    break;
+            Ledgers::reading(connection, context)?.print_each(None, rows, |part, rows| {
+                for page in part.client.library().erasures(Height(*from)) {
+                    if !rows.print(page.map_err(failure)?.items.iter().map(row).collect())? {
+                        break;
+                    }
                 }
-            }
+                Ok(())
+            })?;
         }
     }
     Ok(Printed::nothing())

@@ -16,9 +16,11 @@ use super::{
         send_advising,
     },
     certified::ReadSource,
-    client::{Client, failure, text},
+    client::{failure, text},
     dates::utc,
     deadline,
+    ledgers::Ledgers,
+    ledgers::Part,
     names::{self, AssetName},
     print::{Printed, Row, Rows},
     profile::{Connection, Signer},
@@ -109,15 +111,15 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
     let Create { quantity, to, until, signer, annotations, idempotency, delivery, connection } =
         arguments;
-    let (client, key) = (Client::new(connection, context)?, only_signer(signer, context)?);
+    let (ledgers, key) = (Ledgers::open(connection, context)?, only_signer(signer, context)?);
     if key.public() == *to {
         return Err(Failure::general(TermsError::OneParty(*to)));
     }
-    let (asset, amount) = quantity.resolve(&client)?;
+    let (asset, amount) = quantity.resolve(&ledgers)?;
     let escrow =
         annotations.on_transfer(Transfer::of(asset).escrow(key.public(), *to, amount, *until))?;
     let escrow = idempotency.idempotency_key.iter().fold(escrow, Transfer::idempotency_key);
-    let mut printed = delivery.transfer(&client, escrow, &[key])?;
+    let mut printed = delivery.transfer(&ledgers, escrow, &[key])?;
     if let Some(json) = &mut printed.json {
         let output = format!("{}:0", text(&json["transaction_id"]));
         let until = if json["resubmitted"] == true {
@@ -137,7 +139,8 @@ fn take(
     context: &Context,
 ) -> Result<Printed, Failure> {
     let Take { escrow: (id, index), metadata, sealed, signer, sending, connection } = arguments;
-    let (client, key) = (Client::new(connection, context)?, only_signer(signer, context)?);
+    let (client, key) =
+        (Ledgers::open(connection, context)?.having(id)?, only_signer(signer, context)?);
     let mut found = client.library().escrowed_for(id, &key.public()).map_err(failure)?;
     found.retain(|escrow| index.is_none_or(|index| index == escrow.output.index));
     let [escrow] = &found[..] else {
@@ -164,16 +167,21 @@ fn list(
     List { owner, asset, signer, source }: &List,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = source.client(context, Client::reading)?;
+    let ledgers = source.ledgers(context, Ledgers::reading)?;
     let owner = owner.map_or_else(|| only_signer(signer, context).map(|key| key.public()), Ok)?;
-    let asset = asset.as_ref().map(|name| name.resolve(&client)).transpose()?;
-    asset.iter().try_for_each(|id| client.check_asset(id))?;
-    let mut escrows: Vec<_> =
-        when_indexed(|| client.library().escrows(&owner, Query::new()).items().collect())?;
-    escrows.retain(|escrow| asset.is_none_or(|id| id == escrow.asset_id));
     let head = ["escrow", "amount", "until", "open to", "sender", "receiver", "asset"];
-    let _ = Rows::new(context.output, &head).print(escrows.iter().map(row).collect())?;
-    Ok(Printed::nothing())
+    ledgers.print_each(
+        asset.as_ref(),
+        Rows::new(context.output, &head),
+        |Part { client, asset, .. }, rows| {
+            asset.iter().try_for_each(|id| client.check_asset(id))?;
+            let mut escrows: Vec<_> =
+                when_indexed(|| client.library().escrows(&owner, Query::new()).items().collect())?;
+            escrows.retain(|escrow| asset.is_none_or(|id| id == escrow.asset_id));
+            escrows.iter_mut().for_each(|it| it.asset_id = client.home_id(it.asset_id, it.home));
+            rows.print(escrows.iter().map(row).collect()).map(drop)
+        },
+    )
 }
 
 fn row(escrow: &OpenEscrow) -> Row {

@@ -5,7 +5,7 @@ pub(super) mod review;
 use std::path::{Path, PathBuf};
 
 use cairn_base::exit::Failure;
-use cairn_client::{Error, ErrorCode, Group, Review, Sent, TermsError, Wait};
+use cairn_client::{Error, ErrorCode, Group, Prepared, Review, Sent, TermsError, Wait};
 use cairn_ledger::limits::GROUP_MEMBERS_MAX;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -14,7 +14,9 @@ use super::{
     Context,
     asset::signers,
     client::{Client, failure},
-    deadline, names,
+    deadline,
+    ledgers::Ledgers,
+    names,
     print::Printed,
     profile::{Connection, Signer},
     transactions::cosign,
@@ -77,13 +79,13 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Bind { files, until, connection } => {
             let members = files.iter().map(|file| cosign::read(file).map(|(_, it)| it));
             let members = members.collect::<Result<Vec<_>, _>>()?;
-            let client = Client::new(connection, context)?;
+            let client = common_ledger(&members, &Ledgers::open(connection, context)?)?;
             let group = client.library().bind(&members, *until).map_err(failure)?;
             Ok(printed(&client.library().review(group).map_err(failure)?.group))
         }
         Command::Show(file) => Ok(review::with_members(&file.review(context)?.1)),
         Command::Sign { signer, file } => sign(file, signer, context),
-        Command::Send { files, connection } => send(files, &Client::new(connection, context)?),
+        Command::Send { files, connection } => send(files, &Ledgers::open(connection, context)?),
     }
 }
 
@@ -93,8 +95,9 @@ impl GroupFile {
     }
 
     pub(super) fn review(&self, context: &Context) -> Result<(Client, Review), Failure> {
-        let client = Client::new(&self.connection, context)?;
-        let review = client.library().review(read(&self.file)?).map_err(in_file(&self.file))?;
+        let (ledgers, group) = (Ledgers::open(&self.connection, context)?, read(&self.file)?);
+        let client = ledgers.choose(|shards| shards.of_chain(group.chain()))?;
+        let review = client.library().review(group).map_err(in_file(&self.file))?;
         Ok((client, review))
     }
 }
@@ -147,11 +150,27 @@ fn sign(file: &GroupFile, signer: &Signer, context: &Context) -> Result<Printed,
     Ok(printed(&review.group))
 }
 
-fn send(files: &[PathBuf], client: &Client) -> Result<Printed, Failure> {
+fn common_ledger(members: &[Prepared], ledgers: &Ledgers) -> Result<Client, Failure> {
+    let all = members
+        .iter()
+        .map(|it| ledgers.for_signed(&it.to_json()))
+        .collect::<Result<Vec<_>, _>>()?;
+    let names: Vec<_> = all.iter().filter_map(|it| it.library().shard_name()).collect();
+    if names.iter().any(|name| *name != names[0]) {
+        return Err(Failure::general(format!(
+            "a group needs one shard, and its members are for {}: prepare all with the same --shard. cairn asset transfer --prepare then moves the shares there first",
+            names.join(", ")
+        )));
+    }
+    Ok(all[0].clone())
+}
+
+fn send(files: &[PathBuf], ledgers: &Ledgers) -> Result<Printed, Failure> {
     let mut group = read(&files[0])?;
     for file in &files[1..] {
         group.combine(read(file)?).map_err(in_file(file))?;
     }
+    let client = ledgers.choose(|shards| shards.of_chain(group.chain()))?;
     let members = group.signed().and_then(|it| client.library().send_group(&it, Wait::Committed));
     Ok(committed(
         &members.map_err(|error| failed(error, REMEDY))?,

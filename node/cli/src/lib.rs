@@ -11,12 +11,8 @@ mod asset;
 mod attest;
 mod backup;
 mod bigchaindb;
-mod bulk;
 mod certified;
 mod class;
-mod client;
-mod dates;
-mod deadline;
 mod doctor;
 mod erase;
 mod erasure;
@@ -26,16 +22,12 @@ mod group;
 mod key;
 mod ledger;
 mod manual;
-mod names;
 mod node;
 mod observer;
 mod openapi;
-mod pages;
 mod policy;
-mod profile;
 mod query;
 mod reader;
-mod seals;
 mod sink;
 mod status;
 mod support;
@@ -50,6 +42,9 @@ mod watch;
 use std::{io::Write, path::PathBuf};
 
 use cairn_console::{Output, interrupt, number, pasted, print, progress};
+use cairn_context::{
+    Context, bulk, client, dates, deadline, ledgers, names, pages, profile, seals,
+};
 use cairn_dev::{self as dev, genesis, logs};
 use cairn_tables::json;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
@@ -103,16 +98,6 @@ enum Format {
     Json,
     /// For spreadsheets; only balance, statement, asset holders and asset supply.
     Csv,
-}
-
-/// Settings that apply to every command.
-struct Context {
-    output: Output,
-    /// Whether CSV takes the place of the table.
-    is_csv: bool,
-    profile: Profile,
-    /// The file that `--profile` names; it may not exist yet.
-    profile_flag: Option<PathBuf>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -196,6 +181,12 @@ enum Command {
     /// Show and elect who may create assets and classes
     #[command(subcommand)]
     Policy(policy::Command),
+    /// Link this ledger with others, so that assets can move between them
+    #[command(subcommand)]
+    Link(cairn_linking::LinkCommand),
+    /// Show moves between ledgers; cairn asset move makes one
+    #[command(subcommand)]
+    Move(cairn_linking::moves::MoveCommand),
     /// Make and check a trust file: the recoveries and the checkpoint that you have confirmed
     #[command(subcommand)]
     Trust(trust::Command),
@@ -356,6 +347,10 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         Command::Erase(arguments) => erase::run(&arguments, context),
         Command::Erasure(command) => erasure::run(&command, context),
         Command::Policy(command) => policy::run(&command, context),
+        Command::Link(command) => {
+            cairn_linking::run(&command, context, |file| Ok(trust::read(file)?.0))
+        }
+        Command::Move(command) => cairn_linking::moves::run(&command, context),
         Command::Trust(command) => trust::run(&command, context),
         Command::Verify(command) => verify::run(&command, context),
         Command::Profile(command) => profile::run(&command, context),

@@ -16,6 +16,7 @@ use serde_json::json;
 use crate::{
     Context,
     client::{Client, failure, repeatable_failure},
+    ledgers::Ledgers,
     names,
     print::Printed,
     profile::{Connection, Signer},
@@ -93,7 +94,7 @@ impl Vote {
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
-        Command::Show { connection } => show(&Client::reading(connection, context)?),
+        Command::Show { connection } => show(&Ledgers::reading(connection, context)?.first()?),
         Command::Vote(arguments) => vote(arguments, context),
     }
 }
@@ -117,7 +118,8 @@ fn vote(arguments: &Vote, context: &Context) -> Result<Printed, Failure> {
     let [file] = &context.profile.keys(&arguments.signer)?[..] else {
         return Err(Failure::general("one member votes at a time: give one --key"));
     };
-    let (key, client) = (MemberKey::read(file)?, Client::new(&arguments.connection, context)?);
+    let (key, client) =
+        (MemberKey::read(file)?, Ledgers::open(&arguments.connection, context)?.first()?);
     let client = client.library();
     let chain = client.chain_for_terms().map_err(failure)?;
     let current = || client.policy().map(|it| Policy::from(it.policy)).map_err(failure);

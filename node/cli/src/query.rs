@@ -6,6 +6,7 @@ use cairn_client::{
     ledger::ids::Hash,
 };
 use clap::{Args, Subcommand, ValueEnum};
+use serde_json::json;
 
 use super::{
     Context,
@@ -14,6 +15,8 @@ use super::{
     client::{Client, failure, json_of, query, text},
     dates::{self, Moment},
     json::Json,
+    ledgers::Ledgers,
+    ledgers::{Part, note_heights},
     names::{self, AssetName},
     number,
     pages::{Item, rows_of},
@@ -71,7 +74,7 @@ pub(super) struct Selection {
     /// Sort by this field, or by height; a - before it reverses the order
     #[arg(long, value_name = "FIELD", allow_hyphen_values = true)]
     sort: Option<String>,
-    /// Most rows
+    /// Most rows; with shards, of each
     #[arg(long, default_value_t = 100, value_parser = number::within(1, u64::MAX))]
     limit: u64,
     /// All rows
@@ -167,26 +170,30 @@ enum TextCollection {
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Assets(Assets { parent, transactions }) => {
-            let parent = transactions.selection.resolve(parent.as_ref(), context)?;
             let rows = Rows::new(context.output, &["height", "asset", "amount", "data", "class"]);
-            let pairs = Vec::from_iter(parent.map(|id| ("parent", id)));
-            transactions.print("/api/v2/assets", pairs, context, (rows, asset))
+
+            transactions.print("/api/v2/assets", parent.as_ref(), context, (rows, asset))
         }
         Command::Transactions(transactions) => {
             let rows = Rows::new(context.output, history::HEAD);
-            transactions.print("/api/v2/transactions", Vec::new(), context, (rows, history::lines))
+            transactions.print("/api/v2/transactions", None, context, (rows, history::lines))
         }
         Command::Outputs(outputs) => {
             let Outputs { public_key, asset, spent, unspent, selection } = outputs;
             let mut pairs = Vec::new();
             pairs.extend(public_key.map(|key| ("public_key", key.to_string())));
-            pairs.extend(selection.resolve(asset.as_ref(), context)?.map(|id| ("asset_id", id)));
+
             if *spent || *unspent {
                 pairs.push(("spent", spent.to_string()));
             }
             let head = ["height", "output", "asset", "amount", "owners", "spent by"];
             let rows = Rows::new(context.output, &head);
-            select("/api/v2/outputs", pairs, selection, context, (rows, output))
+            select(
+                &Listing { path: "/api/v2/outputs", pairs, asset: ("asset_id", asset.as_ref()) },
+                selection,
+                context,
+                (rows, output),
+            )
         }
         Command::Text(words) => find(words, context),
     }
@@ -198,50 +205,84 @@ type RowFormat = fn(&Json) -> Vec<Vec<String>>;
 /// Most rows of one page; a limit of the API.
 const PAGE_MAX: u64 = 1000;
 
+/// A list of the API.
+struct Listing<'a> {
+    path: &'a str,
+    pairs: Vec<(&'static str, String)>,
+    /// A parameter with an asset, whose id differs from shard to shard.
+    asset: (&'static str, Option<&'a AssetName>),
+}
+
+impl Listing<'_> {
+    fn pairs_on(
+        &self,
+        part: &Part,
+        selection: &Selection,
+    ) -> Result<Vec<(&'static str, String)>, Failure> {
+        let asset = Vec::from_iter(part.asset.map(|id| (self.asset.0, id.to_string())));
+        Ok([self.pairs.clone(), asset, selection.conditions(&part.client)?].concat())
+    }
+}
+
 impl Transactions {
     /// Prints the rows of a list, or their number.
     fn print(
         &self,
         path: &str,
-        mut pairs: Vec<(&'static str, String)>,
+        parent: Option<&AssetName>,
         context: &Context,
         format: (Rows, RowFormat),
     ) -> Result<Printed, Failure> {
         let Self { sha256, group, id_prefix, count, selection } = self;
-        pairs.extend(sha256.map(|hash| ("file", hash.to_string())));
+        let mut pairs = Vec::from_iter(sha256.map(|hash| ("file", hash.to_string())));
         pairs.extend(group.map(|hash| ("group", hash.to_string())));
         pairs.extend(id_prefix.clone().map(|digits| ("id_prefix", digits)));
+        let listing = Listing { path, pairs, asset: ("parent", parent) };
         if !count {
-            return select(path, pairs, selection, context, format);
+            return select(&listing, selection, context, format);
         }
-        let client = selection.source.client(context, Client::new)?;
-        pairs.extend(selection.conditions(&client)?);
-        pairs.extend(selection.since.map(|time| ("since", dates::utc(time.start_ms()))));
-        if selection.as_of.is_none() && !client.library().is_certified() {
-            // A search index that lags would count fewer.
-            let status = client.library().status().map_err(failure)?;
-            pairs.push(("min_height", status.height.to_string()));
+        let (parts, mut total, mut shards) =
+            (selection.ledgers(context)?.parts(parent)?, 0_u64, Vec::new());
+        for part @ Part { client, .. } in &parts {
+            let mut pairs = listing.pairs_on(part, selection)?;
+            pairs.extend(selection.since.map(|time| ("since", dates::utc(time.start_ms()))));
+            if selection.as_of.is_none() && !client.library().is_certified() {
+                // A search index that lags would count fewer.
+                let status = client.library().status().map_err(failure)?;
+                pairs.push(("min_height", status.height.to_string()));
+            }
+            let answer = client.get(&format!("{path}/count{}", query(pairs)))?;
+            let Count { count, as_of } = answer.typed()?;
+            let Some((name, _)) = &part.shard else {
+                return Ok(Printed { table: format!("{count}\n"), json: Some(answer.json()?) });
+            };
+            total = total.saturating_add(count);
+            shards.push(json!({ "shard": name, "as_of": as_of, "count": count }));
         }
-        let answer = client.get(&format!("{path}/count{}", query(pairs)))?;
-        let Count { count, .. } = answer.typed()?;
-        Ok(Printed { table: format!("{count}\n"), json: Some(answer.json()?) })
+        note_heights(&parts);
+        Ok(Printed {
+            table: format!("{total}\n"),
+            json: Some(json!({ "count": total, "shards": shards }).into()),
+        })
     }
 }
 
 impl Selection {
-    fn resolve(
-        &self,
-        asset: Option<&AssetName>,
-        context: &Context,
-    ) -> Result<Option<String>, Failure> {
-        let id = asset.map(|asset| asset.resolve(&self.source.client(context, Client::new)?));
-        Ok(id.transpose()?.map(|id| id.to_string()))
+    fn ledgers(&self, context: &Context) -> Result<Ledgers, Failure> {
+        self.since.inspect(|time| time.note_zone("--since"));
+        self.until.inspect(|time| time.note_zone("--until"));
+        let ledgers = self.source.ledgers(context, Ledgers::open)?;
+        let flags = [
+            ("--sort", self.sort.is_some()),
+            ("--as-of", self.as_of.is_some()),
+            ("--cursor", self.cursor.is_some()),
+        ];
+        flags.iter().filter(|it| it.1).try_for_each(|(flag, _)| ledgers.only(flag).map(drop))?;
+        Ok(ledgers)
     }
 
     /// The parameters that a list and its count share.
     fn conditions(&self, client: &Client) -> Result<Vec<(&'static str, String)>, Failure> {
-        self.since.inspect(|time| time.note_zone("--since"));
-        self.until.inspect(|time| time.note_zone("--until"));
         let as_of = self.until.map(|until| until.height_until(client)).transpose()?.or(self.as_of);
         let pairs = [
             self.filter.clone().map(|filter| ("filter", filter)),
@@ -254,16 +295,35 @@ impl Selection {
 }
 
 fn select(
-    path: &str,
-    mut pairs: Vec<(&'static str, String)>,
+    listing: &Listing<'_>,
     selection: &Selection,
     context: &Context,
-    (mut rows, show): (Rows, RowFormat),
+    (rows, show): (Rows, RowFormat),
 ) -> Result<Printed, Failure> {
-    let client = selection.source.client(context, Client::new)?;
+    let ledgers = selection.ledgers(context)?;
+    if ledgers.shards().is_some()
+        && listing.path != "/api/v2/assets"
+        && (selection.issuer.is_some() || selection.filter.is_some())
+    {
+        note!(
+            "only the home of an asset has its issuer and its data, so these match no row on another shard"
+        );
+    }
+    ledgers.print_each(listing.asset.1, rows, |part, rows| {
+        select_on(part, listing, selection, (rows, show))
+    })
+}
+
+fn select_on(
+    part: &Part,
+    listing: &Listing<'_>,
+    selection: &Selection,
+    (rows, show): (&mut Rows, RowFormat),
+) -> Result<(), Failure> {
     let Selection { sort, limit, all, since, cursor, explain, .. } = selection;
-    pairs.extend(selection.conditions(&client)?);
-    let since = since.map(|since| since.height_before(&client)).transpose()?;
+    let (client, path, mut pairs) =
+        (&part.client, listing.path, listing.pairs_on(part, selection)?);
+    let since = since.map(|since| since.height_before(client)).transpose()?;
     let sort = sort.clone().or_else(|| since.map(|_| "-height".to_owned()));
     let mut left = if *all { u64::MAX } else { *limit };
     let of_asset = pairs.iter().find(|(name, _)| *name == "asset_id").map(|(_, id)| id.parse());
@@ -292,7 +352,13 @@ fn select(
         }
         if left == 0 {
             if let Some(cursor) = page.next_cursor {
-                note!("there are more: --all shows all, --cursor {} goes on", harmless(&cursor));
+                let shard = String::from_iter(
+                    part.shard.iter().map(|(name, _)| format!("--shard {name} ")),
+                );
+                note!(
+                    "there are more: --all shows all, {shard}--cursor {} goes on",
+                    harmless(&cursor)
+                );
             }
             break;
         }
@@ -302,7 +368,7 @@ fn select(
     {
         note!("{why}");
     }
-    Ok(Printed::nothing())
+    Ok(())
 }
 
 fn height_of(item: &Json) -> Option<u64> {
@@ -327,7 +393,13 @@ fn output(item: &Json) -> Vec<Vec<String>> {
         text(&item["asset_id"]),
         cell(&item["amount"]),
         cells::escrow(item).unwrap_or_else(|| required_signers(&item["condition"]["details"])),
-        if item["retired"] == true { "(retired)".to_owned() } else { cell(&item["spent_by"]) },
+        if item["retired"] == true {
+            "(retired)".to_owned()
+        } else if !item["moved_to"].is_null() {
+            "(moved)".to_owned()
+        } else {
+            cell(&item["spent_by"])
+        },
     ];
     vec![cells]
 }
@@ -343,7 +415,7 @@ fn explained(Explain { index, steps, examined }: &Explain) -> String {
 }
 
 fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
-    let client = Client::new(&words.connection, context)?;
+    let ledgers = Ledgers::open(&words.connection, context)?;
     let (path, field) = match words.collection {
         TextCollection::Assets => ("/api/v1/assets", "data"),
         TextCollection::Metadata => ("/api/v1/metadata", "metadata"),
@@ -351,16 +423,19 @@ fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
     let mut pairs = vec![("search", words.words.clone())];
     // One more shows whether there are more.
     pairs.extend(words.limit.map(|limit| ("limit", (limit.min(1 << 32) + 1).to_string())));
-    let answer = client.get(&format!("{path}{}", query(pairs)))?;
-    let found = answer.json()?;
-    let shown = if field == "data" { cells::data } else { cells::metadata };
-    let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&shown(item))], item);
-    let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
-    let rows = found.elements().iter().take(most).map(row).collect();
-    if Rows::new(context.output, &["transaction", field]).print(rows)? {
-        check_end(found.elements().len(), most, answer.is_incomplete)?;
-    }
-    Ok(Printed::nothing())
+    let target = format!("{path}{}", query(pairs));
+    ledgers.print_each(None, Rows::new(context.output, &["transaction", field]), |part, rows| {
+        let answer = part.client.get(&target)?;
+        let found = answer.json()?;
+        let shown = if field == "data" { cells::data } else { cells::metadata };
+        let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&shown(item))], item);
+        let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+        let page = found.elements().iter().take(most).map(row).collect();
+        if rows.print(page)? {
+            check_end(found.elements().len(), most, answer.is_incomplete)?;
+        }
+        Ok(())
+    })
 }
 
 /// Fails if the server ended a search with fewer results than were wanted.

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{
-    PublicKey, PublishedKey, ReaderKeys, Seals,
+    PublicKey, PublishedKey, ReaderKeys, Seals, TransactionId,
     seal::{Field, OpenError, Sealed},
 };
 use cairn_ledger::limits::GROUP_MEMBERS_MAX;
@@ -16,6 +16,7 @@ use crate::{
     asset::only_signer,
     client::{Client, failure},
     json::Json,
+    ledgers::Ledgers,
     names::{self, AssetName},
     print::{self, Printed, Row, Rows, harmless, table},
     profile::{Connection, Signer},
@@ -97,7 +98,8 @@ pub(super) struct Open {
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Publish(own) | Command::Rotate(own) => {
-            let (client, file) = (Client::new(&own.connection, context)?, own.file(context)?);
+            let (client, file) =
+                (Ledgers::open(&own.connection, context)?.first()?, own.file(context)?);
             let signer = only_signer(&own.signer, context)?;
             let key = match command {
                 Command::Rotate(_) => client.library().rotate_reader_key(&signer, &file),
@@ -108,7 +110,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             Ok(printed)
         }
         Command::Show { reader, connection } => {
-            let key = Client::new(connection, context)?.library().reader_key(reader);
+            let key = Ledgers::open(connection, context)?.first()?.library().reader_key(reader);
             Ok(published(reader, &key.map_err(failure)?))
         }
         Command::Grant(arguments) => grant(arguments, context),
@@ -122,9 +124,8 @@ pub(super) fn open(
     let keys = own.keys(context)?;
     let (id, fields) = match (transaction, file) {
         (Some(name), _) => {
-            let client = Client::new(&own.connection, context)?;
-            let (id, names) =
-                (name.resolve(&client)?, Vec::from_iter(field.iter().map(|it| it.trim())));
+            let (client, id) = own.find(name, context)?;
+            let names = Vec::from_iter(field.iter().map(|it| it.trim()));
             (Some(id), client.library().open(&id, &names, &keys).map_err(failure)?)
         }
         (None, Some(file)) => (None, fields_in(file, &keys)?),
@@ -150,6 +151,17 @@ pub(super) fn open(
 }
 
 impl Own {
+    /// The ledger with a transaction, and its id.
+    fn find(
+        &self,
+        name: &AssetName,
+        context: &Context,
+    ) -> Result<(Client, TransactionId), Failure> {
+        let ledgers = Ledgers::open(&self.connection, context)?;
+        let id = ledgers.resolve(name)?;
+        Ok((ledgers.having(&id)?, id))
+    }
+
     fn file(&self, context: &Context) -> Result<PathBuf, Failure> {
         if let Some(file) = &self.reader_key {
             return Ok(file.clone());
@@ -174,8 +186,8 @@ fn grant(
     Grant { transaction, field, readers, own }: &Grant,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let (client, keys) = (Client::new(&own.connection, context)?, own.keys(context)?);
-    let (signer, id) = (only_signer(&own.signer, context)?, transaction.resolve(&client)?);
+    let (keys, signer) = (own.keys(context)?, only_signer(&own.signer, context)?);
+    let (client, id) = own.find(transaction, context)?;
     let mut fields = field.clone();
     if fields.is_empty() {
         let all = client.library().open(&id, &[], &keys).map_err(failure)?;

@@ -45,10 +45,12 @@ const HEAD: [&str; 11] = [
 ];
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let settings = context.profile.settings(&arguments.connection)?;
+    let all = context.profile.settings_by_shard(&arguments.connection)?;
     let mut rows = Rows::new(context.output, &HEAD);
     let mut not_ready = Vec::new();
-    for url in settings.urls.clone() {
+    for ((shard, settings), url) in
+        all.iter().flat_map(|it| it.1.urls.iter().map(move |url| (it, url)))
+    {
         let alone = Settings { urls: vec![url.clone()], ..settings.clone() };
         let client = Client::with(alone)?;
         let mut status = ask(&client);
@@ -68,6 +70,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             let why = status["not_ready_because"].as_str().unwrap_or("it gives no reason");
             not_ready.push(format!("{url} is not ready: {why}"));
         }
+        shard.iter().for_each(|name| rows.set_shard(name, status["height"].as_u64().unwrap_or(0)));
         if !rows.print(vec![Row::line(cells(&status), &status)])? {
             break;
         }
@@ -126,15 +129,21 @@ fn cells(status: &Json) -> Vec<String> {
         };
         cells.extend(sources.iter().filter_map(note));
     }
-    if let Some(why) = status["signer_problem"].as_str() {
+    for why in ["signer_problem", "store_change"].iter().filter_map(|it| status[it].as_str()) {
         cells.push(format!("({why})"));
     }
-    for field in ["no_election_because", "observers_problem"] {
+    for field in ["no_election_because", "observers_problem", "links_problem"] {
         cells.extend(status[field].as_str().map(|why| format!("(a change waits: {why})")));
     }
     let pruning =
         serde_json::from_str::<cairn_api_types::PruningStatus>(&status["pruning"].to_string());
     cells.extend(pruning.map(|it| format!("({it})")));
+    let links = serde_json::from_str::<Vec<cairn_api_types::links::LinkStatus>>(
+        &status["ledger_links"].to_string(),
+    );
+    cells.extend(
+        links.iter().flatten().filter(|it| it.problem.is_some()).map(|it| format!("({it})")),
+    );
     let sinks = serde_json::from_str::<Vec<SinkStatus>>(&status["sinks"].to_string());
     cells.extend(sinks.iter().flatten().map(|sink| format!("({sink})")));
     cells

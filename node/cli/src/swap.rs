@@ -13,9 +13,10 @@ use serde_json::json;
 use super::{
     Context,
     asset::{Quantity, json_text, only_signer},
-    client::{Client, failure},
+    client::failure,
     deadline,
     group::{self, GroupFile, review},
+    ledgers::Ledgers,
     names::{self, AssetName},
     print::Printed,
     profile::{Connection, Signer},
@@ -94,9 +95,9 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 }
 
 fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
-    let client = Client::new(&arguments.connection, context)?;
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
     let key = only_signer(&arguments.signer, context)?;
-    let (gives, gets) = (resolved(&arguments.give, &client)?, resolved(&arguments.get, &client)?);
+    let (gives, gets) = (resolved(&arguments.give, &ledgers)?, resolved(&arguments.get, &ledgers)?);
     let swap = Swap::with(arguments.with, arguments.until).seals(arguments.sealed.seals()?);
     let swap = gives.iter().fold(swap, |swap, (asset, amount)| swap.give(*asset, *amount));
     let mut swap = gets.iter().fold(swap, |swap, (asset, amount)| swap.get(*asset, *amount));
@@ -104,7 +105,7 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
     // `None`, for all assets, is first in the order of this map.
     let mut metadata = BTreeMap::new();
     for (name, text) in &arguments.metadata {
-        let asset = name.as_ref().map(|name| name.resolve(&client)).transpose()?;
+        let asset = name.as_ref().map(|name| ledgers.resolve(name)).transpose()?;
         let is_repeated = metadata.insert(asset, json_text("--metadata", text)?).is_some();
         if is_repeated || asset.is_some_and(|it| !assets.contains(&it)) {
             return Err(Failure::general(
@@ -116,7 +117,12 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
         let chosen = assets.iter().filter(|asset| only.is_none_or(|it| it == **asset));
         swap = chosen.fold(swap, |swap, asset| swap.metadata(*asset, &text));
     }
-    let offer = client.library().offer(&swap, &key).map_err(failure)?;
+    let client = ledgers.first()?.0;
+    let named = client.shard_name().filter(|_| ledgers.shards().is_none());
+    let offer = match client.shards() {
+        Some(shards) => shards.offer(&swap, &key, named).map_err(failure)?.value,
+        None => client.offer(&swap, &key).map_err(failure)?,
+    };
     let shown = review::swap(&offer, offer.side_of(key.public()).map_err(failure)?, true);
     note!("{}\nthe other party accepts it with cairn swap accept FILE", shown.table);
     Ok(Printed { table: offer.group.to_json(), json: None })
@@ -134,10 +140,11 @@ fn accept(
     }
     let key = only_signer(signer, context)?;
     let (client, offer) = file.review(context)?;
+    let ledgers = Ledgers::from(client.clone());
     let side = offer.side_of(key.public()).map_err(failure)?;
     note!("{}", review::swap(&offer, side, true).table);
     for (flag, expected, found) in [("--give", give, side.gives()), ("--get", get, side.gets())] {
-        let wanted = resolved(expected, &client)?.into_iter().map(|(id, it)| (id, u128::from(it)));
+        let wanted = resolved(expected, &ledgers)?.into_iter().map(|(id, it)| (id, u128::from(it)));
         if !expected.is_empty() && wanted.ne(found) {
             return Err(Failure::general(format!(
                 "the offer differs from {flag}; nothing was signed"
@@ -171,8 +178,9 @@ fn confirm() -> Result<(), Failure> {
     }
 }
 
-fn resolved(all: &[Quantity], client: &Client) -> Result<BTreeMap<TransactionId, u64>, Failure> {
-    let amounts = all.iter().map(|it| it.resolve(client)).collect::<Result<BTreeMap<_, _>, _>>()?;
+fn resolved(all: &[Quantity], ledgers: &Ledgers) -> Result<BTreeMap<TransactionId, u64>, Failure> {
+    let amounts =
+        all.iter().map(|it| it.resolve(ledgers)).collect::<Result<BTreeMap<_, _>, _>>()?;
     match amounts.len() == all.len() {
         true => Ok(amounts),
         false => Err(Failure::general(

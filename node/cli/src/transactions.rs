@@ -18,6 +18,7 @@ use super::{
     asset::{self, ReceiptArguments},
     client::{Client, query, text},
     json::Json,
+    ledgers::Ledgers,
     names::AssetName,
     pasted::pasted,
     print::{Printed, Row, Rows, cell, table},
@@ -127,7 +128,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 
 fn show(arguments: &Show, context: &Context) -> Result<Printed, Failure> {
     let Show { id, raw, connection } = arguments;
-    let client = Client::new(connection, context)?;
+    let client = Ledgers::open(connection, context)?.having(id)?;
     if *raw {
         let transaction = client.transaction(id)?;
         let text = String::from_utf8_lossy(transaction.bytes());
@@ -141,6 +142,7 @@ fn show(arguments: &Show, context: &Context) -> Result<Printed, Failure> {
         ))
     })?;
     let mut report = answer.json()?;
+    client.library().shard_name().inspect(|name| report.set("shard", *name));
     if report["status"] == "committed" && report["transaction"].is_null() {
         let transaction = client.get(&format!("/api/v1/transactions/{id}"))?.json()?;
         report.set("transaction", transaction);
@@ -154,6 +156,7 @@ fn show(arguments: &Show, context: &Context) -> Result<Printed, Failure> {
 fn described(report: &Json) -> String {
     let mut fields =
         vec![("transaction", text(&report["id"])), ("status", cell(&report["status"]))];
+    fields.extend(report["shard"].as_str().map(|name| ("shard", name.to_owned())));
     if !report["height"].is_null() {
         let place = format!("block {}, index {}", report["height"], report["index"]);
         fields.push(("decided in", place));
@@ -173,7 +176,11 @@ pub(super) fn content(transaction: &Json) -> Vec<(&'static str, String)> {
     let mut fields = Vec::new();
     if !transaction.is_null() {
         fields.push(("operation", cell(&transaction["operation"])));
-        fields.push(("asset", asset::asset_of(transaction).unwrap_or("-").to_owned()));
+        let paid = terms::of(transaction).and_then(|it| it.paid_asset()).map(|id| id.to_string());
+        fields.push((
+            "asset",
+            paid.as_deref().or(asset::asset_of(transaction)).unwrap_or("-").to_owned(),
+        ));
         if !transaction["asset"]["data"].is_null() {
             fields
                 .push(("data", asset::cells::readable(&transaction["asset"]["data"]).to_string()));
@@ -201,15 +208,27 @@ pub(super) fn content(transaction: &Json) -> Vec<(&'static str, String)> {
 }
 
 fn list(arguments: &List, context: &Context) -> Result<Printed, Failure> {
-    let List { asset, operation, last, connection } = arguments;
-    let client = Client::new(connection, context)?;
-    let asset = asset.resolve(&client)?;
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
+    if arguments.last {
+        ledgers.only("--last")?;
+    }
+    let rows = Rows::new(context.output, &["operation", "transaction", "outputs", "metadata"]);
+    ledgers.print_each(Some(&arguments.asset), rows, |part, rows| {
+        part.asset.map_or(Ok(()), |asset| list_on(&part.client, asset, arguments, rows))
+    })
+}
+
+fn list_on(
+    client: &Client,
+    asset: TransactionId,
+    List { operation, last, .. }: &List,
+    rows: &mut Rows,
+) -> Result<(), Failure> {
     let mut pairs = vec![("asset_id", asset.to_string())];
     pairs.extend(operation.map(|operation| ("operation", operation.name().to_owned())));
     pairs.extend(last.then(|| ("last_tx", "true".to_owned())));
     let all = client.get(&format!("/api/v1/transactions{}", query(pairs)))?.json()?;
-    let head = ["operation", "transaction", "outputs", "metadata"];
-    let rows = all.elements().iter().map(|transaction| {
+    let page = all.elements().iter().map(|transaction| {
         let outputs = transaction["outputs"].elements().len();
         let cells = vec![
             cell(&transaction["operation"]),
@@ -219,14 +238,15 @@ fn list(arguments: &List, context: &Context) -> Result<Printed, Failure> {
         ];
         Row::line(cells, transaction)
     });
-    let _ = Rows::new(context.output, &head).print(rows.collect())?;
+    let _ = rows.print(page.collect())?;
     // A transfer is listed under its own id too.
     if let Some(other) = all.elements().first().and_then(asset::asset_of)
         && other != asset.to_string()
+        && all.elements()[0]["id"] == asset.to_string().as_str()
     {
         note!("{asset} is a transfer: cairn tx list --asset {other} lists all of its asset");
     }
-    Ok(Printed::nothing())
+    Ok(())
 }
 
 #[cfg(test)]

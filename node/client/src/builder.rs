@@ -142,7 +142,7 @@ impl Builder {
         let agent = config.into();
         let shared =
             Shared { agent, urls, credential, observer, limits, certified, state: <_>::default() };
-        let client = Client(Arc::new(shared));
+        let client = Client(Arc::new(shared), None);
         client.authorization()?;
         Ok(client)
     }

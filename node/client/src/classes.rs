@@ -4,6 +4,7 @@ use cairn_api_types::ClassVersion;
 use cairn_ledger::{
     class::Class,
     erasure::Ground,
+    ids::ChainId,
     json::Value,
     terms::{Declares, Terms},
     transaction::{Declaration, build},
@@ -45,6 +46,9 @@ pub struct ClassDefinition {
     /// The fields of the data in each of which no two assets have the same value. They never change.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unique: Vec<String>,
+    /// With unique fields: the chain of the shard that creates all its assets; `None` for the first. It never changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<ChainId>,
     /// Whether more of an asset can be issued.
     pub reissuable: bool,
     /// Whether each transaction with data needs salt.
@@ -155,13 +159,16 @@ impl Client {
         Ok(self.declared(name, None)?.0)
     }
 
-    /// A version of a class, by default the current one, and its declaration.
+    /// A version of a class, by default the current one, and its declaration or the delivery that brought it to this shard.
     pub fn class_definition(
         &self,
         name: &str,
         version: Option<u32>,
     ) -> Result<(ClassDefinition, Parsed)> {
         let declaration = self.declared(name, version)?.1?;
+        if matches!(declaration.declaration(), Some(Declaration::Delivery(_))) {
+            return Ok((self.registered_class(name, version)?.0, declaration));
+        }
         let definition = serde_json::from_str(&data_of(declaration.bytes()));
         Ok((definition.map_err(|it| Error::invalid(self.url(), Fault::Json(it)))?, declaration))
     }
@@ -259,6 +266,9 @@ impl Client {
                 if class.name == name && version.is_none_or(|it| it == class.version) =>
             {
                 Ok((Class::clone(class), Ok(declaration)))
+            }
+            Some(Declaration::Delivery(_)) => {
+                Ok((self.confirmed_class(&found, name, version)?, Ok(declaration)))
             }
             _ => Err(Error::invalid(self.url(), Fault::OtherName(id))),
         }

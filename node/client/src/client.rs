@@ -11,12 +11,14 @@ use std::{
 
 use ureq::Agent;
 
-use crate::{Builder, Height, Notice, Result, SettingsError, Trust, builder::Limits};
+use crate::{
+    Builder, Height, Notice, Result, SettingsError, Trust, builder::Limits, shards::Membership,
+};
 
 /// A client of one federation. Clones share the connections, the current validator and the highest
 /// height that was seen, and any thread may use them.
 #[derive(Clone)]
-pub struct Client(pub(crate) Arc<Shared>);
+pub struct Client(pub(crate) Arc<Shared>, pub(crate) Option<Membership>);
 
 /// Returns the API key or the token for a request.
 pub(crate) type Credential = Arc<dyn Fn() -> String + Send + Sync>;
@@ -108,15 +110,18 @@ impl Client {
     /// A client for one attempt at one validator, whose answers change nothing in this one.
     pub(crate) fn only(&self, at: usize, timeout: Duration) -> Self {
         let (request_timeout, decision_timeout) = (timeout, timeout);
-        Self(Arc::new(Shared {
-            agent: self.0.agent.clone(),
-            urls: vec![self.0.urls[at].clone()],
-            credential: self.0.credential.clone(),
-            observer: self.0.observer.clone(),
-            limits: Limits { request_timeout, decision_timeout, retries: 0, ..self.0.limits },
-            certified: None,
-            state: State::default(),
-        }))
+        Self(
+            Arc::new(Shared {
+                agent: self.0.agent.clone(),
+                urls: vec![self.0.urls[at].clone()],
+                credential: self.0.credential.clone(),
+                observer: self.0.observer.clone(),
+                limits: Limits { request_timeout, decision_timeout, retries: 0, ..self.0.limits },
+                certified: None,
+                state: State::default(),
+            }),
+            None,
+        )
     }
 
     /// The value of the header `Authorization`.

@@ -29,11 +29,11 @@ pub struct Create {
     metadata: String,
     seals: Seals,
     shares: Vec<Share>,
-    class: Option<String>,
+    pub(crate) class: Option<String>,
     /// Without the class, whose version is read at each call.
-    terms: Terms,
-    idempotency_key: Option<String>,
-    is_deterministic: bool,
+    pub(crate) terms: Terms,
+    pub(crate) idempotency_key: Option<String>,
+    pub(crate) is_deterministic: bool,
     wait: Wait,
 }
 
@@ -199,6 +199,7 @@ impl Client {
         let given = Creation::given(asset, issuer, secret)?;
         let is_plain = asset.terms == Terms::default()
             && asset.class.is_none()
+            && self.1.is_none()
             && asset.idempotency_key.is_none()
             && asset.seals.is_empty();
         match given.clone().completed(self) {
@@ -213,11 +214,11 @@ impl Client {
     /// The current version of the class of a new asset, or of a further issue.
     fn class_of(&self, asset: &Create) -> Result<Option<Class>> {
         let Some(id) = asset.terms.issue else {
-            return asset.class.as_ref().map(|name| self.current_class(name)).transpose();
+            return asset.class.as_ref().map(|name| self.newest_class(name)).transpose();
         };
         self.chain_for_terms()?;
         let name = self.origin(&id)?.class.ok_or(TermsError::NoClass(id))?.name;
-        Ok(Some(Class { unique: Vec::new(), ..self.current_class(&name)? }))
+        Ok(Some(Class { unique: Vec::new(), ..self.newest_class(&name)? }))
     }
 }
 
@@ -267,7 +268,7 @@ impl<'a> Creation<'a> {
             )?,
         };
         let (has_terms, is_sealed) =
-            (terms != Terms::default(), protection.seals(&asset.content()));
+            (terms != Terms::default() || client.1.is_some(), protection.seals(&asset.content()));
         let derives = asset.is_deterministic && protection.salting == Salting::On;
         let has_unsalted_key = asset.is_deterministic && has_terms && !is_sealed;
         let unsalted_key = has_unsalted_key.then(|| self.key_of_fields()).transpose()?;

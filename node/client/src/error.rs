@@ -1,5 +1,6 @@
 //! Why a call failed, by what the caller can do next.
 
+mod links;
 mod payment;
 mod sealing;
 mod terms;
@@ -10,6 +11,7 @@ use cairn_ledger::refusal::Refusal;
 use cairn_verifier::VerifyError;
 
 pub use self::{
+    links::{MoveError, ShardError},
     payment::{Difference, PaymentError},
     sealing::SealingError,
     terms::TermsError,
@@ -24,7 +26,7 @@ const OTHER_PORT: &str =
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Why a call failed. Unless a validator lies, the transaction of a failed call can be in the ledger
-/// only after [`Error::OutcomeUnknown`].
+/// only after [`Error::OutcomeUnknown`] or [`Error::Move`].
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -59,6 +61,12 @@ pub enum Error {
     /// A field cannot be sealed, opened or granted.
     #[error(transparent)]
     Sealing(Box<SealingError>),
+    /// A move to another ledger has not arrived.
+    #[error(transparent)]
+    Move(Box<MoveError>),
+    /// No shard can take the call.
+    #[error(transparent)]
+    Shard(Box<ShardError>),
     /// A setting of the client is invalid.
     #[error(transparent)]
     Settings(#[from] SettingsError),
@@ -69,6 +77,8 @@ impl Error {
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Transient(_) | Self::NotFound(NotFound::Pending(_)) => true,
+            Self::Move(error) => error.is_transient(),
+            Self::Shard(error) => error.is_transient(),
             Self::Sealing(error) => matches!(**error, SealingError::KeyUnconfirmed(_)),
             // The outcome of a merge does not change who owns what.
             Self::Payment(error) => match &**error {
@@ -252,6 +262,9 @@ pub enum Fault {
     /// A group is called committed, and a member is not shown with its signatures.
     #[error("says that the group is committed, and does not show its signed members")]
     UnprovenGroup,
+    /// The notices for another ledger cannot be decoded, or do not advance.
+    #[error("returned an invalid page of notices")]
+    Notices,
     /// A listed output has an invalid amount or condition.
     #[error("lists an output that is invalid")]
     InvalidOutput,

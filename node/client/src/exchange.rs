@@ -84,6 +84,11 @@ impl Group {
         self.hash
     }
 
+    /// The only chain that commits it.
+    pub fn chain(&self) -> ChainId {
+        self.chain
+    }
+
     /// The earliest deadline of a member, in milliseconds since 1970.
     pub fn until(&self) -> u64 {
         self.until

@@ -22,6 +22,8 @@ pub enum BodyKind {
     Json,
     /// One JSON value a line.
     Lines,
+    /// Bytes that are no text.
+    Binary,
 }
 
 /// A GET, or with a body a POST.
@@ -137,6 +139,7 @@ impl Client {
             Some((kind, body)) => {
                 let kind = match kind {
                     BodyKind::Json => "application/json",
+                    BodyKind::Binary => "application/octet-stream",
                     BodyKind::Lines => "application/x-ndjson",
                 };
                 let request = authorized(agent.post(url), authorization);

@@ -37,6 +37,13 @@ pub(crate) fn random_key(payer: PublicKey) -> IdempotencyKey {
     IdempotencyKey { payer, hash: Hash(clock::random()) }
 }
 
+impl Client {
+    /// Whether a committed transaction has the idempotency key with this text.
+    pub(crate) fn has_used(&self, payer: PublicKey, text: &str) -> Result<bool> {
+        Ok(Earlier::find(self, &IdempotencyKey::of_text(payer, text), Height(0))?.is_some())
+    }
+}
+
 /// The committed transaction of a key.
 pub(crate) struct Earlier {
     pub(crate) transaction: Parsed,

@@ -17,6 +17,8 @@ mod exchange;
 mod groups;
 pub mod http;
 mod idempotency;
+mod links;
+mod moves;
 mod names;
 mod notice;
 mod observers;
@@ -28,6 +30,7 @@ mod receipts;
 mod sealing;
 mod second_opinions;
 mod sending;
+mod shards;
 mod stream;
 mod terms;
 mod transfer;
@@ -55,17 +58,20 @@ pub use self::{
     erasures::planned_erasures,
     error::{
         AuthoritiesFault, ConnectionError, Difference, Error, ErrorAnswer, Fault, InvalidAnswer,
-        NotFound, PaymentError, Result, SealingError, SettingsError, TermsError, Transient,
+        MoveError, NotFound, PaymentError, Result, SealingError, SettingsError, ShardError,
+        TermsError, Transient,
     },
     escrow::{EscrowEnd, Escrowed},
     exchange::{Group, GroupState, Party, Review, Split, Swap},
     groups::signed_unit,
+    moves::{Move, Moved},
     names::{AssetName, InvalidAssetName, Origin},
     notice::Notice,
     pages::{Pages, Query},
     receipts::Receipt,
     sealing::{Protection, PublishedKey, Repeatable, Seals},
     sending::{Sent, Signed, Wait},
+    shards::{OnShard, ShardEntry, ShardList, ShardedBalance, Shards},
     stream::{RawEvent, Stream, Subscription},
     terms::{attachment, terms_in},
     transfer::Transfer,

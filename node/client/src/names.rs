@@ -2,6 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
+use cairn_api_types::AssetHome;
 use cairn_base::text::bare;
 use cairn_ledger::{
     class::{Class, is_name, unique_form},
@@ -11,8 +12,8 @@ use cairn_ledger::{
 };
 
 use crate::{
-    Client, Error, Fault, NotFound, Parsed, PublicKey, Query, Result, TermsError, TransactionId,
-    classes::make_set, terms::data_of,
+    Client, Error, Fault, NotFound, Parsed, PublicKey, Query, Result, Shards, TermsError,
+    TransactionId, classes::make_set, terms::data_of,
 };
 
 /// So many hexadecimal digits are an id with a mistake, and no name of a class.
@@ -53,6 +54,8 @@ pub struct Origin {
     pub amount: u128,
     /// The erasure that has made its data null. Without [`Client::can_confirm`], all fields are then one validator's word.
     pub erasure: Option<TransactionId>,
+    /// For a voucher, the asset that it stands for. Unless that is on another shard, only its class is known.
+    pub home: Option<AssetHome>,
 }
 
 impl FromStr for AssetName {
@@ -117,7 +120,31 @@ impl Client {
     /// # Errors
     /// [`Error::NotFound`] or [`TermsError::NoShares`] if the id is not that of an asset.
     pub fn origin(&self, id: &TransactionId) -> Result<Origin> {
-        Ok(self.origin_and_creation(id)?.0)
+        match self.origin_and_creation(id) {
+            Err(missing @ Error::NotFound(NotFound::Asset(_))) => {
+                self.voucher_origin(*id, self.voucher(id)?.ok_or(missing)?)
+            }
+            found => Ok(found?.0),
+        }
+    }
+
+    fn voucher_origin(&self, id: TransactionId, home: AssetHome) -> Result<Origin> {
+        let at_home = |shards: Shards| shards.of_chain(home.chain_id)?.origin(&home.asset_id);
+        let (origin, home) = (self.shards().map(at_home), Some(home));
+        // Vouchers can be spent while their home is down.
+        if let Some(Ok(origin)) = origin {
+            return Ok(Origin { id, home, ..origin });
+        }
+        let class = self.class_from_state(&id)?.as_ref().map(Class::reference);
+        Ok(Origin {
+            id,
+            class,
+            issuers: Vec::new(),
+            data: "null".to_owned(),
+            amount: 0,
+            erasure: None,
+            home,
+        })
     }
 
     fn origin_and_creation(&self, id: &TransactionId) -> Result<(Origin, Parsed)> {
@@ -133,6 +160,7 @@ impl Client {
         }
         let origin = Origin {
             id: *id,
+            home: None,
             class: creation.terms().and_then(|terms| terms.class.clone()),
             issuers: creation.signers(0).copied().collect(),
             data: data_of(creation.bytes()),
@@ -142,7 +170,7 @@ impl Client {
         Ok((origin, creation))
     }
 
-    fn first_two(&self, class: &Class) -> Result<Vec<TransactionId>> {
+    pub(crate) fn first_two(&self, class: &Class) -> Result<Vec<TransactionId>> {
         let assets = self.assets(Query::new().class(&class.name).page_size(2));
         assets.items().take(2).map(|asset| self.confirm_name(asset?.id, class, None)).collect()
     }

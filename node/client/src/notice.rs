@@ -12,6 +12,24 @@ pub enum Notice<'a> {
     SendingEnded(TransactionId),
     /// So many outputs do not fit into the payment's transaction, and are merged first.
     Merging(usize),
+    /// Shares move to their owner's key on another shard, where the call needs them.
+    MovingFirst {
+        /// Their number.
+        amount: u64,
+        /// The shard that has them.
+        from: &'a str,
+        /// The shard that needs them.
+        to: &'a str,
+    },
+    /// The id of an asset of this ledger is also that of an asset from another one. One of them is a copy.
+    AlsoVoucher {
+        /// The id that the other asset has here.
+        voucher: TransactionId,
+        /// The link over which it has come.
+        link: &'a str,
+    },
+    /// The shares of a move are locked, and the call waits for their arrival.
+    Locked(&'a crate::Moved),
     /// A transfer of everything leaves this amount, because other keys have to sign for it.
     JointAmountStays(u64),
     /// A transfer cannot use this amount, because it is in escrow.

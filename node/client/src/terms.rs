@@ -54,6 +54,13 @@ impl Client {
     /// # Errors
     /// [`TermsError::Protocol`] before protocol 3.
     pub fn chain_for_terms(&self) -> Result<ChainId> {
+        match &self.1 {
+            Some(membership) => membership.chain(|| self.reported_chain()),
+            None => self.reported_chain(),
+        }
+    }
+
+    fn reported_chain(&self) -> Result<ChainId> {
         let status = self.status()?;
         if !status.rules().has_terms() {
             return Err(TermsError::Protocol(status.rules()).into());
@@ -62,9 +69,9 @@ impl Client {
         chain.map_err(|error| Error::invalid(self.url(), Fault::Json(error)))
     }
 
-    /// Adds terms and the chain to metadata. Without terms it makes no request, and changes nothing.
+    /// Adds terms and the chain to metadata. Without terms and shards it makes no request, and changes nothing.
     pub(crate) fn with_terms(&self, metadata: &str, terms: &Terms) -> Result<String> {
-        if *terms == Terms::default() {
+        if *terms == Terms::default() && self.1.is_none() {
             return Ok(metadata.to_owned());
         }
         let terms = Terms { chain: Some(self.chain_for_terms()?), ..terms.clone() };
@@ -77,7 +84,7 @@ pub(crate) fn check_future(until: u64) -> Result<()> {
 }
 
 /// The canonical text of metadata without the terms in which a repeated call can differ: deadlines, the
-/// version of the class, the salt, and the chain and group that come with a deadline. `is_erased` also leaves out what an
+/// version of the class, the salt, the tally, and the chain and group that come with a deadline. `is_erased` also leaves out what an
 /// erasure removes.
 pub(crate) fn repeatable(metadata: &Value<'_>, is_erased: bool) -> Vec<u8> {
     fn strip(terms: &mut Value<'_>, names: &[&str]) {
@@ -94,7 +101,7 @@ pub(crate) fn repeatable(metadata: &Value<'_>, is_erased: bool) -> Vec<u8> {
     if let Value::Object(members) = &mut metadata {
         members.retain(|(name, _)| !is_erased || name == "$cairn");
         for (_, terms) in members.iter_mut().filter(|(name, _)| name == "$cairn") {
-            strip(terms, &["until", "version", "chain", "group", "salt"]);
+            strip(terms, &["until", "version", "chain", "group", "salt", "tally"]);
             strip(terms, if is_erased { &["files", "request"] } else { &[] });
         }
     }

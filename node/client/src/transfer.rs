@@ -12,22 +12,22 @@ use std::fmt::Display;
 
 use cairn_ledger::terms::{Escrow, File, Terms};
 
-pub(crate) use self::wallet::output_of;
+pub(crate) use self::{payment::total, wallet::output_of};
 use crate::{Condition, OutputReference, PublicKey, Seals, Share, TransactionId, Wait};
 
 /// A payment, for [`crate::Client::transfer`]: who gets what, whichever outputs pay for it.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Transfer {
-    asset: TransactionId,
+    pub(crate) asset: TransactionId,
     shares: Vec<Share>,
     /// The recipient of everything.
     everything: Option<Condition>,
-    named: Vec<OutputReference>,
-    metadata: String,
-    seals: Seals,
-    terms: Terms,
-    idempotency_key: Option<String>,
+    pub(crate) named: Vec<OutputReference>,
+    pub(crate) metadata: String,
+    pub(crate) seals: Seals,
+    pub(crate) terms: Terms,
+    pub(crate) idempotency_key: Option<String>,
     wait: Wait,
 }
 

@@ -1,5 +1,7 @@
 //! The unspent outputs that list a key.
 
+use std::collections::BTreeMap;
+
 use cairn_api_types::Output;
 use cairn_ledger::transaction::build::Spend;
 use serde_json::Value;
@@ -53,6 +55,18 @@ impl Client {
             self.check_asset(asset)?;
         }
         Ok(balance.try_into().map_err(|_| PaymentError::BalanceTooLarge(balance))?)
+    }
+
+    /// The amount that a transfer by these keys can spend.
+    pub(crate) fn spendable(&self, keys: &[PublicKey], asset: &TransactionId) -> Result<u64> {
+        let mut amounts = BTreeMap::new();
+        for page in keys.iter().flat_map(|key| self.unspent_pages(key, Some(asset), Height(0))) {
+            let free = page?
+                .into_iter()
+                .filter(|it| !it.is_in_escrow && can_spend(&it.output.spend.condition, keys));
+            amounts.extend(free.map(|it| (it.output.spend.output, it.output.amount)));
+        }
+        Ok(amounts.into_values().fold(0, u64::saturating_add))
     }
 
     /// The same as [`Client::unspent`] page by page, at `min_height` or later.

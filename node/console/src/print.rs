@@ -124,18 +124,37 @@ pub struct Rows {
     output: Output,
     head: Option<Vec<String>>,
     widths: Vec<usize>,
+    /// The name and the height of the shard of the next rows.
+    shard: Option<(String, u64)>,
 }
 
 impl Rows {
     /// `head` has the names of the columns.
     pub fn new(output: Output, head: &[&str]) -> Self {
         let head = head.iter().map(|name| (*name).to_owned()).collect();
-        Self { output, head: Some(head), widths: Vec::new() }
+        Self { output, head: Some(head), widths: Vec::new(), shard: None }
+    }
+
+    /// Marks the following rows with their shard: by a first column, and in JSON by `shard` and `shard_height`.
+    pub fn set_shard(&mut self, name: &str, height: u64) {
+        if self.shard.replace((name.to_owned(), height)).is_none()
+            && let Some(head) = &mut self.head
+        {
+            head.insert(0, "shard".to_owned());
+        }
     }
 
     /// Prints a page. Returns false if the reader of stdout has closed it.
     #[must_use = "after the reader has closed the pipe, the command must end"]
-    pub fn print(&mut self, page: Vec<Row>) -> Result<bool, Failure> {
+    pub fn print(&mut self, mut page: Vec<Row>) -> Result<bool, Failure> {
+        if let Some((name, height)) = &self.shard {
+            let members =
+                format!(r#"{{"shard":{},"shard_height":{height},"#, serde_json::json!(name));
+            for row in &mut page {
+                row.lines.iter_mut().for_each(|line| line.insert(0, name.clone()));
+                row.json = row.json.replacen('{', &members, 1);
+            }
+        }
         let text = match self.output {
             Output::Json => page.iter().map(|row| format!("{}\n", row.json)).collect(),
             Output::Table => {

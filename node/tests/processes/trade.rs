@@ -1,5 +1,7 @@
 //! Classes, further issues, swaps, groups, escrow and statements, written with the command.
 
+#[path = "trade/ledgers.rs"]
+mod ledgers;
 #[path = "trade/privacy.rs"]
 mod privacy;
 
@@ -17,7 +19,7 @@ const STONE: &str = "\u{feff}{\"$schema\": \"https://json-schema.org/draft/2020-
 
 /// One validator, and the command beside it. The keys `a`, `b` and `c` are both files and names.
 struct Market {
-    _federation: Federation,
+    federation: Federation,
     shell: Shell,
 }
 
@@ -32,7 +34,7 @@ impl Market {
         federation.nodes[0].commits();
         let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
         let names = ["a", "b", "c"].map(|name| format!("{name} = \"{}\"\n", shell.key(name)));
-        let market = Self { _federation: federation, shell };
+        let market = Self { federation, shell };
         market.write("profile.toml", &format!("key = \"a\"\n[names]\n{}", names.concat()));
         market.write("stone.json", STONE);
         market

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use cairn_accounts::csv;
 use cairn_base::exit::Failure;
-use cairn_client::{Pages, TransactionId};
+use cairn_client::{Error, Pages, TransactionId};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -54,12 +54,14 @@ impl<'a> Sheet<'a> {
             && let Some(item) = items.next()
         {
             let line = line(self, &item.map_err(failure)?)?;
-            self.held.push(line);
-            if self.held.len() >= ROWS_HELD {
-                self.flush()?;
-            }
+            self.push(line)?;
         }
         Ok(())
+    }
+
+    pub(super) fn push(&mut self, line: Line) -> Result<(), Failure> {
+        self.held.push(line);
+        if self.held.len() >= ROWS_HELD { self.flush() } else { Ok(()) }
     }
 
     pub(super) fn flush(&mut self) -> Result<(), Failure> {
@@ -82,7 +84,14 @@ impl<'a> Sheet<'a> {
         if let Some(name) = self.asset_names.get(id) {
             return Ok(name.clone());
         }
-        let name = match self.client.library().transaction(id) {
+        let (own, shards) = (self.client.library(), self.client.library().shards());
+        let home = shards.as_ref().and_then(|all| all.home(id).ok()).unwrap_or(own);
+        let at_home = shards.as_ref().and_then(|all| all.id_on(home, id).ok()).unwrap_or(*id);
+        let name = match home.transaction(&at_home) {
+            Err(Error::NotFound(_)) => {
+                let class = home.origin(&at_home).map_err(failure)?.class;
+                csv::voucher_name(class.as_ref().map(|it| it.name.as_str()))
+            }
             Err(error) if error.is_unconfirmed_erasure() => "(erased)".to_owned(),
             creation => csv::asset_name(creation.map_err(failure)?.bytes()),
         };

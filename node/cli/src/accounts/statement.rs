@@ -42,7 +42,8 @@ pub(crate) fn run(
     if since.zip(*until).is_some_and(|(since, until)| since.start_ms() >= until.end_ms()) {
         return Err(Failure::new(ExitCode::Usage, "--since is after --until"));
     }
-    let (client, owner, query) = account.open(context)?;
+    let (ledgers, owner) = account.open(context)?;
+    let (client, query) = account.on_one(&ledgers, "a statement with its running balance")?;
     let mut first = query.clone().page_size(1);
     if let Some(since) = since {
         since.note_zone("--since");
@@ -57,7 +58,7 @@ pub(crate) fn run(
     let mut sheet = Sheet::new(&client, context, head);
     let add_balances = |sheet: &mut Sheet<'_>, kind: &str, height| {
         sheet.add(|| library.balances(&owner, query.clone().as_of(height)), |sheet, balance: &Balance| {
-            let Balance { asset_id, amounts } = balance;
+            let Balance { asset_id, amounts, .. } = balance;
             let name = sheet.asset_name(asset_id)?;
             let cells = match context.is_csv {
                 true => csv::balance_cells(kind, height, balance, &name),

@@ -7,7 +7,7 @@ use clap::Args;
 use super::{Delivery, Quantity, only_signer, recipient::Recipient, signers, writing::Details};
 use crate::{
     Context,
-    client::Client,
+    ledgers::Ledgers,
     names::AssetName,
     number,
     print::Printed,
@@ -50,20 +50,20 @@ struct Options {
 
 pub(super) fn issue(arguments: &Issue, context: &Context) -> Result<Printed, Failure> {
     let Issue { asset, amount, to, options } = arguments;
-    let client = Client::new(&options.connection, context)?;
+    let ledgers = Ledgers::open(&options.connection, context)?;
     let issuer = only_signer(&options.signer, context)?;
     let share = to.as_ref().map_or(Share::to(issuer.public(), *amount), |to| to.share(*amount));
-    let issue = Create::issue(asset.resolve(&client)?).share(share);
-    options.delivery.create(&client, options.details.on_create(issue)?, &issuer)
+    let issue = Create::issue(ledgers.resolve(asset)?).share(share);
+    options.delivery.create(&ledgers, options.details.on_create(issue)?, &issuer)
 }
 
 pub(super) fn retire(
     Retire { quantity, options }: &Retire,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let client = Client::new(&options.connection, context)?;
+    let ledgers = Ledgers::open(&options.connection, context)?;
     let keys = signers(&options.signer, context)?;
-    let (asset, amount) = quantity.resolve(&client)?;
+    let (asset, amount) = quantity.resolve(&ledgers)?;
     let retire = Transfer::of(asset).retire(keys[0].public(), amount);
-    options.delivery.transfer(&client, options.details.on_transfer(retire)?, &keys)
+    options.delivery.transfer(&ledgers, options.details.on_transfer(retire)?, &keys)
 }

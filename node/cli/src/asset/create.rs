@@ -7,7 +7,7 @@ use clap::Args;
 use super::{Delivery, json_text, recipient::Recipient, signers, writing::Details};
 use crate::{
     Context,
-    client::Client,
+    ledgers::Ledgers,
     names::{self, AssetName},
     number,
     print::Printed,
@@ -47,7 +47,7 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = Client::new(&arguments.connection, context)?;
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
     let keys = signers(&arguments.signer, context)?;
     let [issuer] = &keys[..] else {
         return Err(Failure::general("an asset has one issuer: give one --key"));
@@ -57,11 +57,11 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let asset = class.iter().fold(asset, Create::class);
     let asset = parent
         .iter()
-        .try_fold(asset, |asset, it| it.resolve(&client).map(|id| asset.parent(id)))?;
+        .try_fold(asset, |asset, it| ledgers.resolve(it).map(|id| asset.parent(id)))?;
     let asset = match &to[..] {
         [] => asset.to(issuer.public(), *amount),
         to => to.iter().map(|to| to.share(to.amount.unwrap_or(*amount))).fold(asset, Create::share),
     };
     let asset = if arguments.idempotent { asset.deterministic() } else { asset };
-    delivery.create(&client, asset, issuer)
+    delivery.create(&ledgers, asset, issuer)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cairn_client::Query;
+use cairn_client::{Query, TransactionId};
 use clap::Args;
 
 use super::cells;
@@ -12,6 +12,7 @@ use crate::{
     client::{Client, failure, json_of},
     dates::{self, Moment},
     json::Json,
+    ledgers::Ledgers,
     names::{self, AssetName},
     pages::{Item, rows_of},
     print::{Printed, Rows, cell},
@@ -33,15 +34,25 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = arguments.source.client(context, Client::reading)?;
-    let id = arguments.asset.resolve(&client)?;
-    client.check_asset(&id)?;
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
     arguments.since.inspect(|time| time.note_zone("--since"));
     arguments.until.inspect(|time| time.note_zone("--until"));
-    let before = arguments.since.map_or(Ok(0), |time| time.height_before(&client))?;
-    let last = arguments.until.map_or(Ok(u64::MAX), |time| time.height_until(&client))?;
+    ledgers.print_each(Some(&arguments.asset), Rows::new(context.output, HEAD), |part, rows| {
+        part.asset.map_or(Ok(()), |id| print(&part.client, id, arguments, rows))
+    })
+}
+
+fn print(
+    client: &Client,
+    id: TransactionId,
+    arguments: &Arguments,
+    rows: &mut Rows,
+) -> Result<(), Failure> {
+    client.check_asset(&id)?;
+    let before = arguments.since.map_or(Ok(0), |time| time.height_before(client))?;
+    let last = arguments.until.map_or(Ok(u64::MAX), |time| time.height_until(client))?;
     let height = |item: &Item| json_of(item)["height"].as_u64().unwrap_or(last);
-    let mut rows = Rows::new(context.output, HEAD);
+
     for page in client.library().pages(&format!("/api/v2/assets/{id}/history"), Query::new()) {
         let mut page = page.map_err(failure)?;
         let is_past = page.items.last().is_some_and(|item| height(item) > last);
@@ -50,7 +61,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             break;
         }
     }
-    Ok(Printed::nothing())
+    Ok(())
 }
 
 /// The columns of [`lines`].
@@ -92,6 +103,7 @@ fn is_change(transaction: &Json, output: &Json) -> bool {
             !input["fulfills"].is_null() && input["owners_before"] == output["public_keys"]
         };
         output["retired"].is_null()
+            && output["moved_to"].is_null()
             && output["escrow"].is_null()
             && transaction["inputs"].elements().iter().all(is_owner)
     };
@@ -102,6 +114,11 @@ fn notes(transaction: &Json, output: &Json) -> Vec<String> {
     let terms = &transaction["metadata"]["$cairn"];
     let mut notes = Vec::from_iter(cells::escrow(output));
     notes.extend(is_change(transaction, output).then(|| "change".to_owned()));
+    notes.extend(output["moved_to"].as_str().map(|chain| format!("on chain {chain:.8}")));
+    let is_moved = terms["move"].is_null() || !output["moved_to"].is_null();
+    notes.extend(
+        transaction["move_id"].as_str().filter(|_| is_moved).map(|id| format!("move {id}")),
+    );
     // A retired output can list any key. With a class or a subject, all `owners_before` have signed.
     let class = terms["class"]["name"].as_str();
     notes.extend(class.map(|name| format!("class {name}")));

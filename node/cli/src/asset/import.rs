@@ -31,6 +31,7 @@ use crate::{
     client::{Client, failure, text},
     interrupt::Interrupt,
     json::Json,
+    ledgers::Ledgers,
     names, number,
     print::{Printed, Row, Rows, cell, harmless},
     profile::{Connection, Signer},
@@ -99,6 +100,17 @@ pub(crate) struct Arguments {
     connection: Connection,
 }
 
+/// A repeated import must meet its first run, so only a class with unique fields finds its shard.
+fn target(arguments: &Arguments, context: &Context) -> Result<Client, Failure> {
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
+    let class =
+        ledgers.shards().zip(arguments.class.as_ref()).map(|(all, name)| all.current_class(name));
+    match class.transpose().map_err(failure)?.filter(|class| !class.unique.is_empty()) {
+        Some(class) => ledgers.choose(|shards| shards.home_of_class(&class)),
+        None => ledgers.only("an import without unique fields"),
+    }
+}
+
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let Arguments { table, to, dry_run, new, .. } = arguments;
     if table.amount_column.is_some() && !matches!(to[..], [] | [Recipient { amount: None, .. }]) {
@@ -108,7 +120,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         ));
     }
     let uses_ledger = !dry_run || *new || arguments.class.is_some();
-    let client = uses_ledger.then(|| Client::new(&arguments.connection, context)).transpose()?;
+    let client = uses_ledger.then(|| target(arguments, context)).transpose()?;
     let class = arguments.class.as_ref().zip(client.as_ref());
     let class = class.map(|(name, client)| TargetClass::fetch(name, client)).transpose()?;
     let plan = plan(arguments, class.as_ref())?;

@@ -16,6 +16,7 @@ use crate::{
     certified::ReadSource,
     client::{Client, failure},
     json::Json,
+    ledgers::Ledgers,
     names,
     print::{Printed, Row, Rows},
     profile::Signer,
@@ -59,26 +60,30 @@ struct Holding {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = arguments.source.client(context, Client::reading)?;
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
     let owners = match arguments.owner {
         Some(owner) => vec![owner],
         None => signers(&arguments.signer, context)?.iter().map(|key| key.public()).collect(),
     };
-    let mut rows =
+    let rows =
         Rows::new(context.output, &["asset", "owner", "amount", "outputs", "class", "issued by"]);
-    for owner in owners {
-        let mut held = holdings(&client, &owner, arguments)?;
-        // The API's `issuer` also selects by the signer of a further issue, and so parts of holdings.
-        if let Some(key) = &arguments.issuer {
-            held.retain(|_, it| {
-                it.origin.as_ref().is_some_and(|origin| origin.issuers.contains(key))
-            });
+    ledgers.print_each(None, rows, |part, rows| {
+        for owner in &owners {
+            let mut held = holdings(&part.client, owner, arguments)?;
+            // The API's `issuer` also selects by the signer of a further issue, and so parts of holdings.
+            if let Some(key) = &arguments.issuer {
+                held.retain(|_, it| {
+                    it.origin.as_ref().is_some_and(|origin| origin.issuers.contains(key))
+                });
+            }
+            if !rows
+                .print(held.iter().map(|(asset, holding)| holding.row(asset, owner)).collect())?
+            {
+                break;
+            }
         }
-        if !rows.print(held.iter().map(|(asset, holding)| holding.row(asset, &owner)).collect())? {
-            break;
-        }
-    }
-    Ok(Printed::nothing())
+        Ok(())
+    })
 }
 
 fn holdings(
@@ -100,10 +105,22 @@ fn holdings(
     }
     let mut held = BTreeMap::<_, Holding>::new();
     for output in outputs {
-        let output = output.map_err(failure)?;
+        let mut output = output.map_err(failure)?;
+        output.asset_id = client.home_id(output.asset_id, output.home);
         let invalid =
             || Failure::general(format!("{} lists an output that is invalid", client.url()));
         held.entry(output.asset_id).or_default().add(output).ok_or_else(invalid)?;
+    }
+    // Only the home of an asset knows its issuers.
+    if let Some(shards) = client.library().shards() {
+        let origins = held.iter_mut().filter_map(|(id, it)| Some((id, it.origin.as_mut()?)));
+        for (id, origin) in origins.filter(|(_, origin)| origin.home.is_some()) {
+            match shards.home(id).and_then(|home| home.origin(id)) {
+                Ok(found) => origin.issuers = found.issuers,
+                Err(error) if arguments.issuer.is_some() => return Err(failure(error)),
+                Err(_) => {}
+            }
+        }
     }
     Ok(held)
 }

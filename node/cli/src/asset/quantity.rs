@@ -6,11 +6,7 @@ use cairn_base::{exit::Failure, text::bare};
 use cairn_client::TransactionId;
 use clap::Args;
 
-use crate::{
-    client::{Client, failure},
-    names::AssetName,
-    number,
-};
+use crate::{client::failure, ledgers::Ledgers, names::AssetName, number};
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Quantity {
@@ -22,11 +18,15 @@ pub(crate) struct Quantity {
 }
 
 impl Quantity {
-    pub(crate) fn resolve(&self, client: &Client) -> Result<(TransactionId, u64), Failure> {
-        let id = self.asset.resolve(client)?;
+    pub(crate) fn resolve(&self, ledgers: &Ledgers) -> Result<(TransactionId, u64), Failure> {
+        let id = ledgers.resolve(&self.asset)?;
         match self.amount {
             Some(amount) => Ok((id, amount)),
-            None if has_one_share(client.library(), &id).map_err(failure)? => Ok((id, 1)),
+            None if has_one_share(ledgers.home(&self.asset)?.library(), &id)
+                .map_err(failure)? =>
+            {
+                Ok((id, 1))
+            }
             None => Err(Failure::general(format!(
                 "{} can have several shares: add the amount",
                 self.asset

@@ -53,6 +53,8 @@ pub(super) fn add(
 
 /// A class can list any keys as its administrators, so only the signers of its declaration say whose it is.
 fn add_declarers(client: &Client, asset: &mut Json) -> Result<(), Failure> {
+    let client =
+        client.library().shards().map_or(client.clone(), |all| Client(all.first().clone()));
     let mut class = asset["class"].clone();
     let Some(version) = class["version"].as_u64().and_then(|it| it.try_into().ok()) else {
         return Ok(());
@@ -65,6 +67,8 @@ fn add_declarers(client: &Client, asset: &mut Json) -> Result<(), Failure> {
                 note!("who declared the class is not known: {}", failure(error));
                 return Ok(());
             }
+            // The signer of a delivery has only carried the class.
+            Ok(it) if crate::class::is_carried(&it) => return Ok(()),
             declaration => declaration.map_err(failure)?.signers(0).copied().collect(),
         };
         class.set("declared_by", json!(signers));

@@ -68,9 +68,11 @@ pub(crate) fn send_advising(
         return Ok(unchanged(transaction));
     }
     let result = client.library().send(transaction, sending.wait.into());
-    result.map(|it| sent(&it)).map_err(|error| match error.code().and_then(advice) {
-        Some(advice) => failure(error).advise(&advice),
-        None => failure(error),
+    result.map(|it| sent_by(client.library(), &it)).map_err(|error| {
+        match error.code().and_then(advice) {
+            Some(advice) => failure(error).advise(&advice),
+            None => failure(error),
+        }
     })
 }
 
@@ -90,8 +92,16 @@ pub(super) fn unchanged(transaction: &[u8]) -> Printed {
 }
 
 /// The result for a transaction that was not refused.
-pub(super) fn sent(sent: &Sent) -> Printed {
-    sent_as(sent, &[("asset_id", json!(sent.asset))])
+pub(super) fn sent_by(client: &cairn_client::Client, sent: &Sent) -> Printed {
+    match client.shard_name() {
+        Some(shard) => sent_on(shard, sent),
+        None => sent_as(sent, &[("asset_id", json!(sent.asset))]),
+    }
+}
+
+/// The same with the name of its shard.
+pub(super) fn sent_on(shard: &str, sent: &Sent) -> Printed {
+    sent_as(sent, &[("asset_id", json!(sent.asset)), ("shard", json!(shard))])
 }
 
 /// The same with these fields in place of the asset.

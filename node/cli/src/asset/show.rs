@@ -1,6 +1,6 @@
 //! `cairn asset show`: the class, the data and the current owners of an asset.
 
-use cairn_client::{Condition, PublicKey, Query, condition_of};
+use cairn_client::{Condition, PublicKey, Query, TransactionId, condition_of};
 use clap::Args;
 use serde_json::json;
 
@@ -10,6 +10,7 @@ use crate::{
     certified::ReadSource,
     client::{Client, failure, json_of, text},
     json::Json,
+    ledgers::Ledgers,
     names::{self, AssetName},
     pages::Item,
     print::{Printed, cell, table},
@@ -28,8 +29,45 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = &arguments.source.client(context, Client::reading)?;
-    let id = &arguments.asset.resolve(client)?;
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    let (parts, is_json) = (ledgers.parts(Some(&arguments.asset))?, context.output == Output::Json);
+    let (mut asset, mut holders, mut heights) = (Json::Null, Vec::new(), Vec::new());
+    for (part, id) in parts.iter().filter_map(|part| Some((part, part.asset?))) {
+        let found = read(&part.client, &id, is_json)?;
+        for mut held in found["holders"].elements().iter().cloned() {
+            part.shard.iter().for_each(|(name, _)| held.set("shard", name.as_str()));
+            holders.push(held);
+        }
+        heights.extend(
+            part.shard
+                .iter()
+                .map(|(name, _)| json!({ "shard": name, "as_of": found["as_of"].as_u64() })),
+        );
+        if asset.is_null() {
+            asset = found;
+            // A validator that does not name the kind has neither classes nor statements.
+            if !asset["kind"].is_null() {
+                relations::add(&part.client, &id, &mut asset, arguments.statements_by.as_ref())?;
+            }
+        }
+    }
+    if let Some(home) = heights.first() {
+        asset.set("shard", home["shard"].clone());
+        asset.set("shards", json!(heights));
+        asset.set("holders", Json::Array(holders));
+    }
+    if is_json {
+        return Ok(Printed { table: format!("{asset}\n"), json: None });
+    }
+    if circulating(&asset) == 0 {
+        let links = ledgers.first()?.library().links();
+        asset.set("may_be_away", json!(!links.is_ok_and(|it| it.links.is_empty())));
+    }
+    Ok(Printed { table: described(&asset), json: None })
+}
+
+/// An asset on one ledger, with all its holders there.
+fn read(client: &Client, id: &TransactionId, is_json: bool) -> Result<Json, Failure> {
     let path = format!("/api/v2/assets/{id}");
     let answer = match client.find(&path)? {
         Some(answer) => answer,
@@ -37,25 +75,16 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         None => client.check_asset(id).and_then(|()| client.get(&path))?,
     };
     let mut asset = answer.json()?;
-    // A validator that does not name the kind has neither classes nor statements.
-    if !asset["kind"].is_null() {
-        relations::add(client, id, &mut asset, arguments.statements_by.as_ref())?;
-    }
     let is_cut = asset["holders_complete"] == false;
-    if context.output == Output::Json {
-        if is_cut {
-            asset
-                .set("holders", Json::Array(unspent(client, &asset)?.iter().map(holder).collect()));
-            asset.set("holders_complete", json!(true));
-        }
-        return Ok(Printed { table: format!("{asset}\n"), json: None });
-    }
     // `holders` has no conditions, which say how many of several owners must sign.
     let is_joint = |held: &Json| held["public_keys"].elements().len() > 1;
-    if is_cut || asset["holders"].elements().iter().any(is_joint) {
+    if is_json && is_cut {
+        asset.set("holders", Json::Array(unspent(client, &asset)?.iter().map(holder).collect()));
+        asset.set("holders_complete", json!(true));
+    } else if !is_json && (is_cut || asset["holders"].elements().iter().any(is_joint)) {
         asset.set("holders", Json::Array(unspent(client, &asset)?));
     }
-    Ok(Printed { table: described(&asset), json: None })
+    Ok(asset)
 }
 
 /// All unspent outputs of an asset at the height of its state, newest first.
@@ -71,8 +100,8 @@ fn unspent(client: &Client, asset: &Json) -> Result<Vec<Json>, Failure> {
             missing = missing.saturating_sub(amount(&output));
             outputs.push(output);
         }
-        // Only an asset of a class can have more shares than at its creation.
-        if missing == 0 && asset["class"].is_null() {
+        // Only a voucher or an asset of a class can have more shares than at its creation.
+        if missing == 0 && asset["class"].is_null() && asset["home"].is_null() {
             break;
         }
     }
@@ -81,6 +110,10 @@ fn unspent(client: &Client, asset: &Json) -> Result<Vec<Json>, Failure> {
         return Err(Failure::general(format!("the server lists no holders of {missing} shares")));
     }
     Ok(outputs)
+}
+
+fn circulating(asset: &Json) -> u128 {
+    asset["holders"].elements().iter().map(amount).fold(0, u128::saturating_add)
 }
 
 fn amount(of: &Json) -> u128 {
@@ -126,7 +159,8 @@ fn described(asset: &Json) -> String {
             details if details["threshold"].is_null() => cells::keys(&held["public_keys"]),
             details => required_signers(details),
         });
-        vec![owners, cell(&held["amount"]), output]
+        let shard = held["shard"].as_str().map(|name| format!(" on {name}"));
+        vec![owners, cell(&held["amount"]), output + &shard.unwrap_or_default()]
     }));
     let has_holders = kind(asset) == "asset" && rows.len() > 1;
     let holders = if has_holders { format!("\n{}", table(&rows)) } else { String::new() };
@@ -140,6 +174,24 @@ fn kind(asset: &Json) -> &str {
 fn fields(asset: &Json) -> Vec<(&str, String)> {
     let (last, created) = (&asset["last_transaction"], &asset["created"]);
     let mut head = vec![(kind(asset), text(&asset["id"]))];
+    head.extend(asset["shard"].as_str().map(|name| ("home", name.to_owned())));
+    head.extend(
+        asset["shards"]
+            .elements()
+            .iter()
+            .map(|it| ("as of", format!("block {} of {}", it["as_of"], text(&it["shard"])))),
+    );
+    if let Some(id) = asset["home"]["asset_id"].as_str() {
+        head.push((
+            "voucher for",
+            format!("asset {id} of chain {}, which has its data", text(&asset["home"]["chain_id"])),
+        ));
+        head.extend(
+            class(asset).filter(|_| !asset["class"].is_null()).map(|class| ("class", class)),
+        );
+        head.push(("amount", format!("{} on this ledger", circulating(asset))));
+        return head;
+    }
     head.extend(class(asset).map(|class| ("class", class)));
     head.extend([
         ("issued by", cells::keys(&asset["issuers"])),
@@ -165,7 +217,7 @@ fn fields(asset: &Json) -> Vec<(&str, String)> {
     if last["id"] != asset["id"] {
         let newest = format!("{} in block {}", text(&last["id"]), last["height"]);
         head.extend([
-            ("newest", newest),
+            (if asset["shard"].is_null() { "newest" } else { "newest at home" }, newest),
             ("its metadata", cells::whole(&cells::own_metadata(last))),
         ]);
     }
@@ -187,10 +239,14 @@ fn class(asset: &Json) -> Option<String> {
 
 /// The shares of an asset, or the subject of a statement and whether it holds. `holders` must be complete.
 fn state(asset: &Json) -> Vec<(&'static str, String)> {
-    let held = asset["holders"].elements().iter().map(amount).fold(0, u128::saturating_add);
+    let held = circulating(asset);
     let (first, about) = (amount(asset), &asset["about"]);
     match kind(asset) {
         "asset" if held == first => vec![("amount", first.to_string())],
+        "asset" if asset["may_be_away"] == true => vec![(
+            "amount",
+            format!("0: all is retired or has moved away; {first} at its creation"),
+        )],
         "asset" if held == 0 => {
             vec![("amount", format!("0: all is retired; {first} at its creation"))]
         }

@@ -8,8 +8,10 @@ use serde_json::json;
 use super::{Annotations, Idempotency, Quantity, json_text, recipient::Recipient, signers};
 use crate::{
     Context,
-    client::{Client, failure, repeatable_failure},
-    group, names, number,
+    client::{failure, repeatable_failure},
+    group,
+    ledgers::Ledgers,
+    names, number,
     print::Printed,
     profile::{Connection, Signer},
 };
@@ -46,14 +48,15 @@ pub(crate) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let Arguments { part, amount, to, annotations, idempotency, .. } = arguments;
-    let client = Client::new(&arguments.connection, context)?;
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
     let keys = signers(&arguments.signer, context)?;
     let ([owner @ issuer] | [owner, issuer]) = &keys[..] else {
         return Err(Failure::general(
             "give the --key of the owner, and then at most that of an issuer",
         ));
     };
-    let (parent, retired) = arguments.parent.resolve(&client)?;
+    let (parent, retired) = arguments.parent.resolve(&ledgers)?;
+    let client = ledgers.choose(|shards| shards.home(&parent))?;
     let amount = if amount.is_empty() && retired == 1 { &[1][..] } else { amount };
     if ![1, part.len()].contains(&amount.len()) {
         return Err(Failure::general(
@@ -72,7 +75,10 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         split = split.part(class.iter().fold(part, Create::class));
     }
     let failed = if idempotency.idempotency_key.is_some() { repeatable_failure } else { failure };
-    let members = client.library().split(&split, owner, issuer).map_err(failed)?;
+    let members = match ledgers.shards() {
+        Some(shards) => shards.split(&split, owner, issuer).map_err(failed)?.value,
+        None => client.library().split(&split, owner, issuer).map_err(failed)?,
+    };
     let assets: Vec<_> = members[1..].iter().map(|member| member.asset).collect();
     Ok(group::committed(&members, json!({ "parent": parent, "assets": assets })))
 }

@@ -7,7 +7,7 @@ use clap::Args;
 use super::{Delivery, recipient::Recipient, signers, writing::Details};
 use crate::{
     Context,
-    client::Client,
+    ledgers::Ledgers,
     names::AssetName,
     number,
     print::Printed,
@@ -49,15 +49,15 @@ pub(crate) struct Change {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let Arguments { signer, change, delivery, connection } = arguments;
-    let client = Client::new(connection, context)?;
+    let ledgers = Ledgers::open(connection, context)?;
     let keys = signers(signer, context)?;
-    delivery.transfer(&client, change.transfer(&client)?, &keys)
+    delivery.transfer(&ledgers, change.transfer(&ledgers)?, &keys)
 }
 
 impl Change {
     /// The transfer that the flags describe.
-    pub(crate) fn transfer(&self, client: &Client) -> Result<Transfer, Failure> {
-        let transfer = Transfer::of(self.asset.resolve(client)?);
+    pub(crate) fn transfer(&self, ledgers: &Ledgers) -> Result<Transfer, Failure> {
+        let transfer = Transfer::of(ledgers.resolve(&self.asset)?);
         let transfer = match &shares(&self.to, self.amount)?[..] {
             [] => transfer.everything_to(self.to[0].condition.clone()),
             shares => shares.iter().cloned().fold(transfer, Transfer::share),

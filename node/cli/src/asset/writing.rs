@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use cairn_base::exit::Failure;
-use cairn_client::{Create, SigningKey, Transfer, attachment};
+use cairn_client::{Create, PublicKey, SigningKey, Transfer, attachment};
 use cairn_ledger::{limits::FILES_MAX, terms::File};
 use clap::Args;
 
@@ -11,11 +11,12 @@ use super::{
     Sending,
     idempotency::Idempotency,
     json_text,
-    sending::{sent, signed, unchanged},
+    sending::{sent_by, sent_on, signed, unchanged},
 };
 use crate::{
     client::{Client, failure, repeatable_failure},
     deadline,
+    ledgers::Ledgers,
     print::Printed,
     seals::SealFlags,
 };
@@ -102,36 +103,63 @@ impl Details {
 impl Delivery {
     pub(super) fn create(
         &self,
-        client: &Client,
+        ledgers: &Ledgers,
         create: Create,
         issuer: &SigningKey,
     ) -> Result<Printed, Failure> {
+        let client = ledgers.choose(|shards| shards.for_create(&create, issuer))?;
         let (client, create) = (client.library(), create.wait(self.sending.wait.into()));
         let printed = if self.prepare {
             client.prepare_own_create(&create, issuer).map(|it| unchanged(&it.to_json()))
         } else if self.sending.is_dry_run() {
             client.sign_create(&create, issuer).map(|it| signed(&it))
         } else {
-            client.create(&create, issuer).map(|it| sent(&it))
+            client.create(&create, issuer).map(|it| sent_by(client, &it))
         };
         printed.map_err(if create.has_idempotency_key() { repeatable_failure } else { failure })
     }
 
     pub(crate) fn transfer(
         &self,
-        client: &Client,
+        ledgers: &Ledgers,
         transfer: Transfer,
         keys: &[SigningKey],
     ) -> Result<Printed, Failure> {
-        let (client, transfer) = (client.library(), transfer.wait(self.sending.wait.into()));
+        let (transfer, keys) = (transfer.wait(self.sending.wait.into()), Vec::from_iter(keys));
+        let owners: Vec<_> = keys.iter().map(|key| key.public()).collect();
         let printed = if self.prepare {
-            let owners: Vec<_> = keys.iter().map(SigningKey::public).collect();
-            client.prepare_transfer(&transfer, &owners).map(|it| unchanged(&it.to_json()))
+            let (client, local) = placed(ledgers, &transfer, &owners, &keys)?;
+            client.library().prepare_transfer(&local, &owners).map(|it| unchanged(&it.to_json()))
         } else if self.sending.is_dry_run() {
-            client.sign_transfer(&transfer, &Vec::from_iter(keys)).map(|it| signed(&it))
+            let (client, local) = placed(ledgers, &transfer, &owners, &[])?;
+            client.library().sign_transfer(&local, &keys).map(|it| signed(&it))
+        } else if let Some(shards) = ledgers.shards() {
+            shards.transfer(&transfer, &keys).map(|it| sent_on(&it.shard, &it.value))
         } else {
-            client.transfer(&transfer, &Vec::from_iter(keys)).map(|it| sent(&it))
+            let Client(client) = ledgers.first()?;
+            client.transfer(&transfer, &keys).map(|it| sent_by(&client, &it))
         };
         printed.map_err(if transfer.has_idempotency_key() { repeatable_failure } else { failure })
     }
+}
+
+/// The ledger of a transfer that is not sent now, and its form there. `movers` first move what they lack there.
+pub(crate) fn placed(
+    ledgers: &Ledgers,
+    transfer: &Transfer,
+    owners: &[PublicKey],
+    movers: &[&SigningKey],
+) -> Result<(Client, Transfer), Failure> {
+    let client = ledgers.choose(|shards| shards.for_transfer(transfer, owners))?;
+    let local = match client
+        .library()
+        .shards()
+        .filter(|_| ledgers.shards().is_some() || !movers.is_empty())
+    {
+        Some(shards) => {
+            shards.gather(transfer, client.library(), owners, movers).map_err(failure)?
+        }
+        None => transfer.clone(),
+    };
+    Ok((client, local))
 }

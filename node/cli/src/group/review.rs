@@ -90,7 +90,22 @@ fn owners(party: &Party) -> String {
 fn amounts(verb: &'static str, amounts: &BTreeMap<TransactionId, u128>, review: &Review) -> Fields {
     let mut fields = Fields::new();
     for (id, amount) in amounts {
-        let Origin { class, issuers, data, amount: created, erasure, .. } = &review.assets[id];
+        let Origin { class, issuers, data, amount: created, erasure, home, .. } =
+            &review.assets[id];
+        fields.push((verb, format!("{amount} of asset {id}")));
+        if let Some(home) = home {
+            fields.push((
+                "",
+                format!("a voucher for asset {} of chain {}", home.asset_id, home.chain_id),
+            ));
+            if issuers.is_empty() {
+                fields.push((
+                    "",
+                    "WARNING: look up its issuer and its data on that ledger".to_owned(),
+                ));
+                continue;
+            }
+        }
         let data = cells::readable(&Json::parse(data.as_bytes()).unwrap_or_default());
         let issued =
             format!("created by {} with an amount of {created}", names::all_shown(issuers));
@@ -107,7 +122,6 @@ fn amounts(verb: &'static str, amounts: &BTreeMap<TransactionId, u128>, review: 
             Some(_) => "WARNING: its data was erased, so with one --url its class and issuer are that validator's word".to_owned(),
             None => format!("data {}", clip(&data.to_string())),
         };
-        fields.push((verb, format!("{amount} of asset {id}")));
         fields.extend([class, issued, data].map(|line| ("", line)));
     }
     fields
@@ -115,9 +129,11 @@ fn amounts(verb: &'static str, amounts: &BTreeMap<TransactionId, u128>, review: 
 
 fn party_json(party: &Party, review: &Review) -> Value {
     let one = |(id, amount): (TransactionId, u128)| {
-        let Origin { class, issuers, .. } = &review.assets[&id];
+        let Origin { class, issuers, home, .. } = &review.assets[&id];
         let class = class.as_ref().map(|it| &it.name);
-        json!({ "asset_id": id, "amount": amount.to_string(), "class": class, "issuers": issuers })
+        let mut json = json!({ "asset_id": id, "amount": amount.to_string(), "class": class, "issuers": issuers });
+        home.iter().for_each(|home| json["home"] = json!(home));
+        json
     };
     let [gives, gets] =
         [party.gives(), party.gets()].map(|it| Value::from_iter(it.into_iter().map(one)));

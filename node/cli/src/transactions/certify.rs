@@ -12,11 +12,7 @@ use clap::Args;
 use serde_json::value::RawValue;
 
 use crate::{
-    Context,
-    client::{Client, failure},
-    json::Json,
-    print::Printed,
-    profile::Connection,
+    Context, client::failure, json::Json, ledgers::Ledgers, print::Printed, profile::Connection,
     verify,
 };
 
@@ -36,7 +32,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let transaction = verify::read(&arguments.file).and_then(signed);
     let named = |why| Failure::general(format!("{}: {why}", arguments.file.display()));
     let transaction = transaction.map_err(named)?;
-    let client = Client::new(&arguments.connection, context)?;
+    let client = Ledgers::open(&arguments.connection, context)?.for_signed(&transaction)?;
     let receipt = client.library().certify(&transaction, &trust).map_err(failure)?;
     let fate = match receipt.refusal() {
         Some(ErrorCode::Expired) => "has expired: it was never committed, and never will be",

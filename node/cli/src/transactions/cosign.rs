@@ -15,9 +15,10 @@ use clap::Args;
 use super::content;
 use crate::{
     Context,
-    asset::{signers, transfer},
-    client::{Client, failure},
+    asset::{placed, signers, transfer},
+    client::failure,
     json::Json,
+    ledgers::Ledgers,
     names,
     print::{Printed, table},
     profile::{Connection, Signer},
@@ -45,8 +46,9 @@ pub(crate) struct Sign {
 
 pub(super) fn prepare(arguments: &Prepare, context: &Context) -> Result<Printed, Failure> {
     let Prepare { owners, change, connection } = arguments;
-    let client = Client::new(connection, context)?;
-    let prepared = client.library().prepare_transfer(&change.transfer(&client)?, owners);
+    let ledgers = Ledgers::open(connection, context)?;
+    let (client, transfer) = placed(&ledgers, &change.transfer(&ledgers)?, owners, &[])?;
+    let prepared = client.library().prepare_transfer(&transfer, owners);
     Ok(printed(&prepared.map_err(failure)?))
 }
 

@@ -1,6 +1,7 @@
 //! `cairn tx send`: posts batches to `/api/v2/transactions` and prints one result a line.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io::{self, BufRead, BufReader},
     path::{Path, PathBuf},
@@ -15,9 +16,10 @@ use flate2::bufread::MultiGzDecoder;
 use crate::{
     Context,
     asset::Wait,
-    client::{Client, text},
+    client::text,
     interrupt,
     json::Json,
+    ledgers::Ledgers,
     number,
     print::{Printed, Row, Rows, cell},
     profile::Connection,
@@ -43,7 +45,7 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let client = Client::new(&arguments.connection, context)?;
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
     let named = |why: String| Failure::general(format!("{}: {why}", arguments.file.display()));
     let (reader, size) =
         open(&arguments.file).map_err(|error| named(format!("cannot be read: {error}")))?;
@@ -59,7 +61,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
                  committed, and sending all again does no harm: {}",
                 ids(&batch)
             );
-            let post = || post(&client, &batch, arguments.wait);
+            let post = || post(&ledgers, &batch, arguments.wait);
             let reports = interrupt::explained(note, post).map_err(|failure| Failure {
                 message: format!(
                     "{failure} ({sent} were answered before; sending all again does no harm)"
@@ -95,13 +97,27 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     Err(Failure::general(format!("{bad} of {sent} transactions were not accepted{advice}")))
 }
 
-/// A batch that was extended to the end of a group may need two requests.
-fn post(client: &Client, batch: &[u8], wait: Wait) -> Result<Vec<Json>, Failure> {
-    let (all, mut reports) = (Vec::from_iter(lines(batch)), Vec::new());
-    for request in batches(&all) {
-        reports.extend(client.send_batch(request, wait.into())?);
+/// Each shard gets its transactions in their order. A batch that was extended to the end of a group may need two requests.
+fn post(ledgers: &Ledgers, batch: &[u8], wait: Wait) -> Result<Vec<Json>, Failure> {
+    let (mut by_shard, mut reports) = (BTreeMap::new(), BTreeMap::new());
+    for (place, line) in lines(batch).enumerate() {
+        let client = ledgers.for_signed(line)?;
+        let name = client.library().shard_name().map(str::to_owned);
+        by_shard.entry(name).or_insert((client, Vec::new())).1.push((place, line));
     }
-    Ok(reports)
+    for (name, (client, own)) in by_shard {
+        let (places, all): (Vec<_>, Vec<_>) = own.into_iter().unzip();
+        let mut places = places.into_iter();
+        for request in batches(&all) {
+            for (mut report, place) in
+                client.send_batch(request, wait.into())?.into_iter().zip(&mut places)
+            {
+                name.iter().for_each(|name| report.set("shard", name.as_str()));
+                reports.insert(place, report);
+            }
+        }
+    }
+    Ok(reports.into_values().collect())
 }
 
 /// The ids of a batch, as far as they fit in a message.

@@ -3,7 +3,7 @@
 use cairn_client::{Subject, terms_in};
 use cairn_ledger::terms::{Declares, Escrow, Terms};
 
-use crate::{class, dates::utc, json::Json, names};
+use crate::{asset::signers_of, class, dates::utc, json::Json, names};
 
 /// The terms of a transaction; `None` if they are malformed.
 pub(super) fn of(transaction: &Json) -> Option<Terms> {
@@ -25,6 +25,9 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         about,
         declares,
         files,
+        arrival,
+        refund,
+        lock: _,
         retire: _,
         escrow: _,
     } = terms;
@@ -38,6 +41,11 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         Declares::Policy => "that a policy is in force",
         Declares::Observer => "the admission or revocation of an observer",
         Declares::Erasure => "an erasure, which cannot be undone",
+        Declares::LinkVote => "a vote for a link to another ledger",
+        Declares::Link => "that a version of a link is in force",
+        Declares::LinkProof => "a change of validators, a recovery or a fork of a linked ledger",
+        Declares::Notices => "facts for other ledgers",
+        Declares::Delivery => "proven facts of a linked ledger",
         Declares::ErasureVote => "a vote for an erasure",
     });
     let single = [
@@ -46,6 +54,11 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         ("group", group.map(|it| format!("{}, member {} of {}", it.hash, it.index, it.size))),
         ("class", class.map(|it| format!("{}, version {}", it.name, it.version))),
         ("issues", issue.map(|it| format!("more of asset {it}"))),
+        (
+            "arrival",
+            arrival.map(|it| format!("of move {} from chain {}", it.record.id(), it.record.from)),
+        ),
+        ("refund", refund.map(|it| format!("of move {}", it.record.id()))),
         ("statement", about),
         ("declares", declared.map(str::to_owned)),
     ];
@@ -71,6 +84,15 @@ pub(super) fn output(
     owners: &str,
     amount: &str,
 ) -> (&'static str, String) {
+    if let Some(lock) = terms.lock.as_ref().filter(|lock| lock.output == index) {
+        let (chain, until, refund) = (lock.to, utc(lock.until), signers_of(&lock.refund));
+        return (
+            "moved",
+            format!(
+                "to {owners} on chain {chain}, amount {amount}; unless it arrives before {until}, to {refund}"
+            ),
+        );
+    }
     match terms.escrow.iter().find(|escrow| escrow.output == index) {
         _ if terms.retire == Some(index) => ("retired", format!("amount {amount}, for ever")),
         Some(Escrow { receiver, until, .. }) => {

@@ -18,10 +18,10 @@ const DEADLINE_MS: u64 = 3_600_000;
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Split {
-    parent: TransactionId,
+    pub(crate) parent: TransactionId,
     amount: u64,
     metadata: String,
-    parts: Vec<Create>,
+    pub(crate) parts: Vec<Create>,
     seals: Seals,
     idempotency_key: Option<String>,
 }
@@ -55,7 +55,7 @@ impl Split {
     }
 
     /// Each part has an idempotency key of its own, by which a repeated call compares it.
-    fn members(&self, owner: PublicKey) -> (Transfer, Vec<Create>) {
+    pub(crate) fn members(&self, owner: PublicKey) -> (Transfer, Vec<Create>) {
         let retire = Transfer::of(self.parent).retire(owner, self.amount).metadata(&self.metadata);
         let retire = retire.seals(self.seals.within(&free_form("null", &self.metadata)));
         let parts = self.parts.iter().map(|it| it.clone().seals(self.seals.within(&it.content())));

@@ -15,11 +15,11 @@ use crate::{
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Swap {
-    with: PublicKey,
+    pub(crate) with: PublicKey,
     until: u64,
-    gives: Vec<(TransactionId, u64)>,
-    gets: Vec<(TransactionId, u64)>,
-    metadata: BTreeMap<TransactionId, String>,
+    pub(crate) gives: Vec<(TransactionId, u64)>,
+    pub(crate) gets: Vec<(TransactionId, u64)>,
+    pub(crate) metadata: BTreeMap<TransactionId, String>,
     seals: Seals,
 }
 
@@ -52,6 +52,13 @@ impl Swap {
         self.metadata.insert(asset, metadata.to_string());
         self
     }
+
+    /// The transfer of one of its assets.
+    pub(crate) fn leg(&self, asset: TransactionId, amount: u64, to: PublicKey) -> Transfer {
+        let metadata = self.metadata.get(&asset).map_or("null", String::as_str);
+        let transfer = Transfer::of(asset).to(to, amount).metadata(metadata);
+        transfer.seals(self.seals.within(&free_form("null", metadata)))
+    }
 }
 
 impl Client {
@@ -72,10 +79,8 @@ impl Client {
                     return Err(TermsError::AssetTwice(asset).into());
                 }
                 assets.push(asset);
-                let metadata = swap.metadata.get(&asset).map_or("null", String::as_str);
-                self.check_metadata(&asset, metadata)?;
-                let transfer = Transfer::of(asset).to(to, amount).metadata(metadata);
-                let transfer = transfer.seals(swap.seals.within(&free_form("null", metadata)));
+                let transfer = swap.leg(asset, amount, to);
+                self.check_metadata(&asset, &transfer.metadata)?;
                 members.push(self.prepare_transfer(&transfer, &[from])?);
             }
         }

@@ -43,7 +43,7 @@ impl Client {
     /// # Errors
     /// [`SealingError::NoReaderKey`] or [`SealingError::KeyUnreadable`].
     pub fn reader_key(&self, reader: &PublicKey) -> Result<PublishedKey> {
-        match self.entries(*reader)?.0.pop() {
+        match self.first_shard().entries(*reader)?.0.pop() {
             Some(Entry::Key(key)) => Ok(key),
             Some(_) => Err(SealingError::KeyUnreadable(*reader).into()),
             None => Err(SealingError::NoReaderKey(*reader).into()),
@@ -76,10 +76,10 @@ impl Client {
         reader: &SigningKey,
         file: impl AsRef<Path>,
     ) -> Result<PublishedKey> {
-        let (_, next) = self.entries(reader.public())?;
+        let (_, next) = self.first_shard().entries(reader.public())?;
         let key = ReaderKeys::generate_in(file).map_err(SealingError::File)?;
         let statement = next.sign(key, reader).ok_or(PaymentError::SignatureMissing)?;
-        let statement = self.send(&statement, Wait::Committed)?.id;
+        let statement = self.first_shard().send(&statement, Wait::Committed)?.id;
         Ok(PublishedKey { key, number: next.number, statement })
     }
 

@@ -128,7 +128,7 @@ impl<'a> Payment<'a> {
 }
 
 /// The total amount to transfer, or `None` for everything that is available.
-fn total(transfer: &Transfer) -> Result<Option<u64>> {
+pub(crate) fn total(transfer: &Transfer) -> Result<Option<u64>> {
     match (&transfer.everything, &transfer.shares[..]) {
         (Some(_), []) => Ok(None),
         (Some(_), _) => Err(PaymentError::EverythingAndMore.into()),

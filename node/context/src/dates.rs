@@ -19,7 +19,7 @@ const FORMS: &str = "must be a date such as 2026-12-31, 2026-12-31T18:00+01:00 o
 
 /// A day, or a moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Moment {
+pub struct Moment {
     ms: u64,
     end_ms: u64,
     has_zone: bool,
@@ -27,18 +27,18 @@ pub(super) struct Moment {
 
 /// Parses `2026-12-31` or `2026-12-31T18:00`. An offset like `+01:00` may follow a time, and a zone like
 /// `[Europe/Paris]` may follow both. Without either it is UTC.
-pub(super) fn moment(text: &str) -> Result<Moment, String> {
+pub fn moment(text: &str) -> Result<Moment, String> {
     parse(bare(text), system_zone)
 }
 
 /// A time in milliseconds since 1970, as in RFC 3339.
-pub(super) fn utc(ms: u64) -> String {
+pub fn utc(ms: u64) -> String {
     let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     time.unwrap_or(Timestamp::MAX).to_string()
 }
 
 /// The height and the time of the last block.
-pub(super) fn block_time(tip: &Tip) -> String {
+pub fn block_time(tip: &Tip) -> String {
     match tip.height.0 {
         0 => "0, the genesis".to_owned(),
         height => format!("{height} of {}", utc(tip.time_ms)),
@@ -47,7 +47,7 @@ pub(super) fn block_time(tip: &Tip) -> String {
 
 impl Moment {
     /// Says on stderr which moment a flag means, if it has no zone. Only `--since` means the beginning of a day.
-    pub(super) fn note_zone(self, flag: &str) {
+    pub fn note_zone(self, flag: &str) {
         if !self.has_zone {
             let ms = if flag == "--since" { self.ms } else { self.end_ms - 1 };
             note!("{flag} has no zone, and is read as UTC: {}", utc(ms));
@@ -55,27 +55,27 @@ impl Moment {
     }
 
     /// The last block before it.
-    pub(super) fn height_before(self, client: &Client) -> Result<u64, Failure> {
+    pub fn height_before(self, client: &Client) -> Result<u64, Failure> {
         last_before(client, self.ms)
     }
 
     /// The last block that is not after it; for a day, the last one of the day.
-    pub(super) fn height_until(self, client: &Client) -> Result<u64, Failure> {
+    pub fn height_until(self, client: &Client) -> Result<u64, Failure> {
         last_before(client, self.end_ms())
     }
 
     /// The moment itself, or the first millisecond after the day.
-    pub(super) fn deadline_ms(self) -> u64 {
+    pub fn deadline_ms(self) -> u64 {
         if self.end_ms == self.ms + 1 { self.ms } else { self.end_ms }
     }
 
     /// Its first millisecond.
-    pub(super) fn start_ms(self) -> u64 {
+    pub fn start_ms(self) -> u64 {
         self.ms
     }
 
     /// The first millisecond after it, or after the day.
-    pub(super) fn end_ms(self) -> u64 {
+    pub fn end_ms(self) -> u64 {
         self.end_ms
     }
 }

@@ -2,8 +2,8 @@
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{
-    Error, ErrorCode, Fault, NotFound, Notice, PaymentError, PublicKey, SealingError,
-    SettingsError, TermsError, TransactionId, Transient, Unspent, seal::SealError,
+    Error, ErrorCode, Fault, MoveError, NotFound, Notice, PaymentError, PublicKey, SealingError,
+    SettingsError, ShardError, TermsError, TransactionId, Transient, Unspent, seal::SealError,
 };
 
 use crate::{dates::utc, interrupt, names, print::harmless};
@@ -12,7 +12,7 @@ use crate::{dates::utc, interrupt, names, print::harmless};
 const NAMED_MAX: usize = 10;
 
 /// The exit code and the sentence for an error.
-pub(crate) fn failure(error: Error) -> Failure {
+pub fn failure(error: Error) -> Failure {
     let code = match &error {
         Error::Sealing(cause) if matches!(**cause, SealingError::File(_)) => ExitCode::Key,
         Error::Settings(SettingsError::ApiKey | SettingsError::Authorities { .. }) => {
@@ -24,7 +24,7 @@ pub(crate) fn failure(error: Error) -> Failure {
 }
 
 /// The same as [`failure`], for a command that writes nothing twice when it is repeated.
-pub(crate) fn repeatable_failure(error: Error) -> Failure {
+pub fn repeatable_failure(error: Error) -> Failure {
     match &error {
         Error::OutcomeUnknown { id, cause } if cause.is_transient() => Failure::general(format!(
             "{}; run the same command again: it does not write transaction {id} twice",
@@ -48,6 +48,8 @@ fn sentence(error: &Error) -> String {
         Error::NotFound(NotFound::Refused(id)) => format!("{error}: cairn tx show {id} says why"),
         Error::Payment(error) => harmless(&payment(error)),
         Error::Sealing(error) => harmless(&sealing(error)),
+        Error::Move(error) => harmless(&moving(error)),
+        Error::Shard(error) => harmless(&sharding(error)),
         Error::Terms(error) => harmless(&terms(error)),
         Error::Transient(Transient::NoStream(_)) | Error::InvalidAnswer(_) => {
             harmless(&error.to_string())
@@ -107,12 +109,30 @@ fn payment(error: &PaymentError) -> String {
     }
 }
 
+fn moving(error: &MoveError) -> String {
+    match error {
+        MoveError::UnknownLink(_) => format!("{error}: cairn link list shows its links"),
+        MoveError::UnderWay { id, .. } => format!("{error}; cairn move show {id} prints its state"),
+        _ => error.to_string(),
+    }
+}
+
+fn sharding(error: &ShardError) -> String {
+    match error {
+        ShardError::Scattered(_) => format!("{error}, with --shard NAME or cairn asset move"),
+        ShardError::Ambiguous(..) => format!("{error}; --shard NAME selects a shard"),
+        _ => error.to_string(),
+    }
+}
+
 /// The command or the flag that helps after a refusal.
 fn remedy(code: &ErrorCode) -> &'static str {
     match code {
         ErrorCode::ClassExists => {
             "; cairn class show prints its definition, and cairn class update changes it"
         }
+        ErrorCode::ClassShard => "; with --shards and without --shard the command finds the shard",
+        ErrorCode::LinkNotOpen | ErrorCode::LinkCap => "; cairn link show prints the link",
         ErrorCode::ClassIssuer => "; cairn class show lists the issuers",
         ErrorCode::ClassRequired => "; add --class with one of cairn class list",
         _ => "",
@@ -186,12 +206,25 @@ fn spend_flags(outputs: &[Unspent]) -> String {
 }
 
 /// Prints a notice, or keeps it for the case that a signal ends the command.
-pub(crate) fn notice(notice: &Notice<'_>) {
+pub fn notice(notice: &Notice<'_>) {
     match notice {
         Notice::Sending(id) => interrupt::explain(Some(may_be_committed(id))),
         Notice::SendingEnded(_) => interrupt::explain(None),
         Notice::Merging(outputs) => {
             note!("{outputs} outputs do not fit into one transaction: they are merged first");
+        }
+        Notice::MovingFirst { amount, from, to } => {
+            note!("{amount} of your shares move from {from} to {to} first, and stay yours");
+        }
+        Notice::Locked(moved) => interrupt::explain(Some(format!(
+            "the shares are locked, and will arrive or return by themselves; cairn move show {} prints their state",
+            moved.id
+        ))),
+        Notice::AlsoVoucher { voucher, link } => {
+            note!(
+                "warning: an asset with the same id has come from {}; its id here is {voucher}",
+                harmless(link)
+            );
         }
         Notice::JointAmountStays(amount) => {
             note!("{amount} stay: they are held jointly, and others have to sign");

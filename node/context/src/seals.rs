@@ -9,8 +9,9 @@ use clap::Args;
 
 use crate::names;
 
+/// The fields to seal, and their readers.
 #[derive(Debug, Args)]
-pub(crate) struct SealFlags {
+pub struct SealFlags {
     /// Fields that only their readers can open, such as price or metadata.deal.price; FIELD=READER,… has its own readers
     #[arg(long, value_name = "FIELD,…")]
     seal: Vec<String>,
@@ -20,13 +21,14 @@ pub(crate) struct SealFlags {
 }
 
 impl SealFlags {
-    pub(crate) fn seals(&self) -> Result<Seals, Failure> {
+    /// The seals that the flags describe.
+    pub fn seals(&self) -> Result<Seals, Failure> {
         let fields = self.fields()?.into_iter();
         Ok(fields.fold(Seals::default(), |all, (name, readers)| all.field(name, readers)))
     }
 
     /// Each field with its readers.
-    pub(crate) fn fields(&self) -> Result<Vec<(&str, Vec<PublicKey>)>, Failure> {
+    pub fn fields(&self) -> Result<Vec<(&str, Vec<PublicKey>)>, Failure> {
         let usage = |why: &str| Failure::new(ExitCode::Usage, why);
         if self.seal.len() > 1 && self.readers.len() > 1 {
             return Err(usage(

@@ -25,12 +25,18 @@ static NAMES: OnceLock<Result<BTreeMap<String, PublicKey>, String>> = OnceLock::
 
 /// An asset in an argument: its id, `CLASS/VALUE`, or a class with one asset.
 #[derive(Clone, Debug)]
-pub(crate) struct AssetName(cairn_client::AssetName);
+pub struct AssetName(pub(crate) cairn_client::AssetName);
 
 impl AssetName {
-    /// The id of the only asset with this name.
-    pub(crate) fn resolve(&self, client: &Client) -> Result<TransactionId, Failure> {
-        client.library().resolve(&self.0).map_err(failure)
+    /// The id that the only asset with this name has on a ledger: away from its home, that of its voucher.
+    pub fn resolve(&self, client: &Client) -> Result<TransactionId, Failure> {
+        let client = client.library();
+        let id = match (client.shards(), &self.0) {
+            (Some(shards), name) => shards.resolve(name),
+            (None, cairn_client::AssetName::Id(id)) => Ok(*id),
+            (None, name) => return client.resolve(name).map_err(failure),
+        };
+        id.and_then(|id| client.local_asset(&id)).map_err(failure)
     }
 }
 
@@ -49,7 +55,7 @@ impl fmt::Display for AssetName {
 }
 
 /// Parses the name of a class, in any case.
-pub(super) fn class(text: &str) -> Result<String, String> {
+pub fn class(text: &str) -> Result<String, String> {
     Some(bare(text).to_ascii_lowercase()).filter(|name| is_name(name)).ok_or_else(|| {
         format!(
             "must be at most {NAME_BYTES_MAX} of a to z, digits, - and _, beginning with a letter"
@@ -58,27 +64,27 @@ pub(super) fn class(text: &str) -> Result<String, String> {
 }
 
 /// A key, after its name in the profile if it has one.
-pub(super) fn shown(key: &PublicKey) -> String {
+pub fn shown(key: &PublicKey) -> String {
     name_of(key).map_or_else(|| key.to_string(), |name| format!("{name} ({key})"))
 }
 
 /// The same for several keys.
-pub(super) fn all_shown(keys: &[PublicKey]) -> String {
+pub fn all_shown(keys: &[PublicKey]) -> String {
     keys.iter().map(shown).collect::<Vec<_>>().join(", ")
 }
 
 /// Only the name of a key, if it has one.
-pub(super) fn short(key: &PublicKey) -> String {
+pub fn short(key: &PublicKey) -> String {
     name_of(key).cloned().unwrap_or_else(|| key.to_string())
 }
 
 /// The same for a key in an answer.
-pub(super) fn cell(key: &Json) -> String {
+pub fn cell(key: &Json) -> String {
     text(key).parse().map_or_else(|_| text(key), |key| short(&key))
 }
 
 /// Parses a public key, or looks up a name.
-pub(super) fn key(text: &str) -> Result<PublicKey, String> {
+pub fn key(text: &str) -> Result<PublicKey, String> {
     let text = bare(text);
     let error = match text.parse::<PublicKey>() {
         Ok(key) => return Ok(key),

@@ -17,9 +17,11 @@ use super::{
 use cairn_base::exit::Failure;
 
 /// A signed transaction on one line, and the number of the block or row that it is from.
-pub(super) struct Item {
-    pub(super) from: u64,
-    pub(super) line: Vec<u8>,
+pub struct Item {
+    /// The block or the row.
+    pub from: u64,
+    /// The transaction.
+    pub line: Vec<u8>,
 }
 
 impl AsRef<[u8]> for Item {
@@ -30,21 +32,23 @@ impl AsRef<[u8]> for Item {
 
 /// What became of the transactions.
 #[derive(Default)]
-pub(super) struct Counts {
-    pub(super) committed: u64,
+pub struct Counts {
+    /// This run has added them.
+    pub committed: u64,
     /// The ledger had them before.
-    pub(super) known: u64,
+    pub known: u64,
     /// By the code of the reason.
-    pub(super) refused: BTreeMap<String, u64>,
+    pub refused: BTreeMap<String, u64>,
 }
 
 impl Counts {
-    pub(super) fn refused(&self) -> u64 {
+    /// The number of refusals.
+    pub fn refused(&self) -> u64 {
         self.refused.values().sum()
     }
 
     /// The reasons with their numbers.
-    pub(super) fn reasons(&self) -> String {
+    pub fn reasons(&self) -> String {
         let reasons = self.refused.iter().map(|(code, count)| format!("{count} {code}"));
         let reasons: Vec<_> = reasons.collect();
         if reasons.is_empty() { "none".to_owned() } else { reasons.join(", ") }
@@ -52,16 +56,17 @@ impl Counts {
 }
 
 /// Sends transactions, and waits until the federation has decided them.
-pub(super) struct Bulk<'a> {
+pub struct Bulk<'a> {
     client: &'a Client,
     /// Gets the refused transactions, one a line.
     list: Option<BufWriter<File>>,
-    pub(super) counts: Counts,
+    /// The outcomes so far.
+    pub counts: Counts,
 }
 
 impl<'a> Bulk<'a> {
     /// `list` is the file for refused transactions, and whether it continues that of an earlier run.
-    pub(super) fn new(client: &'a Client, list: Option<(&Path, bool)>) -> Result<Self, Failure> {
+    pub fn new(client: &'a Client, list: Option<(&Path, bool)>) -> Result<Self, Failure> {
         let create = |(path, continues): (&Path, bool)| {
             let unwritten =
                 |error| Failure::general(format!("{} cannot be written: {error}", path.display()));
@@ -77,7 +82,7 @@ impl<'a> Bulk<'a> {
     }
 
     /// `each` gets every transaction with the API's report on it.
-    pub(super) fn send(
+    pub fn send(
         &mut self,
         items: &[Item],
         mut each: impl FnMut(&Item, &Json),
@@ -93,7 +98,7 @@ impl<'a> Bulk<'a> {
     }
 
     /// Counts a transaction by the API's report on it.
-    pub(super) fn count(&mut self, item: &Item, report: &Json) -> Result<(), Failure> {
+    pub fn count(&mut self, item: &Item, report: &Json) -> Result<(), Failure> {
         match report["status"].as_str() {
             Some("committed") if report["resubmitted"] == true => self.counts.known += 1,
             Some("committed") => self.counts.committed += 1,

@@ -2,6 +2,8 @@
 //!
 //! Flags override `CAIRN_*` variables, which override the profile, which overrides the defaults.
 
+mod shards;
+
 use std::{
     collections::BTreeMap,
     fmt, fs,
@@ -24,7 +26,7 @@ use cairn_base::toml_text::parse_toml;
 use cairn_signer::MemberKey;
 
 /// The first validator of `cairn dev`.
-pub(super) const DEFAULT_URL: &str = "http://127.0.0.1:9984";
+pub const DEFAULT_URL: &str = "http://127.0.0.1:9984";
 
 /// Largest profile, in bytes.
 const PROFILE_BYTES_MAX: u64 = 64 << 10;
@@ -36,6 +38,7 @@ const EXAMPLE: &str = "\
 The profile is ~/.config/cairn/profile.toml (or below $XDG_CONFIG_HOME), or the file that --profile or
 CAIRN_PROFILE names. Paths in it are relative to it. All fields are optional:
   urls = [\"https://ledger.alice.example:9984\", \"https://ledger.bob.example:9984\"]
+  shards = \"shards.json\"        in place of urls
   key = \"alice.key\"
   api_key = \"…\"
   ca = \"federation-ca.pem\"
@@ -43,32 +46,32 @@ CAIRN_PROFILE names. Paths in it are relative to it. All fields are optional:
   [names]                       for flags that take a public key, as in --to alice
   alice = \"4K9s…\"
 
-Flags override CAIRN_URL, CAIRN_KEY, CAIRN_API_KEY, CAIRN_CA and CAIRN_OUTPUT, which override the profile.";
+Flags override CAIRN_URL, CAIRN_SHARDS, CAIRN_KEY, CAIRN_API_KEY, CAIRN_CA and CAIRN_OUTPUT, which override the profile.";
 
+/// `cairn profile`.
 #[derive(Debug, Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Show the settings that apply, from flags, environment, profile and defaults
     #[command(after_help = format!("{EXAMPLE}\n\nExample:\n  cairn profile show --url http://127.0.0.1:9994"))]
-    Show {
-        #[command(flatten)]
-        signer: Signer,
-        #[command(flatten)]
-        connection: Connection,
-    },
+    Show(ProfileFlags),
     /// Write a profile with the given flags; an existing one is not overwritten
     #[command(after_help = "Example:\n  \
         cairn profile init --url https://ledger.alice.example:9984 --key alice.key")]
-    Init {
-        #[command(flatten)]
-        signer: Signer,
-        #[command(flatten)]
-        connection: Connection,
-    },
+    Init(ProfileFlags),
+}
+
+/// The flags that a profile can replace.
+#[derive(Debug, Args)]
+pub struct ProfileFlags {
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 /// A text that `Debug` does not show.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
-pub(super) struct Secret(pub(super) String);
+pub struct Secret(pub String);
 
 impl FromStr for Secret {
     type Err = std::convert::Infallible;
@@ -87,11 +90,17 @@ impl fmt::Debug for Secret {
 /// How to reach validators.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Connection")]
-pub(super) struct Connection {
+pub struct Connection {
     /// URL of a validator's API; with several, the next is tried when one does not respond
     /// [default: http://127.0.0.1:9984]
     #[arg(long, env = "CAIRN_URL", value_name = "URL", value_delimiter = ',')]
     url: Vec<String>,
+    /// The list of shards, in place of --url
+    #[arg(long, env = "CAIRN_SHARDS", value_name = "FILE")]
+    shards: Option<String>,
+    /// Use only this shard of the list
+    #[arg(long, env = "CAIRN_SHARD", value_name = "NAME")]
+    shard: Option<String>,
     /// The certificate authority to trust instead of the public ones, in PEM
     #[arg(long, env = "CAIRN_CA", value_name = "FILE")]
     ca: Option<PathBuf>,
@@ -103,7 +112,7 @@ pub(super) struct Connection {
 
 /// The keys that sign.
 #[derive(Clone, Debug, Args)]
-pub(super) struct Signer {
+pub struct Signer {
     /// File with the private key that signs; repeat it if an output has several owners
     #[arg(long, env = "CAIRN_KEY", value_name = "FILE", value_delimiter = ',')]
     key: Vec<PathBuf>,
@@ -129,6 +138,7 @@ impl Default for OneOrMany {
 struct ProfileFile {
     #[serde(default)]
     urls: OneOrMany,
+    shards: Option<PathBuf>,
     key: Option<PathBuf>,
     api_key: Option<Secret>,
     ca: Option<PathBuf>,
@@ -139,30 +149,33 @@ struct ProfileFile {
 
 /// The settings of a profile; empty if there is no file.
 #[derive(Debug, Default)]
-pub(super) struct Profile {
+pub struct Profile {
     /// The path of the file that was read.
     path: Option<PathBuf>,
     urls: Vec<String>,
+    shards: Option<PathBuf>,
     key: Option<PathBuf>,
     api_key: Option<Secret>,
     ca: Option<PathBuf>,
     output: Option<Output>,
     /// Names for public keys.
-    pub(super) names: BTreeMap<String, PublicKey>,
+    pub names: BTreeMap<String, PublicKey>,
 }
 
 /// Settings of a connection after all sources were applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Settings {
+pub struct Settings {
     /// At least one, without a trailing slash.
-    pub(super) urls: Vec<String>,
-    pub(super) ca: Option<PathBuf>,
-    pub(super) api_key: Option<Secret>,
+    pub urls: Vec<String>,
+    /// The file of a private CA.
+    pub ca: Option<PathBuf>,
+    /// The API key or the token.
+    pub api_key: Option<Secret>,
 }
 
 impl Profile {
     /// Reads the named profile, or the default one if it exists.
-    pub(super) fn load(named: Option<&Path>) -> Result<Self, Failure> {
+    pub fn load(named: Option<&Path>) -> Result<Self, Failure> {
         let usual = default_path();
         let Some(path) = named.or(usual.as_deref()) else { return Ok(Self::default()) };
         if named.is_none() && !path.exists() {
@@ -183,7 +196,7 @@ impl Profile {
 
     fn parse(text: &str, path: &Path) -> Result<Self, String> {
         let written: ProfileFile = parse_toml(text)?;
-        let ProfileFile { urls, key, api_key, ca, output, names } = written;
+        let ProfileFile { urls, shards, key, api_key, ca, output, names } = written;
         let output = match output.as_deref() {
             None => None,
             Some(word) => Some(
@@ -206,6 +219,7 @@ impl Profile {
         Ok(Self {
             path: Some(path.to_owned()),
             urls,
+            shards: shards.map(file),
             key: key.map(file),
             api_key,
             ca: ca.map(file),
@@ -215,12 +229,12 @@ impl Profile {
     }
 
     /// The output format of the profile.
-    pub(super) fn output(&self) -> Option<Output> {
+    pub fn output(&self) -> Option<Output> {
         self.output
     }
 
-    /// Combines flags and environment, the profile and the defaults.
-    pub(super) fn settings(&self, connection: &Connection) -> Result<Settings, Failure> {
+    /// Combines flags and environment, the profile and the defaults, as if there were no shards.
+    pub(crate) fn plain_settings(&self, connection: &Connection) -> Result<Settings, Failure> {
         let given = connection.url.iter().filter(|url| !url.is_empty()).cloned().collect();
         let given =
             checked(given).map_err(|why| Failure::new(ExitCode::Usage, format!("--url: {why}")))?;
@@ -229,20 +243,20 @@ impl Profile {
             (true, false) => self.urls.clone(),
             (true, true) => vec![DEFAULT_URL.to_owned()],
         };
-        let Connection { url: _, ca, api_key } = connection;
+        let Connection { ca, api_key, .. } = connection;
         let api_key = api_key.clone().filter(|key| !key.0.is_empty());
         let api_key = api_key.or(take_key(&mut urls)).or_else(|| self.api_key.clone());
         Ok(Settings { urls, ca: self.ca(ca.as_deref()), api_key })
     }
 
     /// The CA file of the flag, else that of the profile.
-    pub(super) fn ca(&self, named: Option<&Path>) -> Option<PathBuf> {
+    pub fn ca(&self, named: Option<&Path>) -> Option<PathBuf> {
         let named = named.filter(|path| !path.as_os_str().is_empty());
         named.map(Path::to_owned).or_else(|| self.ca.clone())
     }
 
     /// The key files of the flag, else that of the profile.
-    pub(super) fn keys(&self, signer: &Signer) -> Result<Vec<PathBuf>, Failure> {
+    pub fn keys(&self, signer: &Signer) -> Result<Vec<PathBuf>, Failure> {
         let given: Vec<PathBuf> =
             signer.key.iter().filter(|path| !path.as_os_str().is_empty()).cloned().collect();
         if !given.is_empty() {
@@ -269,7 +283,7 @@ fn default_path() -> Option<PathBuf> {
 }
 
 /// The URL of a BigchainDB node, with or without the path of its API.
-pub(super) fn source_url(url: &str) -> Result<String, String> {
+pub fn source_url(url: &str) -> Result<String, String> {
     let url = checked_url(url)?;
     Ok(url.strip_suffix("/api/v1").map_or(url.clone(), str::to_owned))
 }
@@ -305,7 +319,8 @@ fn take_key(urls: &mut [String]) -> Option<Secret> {
     Some(Secret(key))
 }
 
-fn checked_url(url: &str) -> Result<String, String> {
+/// A URL as people write it, in the form that the client takes.
+pub fn checked_url(url: &str) -> Result<String, String> {
     let url = &with_scheme(bare(url).trim_end_matches('/'));
     let host = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     let odd = |c: char| c.is_whitespace() || c.is_control() || "?#@\"<>\\".contains(c);
@@ -320,16 +335,18 @@ fn checked_url(url: &str) -> Result<String, String> {
     }
 }
 
-pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+/// Runs `cairn profile`.
+pub fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
-        Command::Show { connection, signer } => show(context, connection, signer),
-        Command::Init { connection, signer } => init(context, connection, signer),
+        Command::Show(ProfileFlags { connection, signer }) => show(context, connection, signer),
+        Command::Init(ProfileFlags { connection, signer }) => init(context, connection, signer),
     }
 }
 
 fn show(context: &Context, connection: &Connection, signer: &Signer) -> Result<Printed, Failure> {
     let profile = &context.profile;
-    let Settings { urls, ca, api_key } = profile.settings(connection)?;
+    let Settings { ca, api_key, .. } = profile.plain_settings(connection)?;
+    let (urls, shards) = (urls_of(profile, connection)?, profile.shards_file(connection)?);
     let keys = profile.keys(signer).unwrap_or_default();
     let output = context.output.word();
     let path = |path: &Path| path.display().to_string();
@@ -344,17 +361,23 @@ fn show(context: &Context, connection: &Connection, signer: &Signer) -> Result<P
         ("output", output.to_owned()),
     ];
     let names = profile.names.iter().map(|(name, key)| (name.as_str(), key.to_string()));
-    let fields: Vec<_> = fields.into_iter().chain(names.clone()).collect();
+    let fields: Vec<_> = fields
+        .into_iter()
+        .chain(shards.as_deref().map(|file| ("shards", path(file))))
+        .chain(names.clone())
+        .collect();
     let json = json!({
         "profile": profile.path, "urls": urls, "keys": keys, "api_key": api_key.is_some(),
-        "ca": ca, "output": output, "names": names.collect::<BTreeMap<_, _>>(),
+        "ca": ca, "shards": shards, "output": output, "names": names.collect::<BTreeMap<_, _>>(),
     });
     Ok(Printed::fields(&fields, json))
 }
 
 fn init(context: &Context, connection: &Connection, signer: &Signer) -> Result<Printed, Failure> {
     // Writes the settings that apply, including those of an existing profile.
-    let settings = context.profile.settings(connection)?;
+    let (urls, shards) =
+        (urls_of(&context.profile, connection)?, context.profile.shards_file(connection)?);
+    let settings = Settings { urls, ..context.profile.plain_settings(connection)? };
     let path = context.profile_flag.clone().or_else(default_path).ok_or_else(|| {
         Failure::new(ExitCode::Config, "there is no home directory; --profile FILE names a file")
     })?;
@@ -362,7 +385,7 @@ fn init(context: &Context, connection: &Connection, signer: &Signer) -> Result<P
     if let Some(key) = &key {
         MemberKey::read(key)?;
     }
-    let text = written_text(&settings, key.as_deref(), context.output)?;
+    let text = written_text(&settings, shards.as_deref(), key.as_deref(), context.output)?;
     let fail = |error: std::io::Error| match error.kind() {
         std::io::ErrorKind::AlreadyExists => Failure::new(
             ExitCode::Config,
@@ -384,8 +407,13 @@ fn init(context: &Context, connection: &Connection, signer: &Signer) -> Result<P
     Ok(Printed::fields(&fields, json))
 }
 
+fn urls_of(profile: &Profile, connection: &Connection) -> Result<Vec<String>, Failure> {
+    Ok(profile.settings_by_shard(connection)?.into_iter().flat_map(|(_, it)| it.urls).collect())
+}
+
 fn written_text(
     settings: &Settings,
+    shards: Option<&Path>,
     key: Option<&Path>,
     output: Output,
 ) -> Result<String, Failure> {
@@ -400,7 +428,10 @@ fn written_text(
         "# Defaults of the command cairn. Flags and CAIRN_* variables take precedence.\n\
         # Validators, asked in turn:\n"
             .to_owned();
-    text.push_str(&format!("urls = [{}]\n", urls.join(", ")));
+    text.push_str(&match shards {
+        Some(list) => format!("shards = {}\n", quoted(&file(list)?)),
+        None => format!("urls = [{}]\n", urls.join(", ")),
+    });
     if let Some(key) = key {
         text.push_str(&format!("key = {}\n", quoted(&file(key)?)));
     }
@@ -424,7 +455,7 @@ mod tests {
 
     fn flags(urls: &[&str]) -> Connection {
         let url = urls.iter().map(|url| (*url).to_owned()).collect();
-        Connection { url, ca: None, api_key: None }
+        Connection { url, shards: None, shard: None, ca: None, api_key: None }
     }
 
     #[test]
@@ -522,7 +553,8 @@ mod tests {
             ca: Some("/x/ca.pem".into()),
             api_key: Some(Secret("with \"quotes\"".to_owned())),
         };
-        let text = written_text(&settings, Some(Path::new("/x/a.key")), Output::Json).unwrap();
+        let text =
+            written_text(&settings, None, Some(Path::new("/x/a.key")), Output::Json).unwrap();
         let profile = parse(&text).unwrap();
         assert_eq!(profile.settings(&flags(&[])).unwrap(), settings);
         assert_eq!(profile.key.as_deref(), Some(Path::new("/x/a.key")));

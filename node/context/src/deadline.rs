@@ -9,7 +9,7 @@ const FORMS: &str =
     "must be a duration such as 90s, 15m, 1h or 7d, or a date such as 2026-12-31T18:00+01:00";
 
 /// Parses a deadline into milliseconds since 1970. A day counts until its end.
-pub(super) fn parse(text: &str) -> Result<u64, String> {
+pub fn parse(text: &str) -> Result<u64, String> {
     after(clock::unix_ms(), bare(text))
 }
 
@@ -23,7 +23,7 @@ fn after(now_ms: u64, text: &str) -> Result<u64, String> {
 }
 
 /// Parses a positive duration into milliseconds.
-pub(super) fn duration(text: &str) -> Result<u64, &'static str> {
+pub fn duration(text: &str) -> Result<u64, &'static str> {
     let wanted = "must be a duration such as 90s, 15m, 1h or 7d";
     // `18:00:00` may be a time of day, `1M` a month, and `1,000s` a thousand seconds.
     if text.contains([':', ',']) || text.ends_with('M') {

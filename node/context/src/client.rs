@@ -6,19 +6,21 @@ mod messages;
 use std::{ops::Deref, path::Path, time::Duration};
 
 use cairn_base::exit::Failure;
-pub(super) use cairn_client::http::query;
+pub use cairn_client::http::query;
 use cairn_client::{
     Builder, Error, Parsed, TransactionId, Transient, Wait,
+    api::AssetHome,
     http::{Response, tls},
 };
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use ureq::tls::TlsConfig;
 
-pub(super) use self::messages::{failure, notice, repeatable_failure};
+pub use self::messages::{failure, notice, repeatable_failure};
 use super::{
     Context,
     json::Json,
+    ledgers::Ledgers,
     print::clip,
     profile::{Connection, Settings},
 };
@@ -28,21 +30,25 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Sends requests to one of several validators. The command prints answers as they are, so it reads
 /// them as [`Json`].
-pub(super) struct Client(pub(super) cairn_client::Client);
+#[derive(Clone)]
+pub struct Client(pub cairn_client::Client);
 
 /// A response with a status of success.
-pub(super) struct ApiResponse(Response);
+pub struct ApiResponse(Response);
 
 impl Client {
-    pub(super) fn new(connection: &Connection, context: &Context) -> Result<Self, Failure> {
-        Self::with(context.profile.settings(connection)?)
+    /// The client of one ledger. With shards it needs `--shard`.
+    pub fn new(connection: &Connection, context: &Context) -> Result<Self, Failure> {
+        Ledgers::open(connection, context)?.only("this")
     }
 
     /// A client for a command that shows the present state. Reads go on without a quorum, so it only
     /// warns if the validator may lack blocks.
-    pub(super) fn reading(connection: &Connection, context: &Context) -> Result<Self, Failure> {
-        let settings = context.profile.settings(connection)?;
-        let client = Self(Self::builder(&settings.urls, &settings).build().map_err(failure)?);
+    pub fn reading(connection: &Connection, context: &Context) -> Result<Self, Failure> {
+        Self::checked(Self::new(connection, context)?, &context.profile.plain_settings(connection)?)
+    }
+
+    pub(crate) fn checked(client: Self, settings: &Settings) -> Result<Self, Failure> {
         // This also passes over the validators that do not answer.
         let height = match client.0.status() {
             Ok(status) => status.height,
@@ -52,7 +58,7 @@ impl Client {
         };
         let url = client.url();
         let probe =
-            Self::builder(&[url], &settings).retries(0).request_timeout(CONFIRMATION_TIMEOUT);
+            Self::builder(&[url], settings).retries(0).request_timeout(CONFIRMATION_TIMEOUT);
         if probe.build().map_err(failure)?.current_height().is_err() {
             note!(
                 "warning: this answer may be out of date: {url} is at block {height}, and did not \
@@ -62,15 +68,18 @@ impl Client {
         Ok(client)
     }
 
-    pub(super) fn with(settings: Settings) -> Result<Self, Failure> {
+    /// A client with these settings.
+    pub fn with(settings: Settings) -> Result<Self, Failure> {
         Self::builder(&settings.urls, &settings).build().map(Self).map_err(failure)
     }
 
-    pub(super) fn builder(
-        urls: &[impl AsRef<str>],
-        Settings { ca, api_key, .. }: &Settings,
-    ) -> Builder {
-        let mut builder = cairn_client::Client::builder(urls).on_notice(notice);
+    /// Begins a client of these URLs, with the CA and the API key of the settings.
+    pub fn builder(urls: &[impl AsRef<str>], settings: &Settings) -> Builder {
+        Self::configured(cairn_client::Client::builder(urls), settings)
+    }
+
+    pub(crate) fn configured(builder: Builder, Settings { ca, api_key, .. }: &Settings) -> Builder {
+        let mut builder = builder.on_notice(notice);
         if let Some(path) = ca {
             builder = builder.ca_file(path);
         }
@@ -81,52 +90,58 @@ impl Client {
     }
 
     /// The typed calls. [`failure`] describes their errors.
-    pub(super) fn library(&self) -> &cairn_client::Client {
+    pub fn library(&self) -> &cairn_client::Client {
         &self.0
     }
 
+    /// The id of an asset in merged answers. An outside ledger can copy an id, so its assets keep that of the voucher.
+    pub fn home_id(&self, local: TransactionId, home: Option<AssetHome>) -> TransactionId {
+        let is_shard = |home: &AssetHome| {
+            self.0.shards().is_some_and(|all| all.of_chain(home.chain_id).is_ok())
+        };
+        home.filter(is_shard).map_or(local, |home| home.asset_id)
+    }
+
     /// The current URL.
-    pub(super) fn url(&self) -> &str {
+    pub fn url(&self) -> &str {
         self.0.url()
     }
 
     /// GETs a path; 404 is an error.
-    pub(super) fn get(&self, path: &str) -> Result<ApiResponse, Failure> {
+    pub fn get(&self, path: &str) -> Result<ApiResponse, Failure> {
         self.0.get(path).map(ApiResponse).map_err(failure)
     }
 
     /// GETs a path; 404 is `None`.
-    pub(super) fn find(&self, path: &str) -> Result<Option<ApiResponse>, Failure> {
+    pub fn find(&self, path: &str) -> Result<Option<ApiResponse>, Failure> {
         Ok(self.0.find(path).map_err(failure)?.map(ApiResponse))
     }
 
     /// Sends signed transactions in one request, and returns the report on each.
-    pub(super) fn send_batch(
-        &self,
-        batch: &[impl AsRef<[u8]>],
-        wait: Wait,
-    ) -> Result<Vec<Json>, Failure> {
+    pub fn send_batch(&self, batch: &[impl AsRef<[u8]>], wait: Wait) -> Result<Vec<Json>, Failure> {
         let reports: Vec<Box<RawValue>> = self.0.send_batch(batch, wait).map_err(failure)?;
         Ok(reports.iter().map(|report| json_of(report)).collect())
     }
 
     /// Checks that there is an asset with this id.
-    pub(super) fn check_asset(&self, id: &TransactionId) -> Result<(), Failure> {
+    pub fn check_asset(&self, id: &TransactionId) -> Result<(), Failure> {
         self.0.check_asset(id).map_err(failure)
     }
 
     /// Fetches a committed transaction and checks its id.
-    pub(super) fn transaction(&self, id: &TransactionId) -> Result<Parsed, Failure> {
+    pub fn transaction(&self, id: &TransactionId) -> Result<Parsed, Failure> {
         self.0.transaction(id).map_err(failure)
     }
 }
 
 impl ApiResponse {
-    pub(super) fn typed<T: DeserializeOwned>(&self) -> Result<T, Failure> {
+    /// The body as a type of the API.
+    pub fn typed<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         self.0.json().map_err(failure)
     }
 
-    pub(super) fn json(&self) -> Result<Json, Failure> {
+    /// The body, with numbers as they were written.
+    pub fn json(&self) -> Result<Json, Failure> {
         Json::parse(&self.body).map_err(|error| {
             Failure::general(format!("{} returned invalid JSON: {error}", self.url))
         })
@@ -142,18 +157,18 @@ impl Deref for ApiResponse {
 }
 
 /// TLS settings that trust the CA certificates of a file, or the public ones.
-pub(super) fn tls(ca: Option<&Path>) -> Result<TlsConfig, Failure> {
+pub fn tls(ca: Option<&Path>) -> Result<TlsConfig, Failure> {
     let file = |path: &Path| tls::Authorities::File(path.to_owned());
     tls::config(&ca.map_or(tls::Authorities::Public, file)).map_err(failure)
 }
 
 /// A part of an answer; null if it is nested too deeply.
-pub(super) fn json_of(raw: &RawValue) -> Json {
+pub fn json_of(raw: &RawValue) -> Json {
     Json::parse(raw.get().as_bytes()).unwrap_or_default()
 }
 
 /// The text of a JSON value, or a dash if it is not a string.
-pub(super) fn text(value: &Json) -> String {
+pub fn text(value: &Json) -> String {
     value.as_str().map_or_else(|| "-".to_owned(), clip_id)
 }
 

@@ -1,0 +1,127 @@
+//! Why a move has not arrived, or no shard can take a call.
+
+use cairn_ledger::ids::{ChainId, Hash};
+
+use super::{Error, joined};
+use crate::TransactionId;
+
+/// Why a move has not arrived.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum MoveError {
+    /// The ledger has no link of this name. Nothing was sent.
+    #[error("this ledger has no link `{0}`")]
+    UnknownLink(String),
+    /// The asset is a voucher, and the link does not lead to its home. Nothing was sent.
+    #[error("this asset has come from chain {0}, and can only move back there; nothing was sent")]
+    OnlyHome(ChainId),
+    /// The shares are locked, and will arrive or return without a further call.
+    #[error("move {id} is under way, and its shares will arrive or return by themselves: {why}")]
+    UnderWay {
+        /// The id of the move.
+        id: Hash,
+        /// Why the call waits no longer. It can be a validator's text.
+        why: String,
+    },
+    /// The move with this id has ended with a refund.
+    #[error(
+        "move {0} did not arrive before its deadline, and its shares were given back; a new move needs another idempotency key"
+    )]
+    Refunded(Hash),
+    /// The first of two hops has brought the shares to the sender's keys on this shard.
+    #[error("the shares have reached their home, {0}, and the second hop has not arrived: {1}")]
+    SecondHop(String, Error),
+    /// A move of the payer's shares to its own key has failed.
+    #[error("nothing was paid, because the payer's shares have to move first: {0}")]
+    BeforePayment(Error),
+}
+
+/// Why no shard can take a call. Nothing was sent.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ShardError {
+    /// The list of shards has this fault.
+    #[error("the list of shards is invalid: {0}")]
+    List(String),
+    /// No shard has this name. The list has these.
+    #[error("there is no shard `{0}`: the list has {names}", names = joined(.1, ", "))]
+    UnknownName(String, Vec<String>),
+    /// No shard has this chain.
+    #[error("chain {0} is not in the list of shards, which may be out of date")]
+    UnknownChain(ChainId),
+    /// A shard has a link to this further shard.
+    #[error(
+        "the list of shards lacks `{0}`, so the answer would be incomplete: get the current list"
+    )]
+    Incomplete(String),
+    /// This parameter of a query has no meaning across shards.
+    #[error("`{0}` holds within one shard: use the client of that shard")]
+    NeedsOneShard(&'static str),
+    /// The answer needs this shard, which gave this error.
+    #[error("the answer needs shard {0}: {1}")]
+    Unavailable(String, Error),
+    /// Anybody can copy a transaction that names no chain to another ledger.
+    #[error("{0} exists on several ledgers, because it names no chain: choose among {names}", names = joined(.1, ", "))]
+    Ambiguous(TransactionId, Vec<String>),
+    /// The keys have these amounts, and the call can neither choose a shard nor bring them together.
+    #[error("the keys have {}: name the shard to take the shares from, or move them to one", amounts(.0))]
+    Scattered(Vec<(String, u64)>),
+    /// The shares of a move are on this shard, which is its destination.
+    #[error("the shares are on {0} already: a transfer gives them to another key")]
+    AlreadyThere(String),
+    /// No shard has all that the other party of a swap gives.
+    #[error(
+        "a swap needs one shard, and the other party has its side on none: it has to get or move those shares first"
+    )]
+    NoCommonShard,
+    /// This shard lacks the current version of this class.
+    #[error(
+        "shard {0} has not got the current version of the class `{1}` yet: check its link to the first shard"
+    )]
+    ClassBehind(String, String),
+}
+
+impl MoveError {
+    /// Whether the shares are locked or may be, or wait at their home. A call with the same idempotency key goes on.
+    pub fn is_unfinished(&self) -> bool {
+        match self {
+            Self::SecondHop(_, Error::Move(cause)) => cause.is_unfinished(),
+            other => matches!(other, Self::UnderWay { .. } | Self::SecondHop(..)),
+        }
+    }
+
+    /// The outcome of a move to oneself does not change who owns what.
+    pub(super) fn is_transient(&self) -> bool {
+        match self {
+            Self::BeforePayment(Error::OutcomeUnknown { .. }) => true,
+            Self::BeforePayment(Error::Move(cause)) => cause.is_unfinished(),
+            Self::BeforePayment(cause) => cause.is_transient(),
+            _ => false,
+        }
+    }
+}
+
+impl ShardError {
+    pub(super) fn is_transient(&self) -> bool {
+        match self {
+            Self::Unavailable(_, cause) => cause.is_transient(),
+            other => matches!(other, Self::ClassBehind(..)),
+        }
+    }
+}
+
+impl From<MoveError> for Error {
+    fn from(error: MoveError) -> Self {
+        Self::Move(Box::new(error))
+    }
+}
+
+impl From<ShardError> for Error {
+    fn from(error: ShardError) -> Self {
+        Self::Shard(Box::new(error))
+    }
+}
+
+fn amounts(held: &[(String, u64)]) -> String {
+    Vec::from_iter(held.iter().map(|(shard, amount)| format!("{amount} on {shard}"))).join(", ")
+}

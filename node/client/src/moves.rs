@@ -1,0 +1,257 @@
+//! Moves shares to a linked ledger: locks them, and waits until the validators have carried them.
+
+use std::{fmt::Display, thread, time::Duration};
+
+use cairn_api_types::links::{MoveReport, MoveStage};
+use cairn_base::clock::{self, Stopwatch};
+use cairn_ledger::{
+    class::Class,
+    ids::Hash,
+    link::{Direction, Link, MoveTerm},
+    terms::ClassReference,
+};
+
+use crate::{
+    Client, Condition, Error, ErrorCode, Fault, MoveError, Notice, PaymentError, PublicKey, Result,
+    Seals, Sent, Share, SigningKey, TransactionId, Transfer, classes::make_set, http::Response,
+};
+
+/// The default deadline. It outlasts a restart of the other ledger, and a clock that is minutes behind.
+const DEADLINE_MS: u64 = 15 * 60_000;
+/// How often a lock takes the next tally of a link with a cap. Each time another move was faster.
+const TALLIES_MAX: usize = 200;
+/// The longest wait of one request.
+const POLL: Duration = Duration::from_secs(5);
+/// The pause before a validator is asked again.
+pub(crate) const PAUSE: Duration = Duration::from_millis(50);
+
+/// Shares for a receiver on another ledger: see [`Client::move_asset`] and [`crate::Shards::move_asset`].
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Move {
+    pub(crate) asset: TransactionId,
+    pub(crate) to_ledger: String,
+    pub(crate) receiver: Condition,
+    pub(crate) amount: Option<u64>,
+    pub(crate) from: Option<String>,
+    pub(crate) idempotency_key: Option<String>,
+    pub(crate) metadata: String,
+    pub(crate) seals: Seals,
+    pub(crate) until: Option<u64>,
+    pub(crate) timeout: Duration,
+}
+
+/// A move whose lock is committed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Moved {
+    /// The id of the move, which both ledgers know.
+    pub id: Hash,
+    /// The transfer that has locked the shares.
+    pub lock: Sent,
+    /// The number of shares.
+    pub amount: u64,
+    /// The shard that it leaves; `None` without shards.
+    pub from: Option<String>,
+    /// The name of the link.
+    pub to_ledger: String,
+    /// Its chains, owners and deadline.
+    pub record: cairn_ledger::link::Move,
+}
+
+impl Move {
+    /// Moves all that the keys have of an asset. `to_ledger` is the name of a link or a shard.
+    pub fn of(asset: TransactionId, to_ledger: impl AsRef<str>, receiver: PublicKey) -> Self {
+        Self::to_owners(asset, to_ledger, Condition::Ed25519(receiver))
+    }
+
+    /// The same for any condition, such as two of three keys.
+    pub fn to_owners(
+        asset: TransactionId,
+        to_ledger: impl AsRef<str>,
+        receiver: Condition,
+    ) -> Self {
+        Self {
+            asset,
+            to_ledger: to_ledger.as_ref().to_ascii_lowercase(),
+            receiver,
+            amount: None,
+            from: None,
+            idempotency_key: None,
+            metadata: "null".to_owned(),
+            seals: Seals::default(),
+            until: None,
+            timeout: Duration::from_secs(60),
+        }
+    }
+
+    /// Moves only so many shares.
+    pub fn amount(self, amount: u64) -> Self {
+        Self { amount: Some(amount), ..self }
+    }
+
+    /// The shard that has the shares. By default [`crate::Shards`] finds it.
+    pub fn from(self, shard: impl Into<String>) -> Self {
+        Self { from: Some(shard.into()), ..self }
+    }
+
+    /// Names the move, so that a repeated call goes on with it: see [`Transfer::idempotency_key`].
+    pub fn idempotency_key(self, name: impl Into<String>) -> Self {
+        Self { idempotency_key: Some(name.into()), ..self }
+    }
+
+    /// The metadata of the lock, which does not travel, and its sealed fields.
+    pub fn metadata(self, metadata: impl Display, seals: Seals) -> Self {
+        Self { metadata: metadata.to_string(), seals, ..self }
+    }
+
+    /// The deadline for the arrival, in milliseconds since 1970: at most a day ahead, by default 15 minutes.
+    pub fn until(self, unix_ms: u64) -> Self {
+        Self { until: Some(unix_ms), ..self }
+    }
+
+    /// How long a call waits for the outcome of a hop. The default is a minute.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
+    /// With a key, signing again is safe whatever a validator has said.
+    fn transfer(&self) -> Transfer {
+        let (transfer, condition) = (Transfer::of(self.asset), self.receiver.clone());
+        let transfer = match self.amount {
+            Some(amount) => transfer.share(Share { amount, condition }),
+            None => transfer.everything_to(condition),
+        };
+        let key = self.idempotency_key.clone().unwrap_or_else(|| Hash(clock::random()).to_string());
+        transfer.metadata(&self.metadata).seals(self.seals.clone()).idempotency_key(key)
+    }
+}
+
+impl Client {
+    /// Moves shares over a link, and returns when they have arrived.
+    ///
+    /// # Errors
+    /// After [`Error::OutcomeUnknown`] and [`MoveError::UnderWay`] they can still arrive.
+    pub fn move_asset(&self, wanted: &Move, keys: &[&SigningKey]) -> Result<Moved> {
+        let moved = self.lock(wanted, keys)?;
+        self.await_move(&moved, wanted.timeout).map(|()| moved)
+    }
+
+    /// Locks the shares of a move, and does not wait for their arrival. A refund goes to all keys together.
+    pub fn lock(&self, wanted: &Move, keys: &[&SigningKey]) -> Result<Moved> {
+        let owners = public_keys(keys)?;
+        self.chain_for_terms()?;
+        let link = self.link(&wanted.to_ledger, None)?.link;
+        let (mut term, mut transfer) = (self.move_term(wanted, &link, &owners)?, wanted.transfer());
+        let mut counts_itself = link.cap.is_some() && term.home_asset.is_none();
+        for _ in 0..TALLIES_MAX {
+            if counts_itself {
+                self.current_height()?;
+                let amount =
+                    wanted.amount.map_or_else(|| self.spendable(&owners, &wanted.asset), Ok)?;
+                let mut tallies =
+                    self.link(&link.name, Some(&wanted.asset))?.tallies.unwrap_or_default();
+                term.tally = Some(tallies.next(Direction::Out, false, amount));
+            }
+            transfer.terms.lock = Some(Box::new(term.clone()));
+            match self.transfer(&transfer, keys) {
+                Ok(lock) => {
+                    return self.moved_by(lock, link).map_err(|it| it.leaves_unknown(lock.id));
+                }
+                Err(error) if error.code() == Some(&ErrorCode::MoveTally) => counts_itself = true,
+                Err(error) => return Err(error),
+            }
+            thread::sleep(PAUSE);
+        }
+        Err(PaymentError::Contended(TALLIES_MAX).into())
+    }
+
+    /// Waits until this ledger, which has the lock, knows that a move has arrived.
+    ///
+    /// # Errors
+    /// [`MoveError::Refunded`], or [`MoveError::UnderWay`] after the timeout.
+    pub fn await_move(&self, moved: &Moved, timeout: Duration) -> Result<()> {
+        self.notify(&Notice::Locked(moved));
+        let (id, since) = (moved.id, Stopwatch::start());
+        loop {
+            let wait = timeout
+                .saturating_sub(since.elapsed())
+                .min(POLL)
+                .min(self.0.limits.request_timeout / 2);
+            let why = match self.move_report(&id, wait) {
+                Ok(Some(report)) if report.state == MoveStage::Settled => return Ok(()),
+                Ok(Some(report))
+                    if report.state == MoveStage::Refunded && self.confirms_refund(&id) =>
+                {
+                    return Err(MoveError::Refunded(id).into());
+                }
+                Ok(report) => report.and_then(|it| it.problem),
+                Err(error) => Some(error.to_string()),
+            };
+            if since.elapsed() >= timeout {
+                let why = why.unwrap_or_else(|| format!("it has no outcome after {timeout:?}"));
+                return Err(MoveError::UnderWay { id, why }.into());
+            }
+            self.fail_over(self.current());
+            thread::sleep(PAUSE);
+        }
+    }
+
+    /// After a false refund the caller would pay twice.
+    fn confirms_refund(&self, id: &Hash) -> bool {
+        let agrees =
+            |it: &Response| it.json().is_ok_and(|it: MoveReport| it.state == MoveStage::Refunded);
+        self.is_confirmed(&format!("/api/v2/moves/{id}"), agrees)
+    }
+
+    fn move_term(&self, wanted: &Move, link: &Link, owners: &[PublicKey]) -> Result<MoveTerm> {
+        let (class, home) = match self.origin(&wanted.asset) {
+            Ok(origin) => (origin.class, origin.home),
+            Err(error) if error.needs_state() => {
+                (self.class_from_state(&wanted.asset)?.as_ref().map(Class::reference), None)
+            }
+            Err(error) => return Err(error),
+        };
+        if let Some(home) = home.filter(|home| home.chain_id != link.chain) {
+            return Err(MoveError::OnlyHome(home.chain_id).into());
+        }
+        Ok(MoveTerm {
+            to: link.chain,
+            output: 0,
+            until: wanted.until.unwrap_or_else(|| clock::unix_ms() + DEADLINE_MS),
+            refund: together(owners),
+            home_asset: home.map(|home| home.asset_id),
+            class: class.map(|class| ClassReference { unique: Vec::new(), ..class }),
+            tally: None,
+        })
+    }
+
+    /// The lock can be that of an earlier call, with another deadline.
+    fn moved_by(&self, lock: Sent, link: Link) -> Result<Moved> {
+        let record = self.current_transaction(&lock.id)?.moved().cloned();
+        let record =
+            record.ok_or_else(|| Error::invalid(self.url(), Fault::OtherIdempotencyKey))?;
+        let from = self.shard_name().map(str::to_owned);
+        Ok(Moved {
+            id: record.id(),
+            lock,
+            amount: record.amount,
+            from,
+            to_ledger: link.name,
+            record,
+        })
+    }
+}
+
+/// At least one key.
+pub(crate) fn public_keys(keys: &[&SigningKey]) -> Result<Vec<PublicKey>> {
+    keys.first().ok_or(PaymentError::NoKey)?;
+    Ok(keys.iter().map(|key| key.public()).collect())
+}
+
+/// The condition that needs all of these keys.
+pub(crate) fn together(owners: &[PublicKey]) -> Condition {
+    let mut owners = owners.to_vec();
+    make_set(&mut owners);
+    Condition::all_of(&owners)
+}

@@ -1,0 +1,189 @@
+//! Chooses the shard of a write. A write that can be repeated gets the same shard each time, because each shard has
+//! idempotency keys of its own.
+
+use std::{thread, time::Duration};
+
+use cairn_base::clock::{self, Stopwatch};
+use cairn_ledger::class::Class;
+
+use super::{OnShard, Shards, list::candidates};
+use crate::{
+    Client, Create, Error, PaymentError, PublicKey, Result, Review, Sent, ShardError, SigningKey,
+    Split, Subject, Swap, TransactionId, Transfer,
+    create::Creation,
+    moves::{PAUSE, public_keys},
+    transfer::total,
+};
+
+/// How often a payment chooses its shard. Each time another payment of the same keys has taken the shares.
+const CHOICES_MAX: usize = 20;
+/// How long a creation waits for its class to reach the shard.
+const CLASS_WITHIN: Duration = Duration::from_secs(30);
+
+impl Shards {
+    /// Creates an asset on the shard of [`Shards::for_create`].
+    pub fn create(&self, asset: &Create, issuer: &SigningKey) -> Result<OnShard<Sent>> {
+        let shard = self.for_create(asset, issuer)?;
+        shard.create(asset, issuer).map(|sent| shard.answered(sent))
+    }
+
+    /// The shard of a new asset: that of the asset or the class that it depends on, or else one that follows from
+    /// its idempotency key, or else any that answers.
+    pub fn for_create(&self, asset: &Create, issuer: &SigningKey) -> Result<&Client> {
+        match (asset.terms.about, asset.terms.issue) {
+            (Some(Subject::Key(_)), _) => return Ok(self.first()),
+            (Some(Subject::Asset(id)), _) | (_, Some(id)) => return self.home(&id),
+            (None, None) => {}
+        }
+        let class = asset.class.as_ref().map(|name| self.current_class(name)).transpose()?;
+        if let Some(class) = class.filter(|class| !class.unique.is_empty()) {
+            return self.home_of_class(&class);
+        }
+        if let Some(parent) = asset.terms.parents.first() {
+            return self.home(parent);
+        }
+        let Some(text) = asset.idempotency_key.as_deref().or(asset.is_deterministic.then_some(""))
+        else {
+            let (before, after) =
+                self.0.split_at(usize::from_le_bytes(clock::random()) % self.0.len());
+            return Ok(after
+                .iter()
+                .chain(before)
+                .find(|it| it.chain_for_terms().is_ok())
+                .unwrap_or(&after[0]));
+        };
+        let all = candidates(&issuer.public(), text, self.0.len());
+        let chosen =
+            all.iter().copied().rfind(|at| *at < self.set().list.keyed_shards).unwrap_or(0);
+        for shard in all.into_iter().filter(|at| *at != chosen).map(|at| &self.0[at]) {
+            if has_created(shard, asset, issuer).map_err(|it| shard.needed(it))? {
+                return Ok(shard);
+            }
+        }
+        Ok(&self.0[chosen])
+    }
+
+    /// Pays on the shard of [`Shards::for_transfer`]. What the keys lack there moves first, with
+    /// [`crate::Notice::MovingFirst`].
+    pub fn transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<OnShard<Sent>> {
+        let (owners, (_, asset)) = (public_keys(keys)?, self.locate(&transfer.asset)?);
+        for _ in 0..CHOICES_MAX {
+            let shard = self.for_transfer(transfer, &owners)?;
+            match shard.transfer(&self.gather(transfer, shard, &owners, keys)?, keys) {
+                Err(error) if is_short(&error) => {}
+                outcome => return outcome.map(|sent| shard.answered(Sent { asset, ..sent })),
+            }
+        }
+        Err(PaymentError::Contended(CHOICES_MAX).into())
+    }
+
+    /// The shard of a payment: one on which the owners have the amount, or else the asset's home. A retirement, and
+    /// a payment with an idempotency key, are always made at the home.
+    pub fn for_transfer(&self, transfer: &Transfer, owners: &[PublicKey]) -> Result<&Client> {
+        if let Some(output) = transfer.named.first() {
+            return self.having(&output.transaction);
+        }
+        let (home, amount) = (self.home(&transfer.asset)?, total(transfer)?);
+        if transfer.has_idempotency_key() || transfer.terms.retire.is_some() {
+            return Ok(home);
+        }
+        let amount = match amount {
+            Some(amount) => amount,
+            None => self.holdings(&transfer.asset, owners)?.total(),
+        };
+        // A shard that is down matters only if no other can pay.
+        let pays =
+            |it: &&Client| self.covers(it, owners, (transfer.asset, amount)).unwrap_or(false);
+        Ok([home].into_iter().chain(&self.0).find(pays).unwrap_or(home))
+    }
+
+    /// The same as [`Client::offer`], on the named shard or on one where the other party has its side. The own side
+    /// moves there first.
+    pub fn offer(
+        &self,
+        swap: &Swap,
+        key: &SigningKey,
+        shard: Option<&str>,
+    ) -> Result<OnShard<Review>> {
+        let shard = self.for_swap(swap, key.public(), shard)?;
+        let mut local = swap.clone();
+        for &(asset, amount) in &swap.gives {
+            let _ =
+                self.gather(&swap.leg(asset, amount, swap.with), shard, &[key.public()], &[key])?;
+        }
+        for (asset, _) in local.gives.iter_mut().chain(&mut local.gets) {
+            let metadata = local.metadata.remove(asset);
+            *asset = self.id_on(shard, asset)?;
+            local.metadata.extend(metadata.map(|text| (*asset, text)));
+        }
+        shard.offer(&local, key).map(|review| shard.answered(review))
+    }
+
+    /// The same as [`Client::split`], on the shard that creates the parts. The shares move there first.
+    pub fn split(
+        &self,
+        split: &Split,
+        owner: &SigningKey,
+        issuer: &SigningKey,
+    ) -> Result<OnShard<Vec<Sent>>> {
+        let (retire, parts) = split.members(owner.public());
+        let shard = parts.first().map_or(Ok(self.first()), |part| self.for_create(part, issuer))?;
+        let mut local = split.clone();
+        local.parent = self.id_on(shard, &split.parent)?;
+        let parents = local.parts.iter_mut().flat_map(|part| &mut part.terms.parents);
+        parents.filter(|id| **id == split.parent).for_each(|id| *id = local.parent);
+        if !parts.is_empty() {
+            let _ = self.gather(&retire, shard, &[owner.public()], &[owner])?;
+        }
+        shard.split(&local, owner, issuer).map(|members| shard.answered(members))
+    }
+
+    fn for_swap(&self, swap: &Swap, own: PublicKey, named: Option<&str>) -> Result<&Client> {
+        let named = named.map(|name| self.shard(name)).transpose()?;
+        let sides = self.ask_all(|shard| {
+            let has = |key, legs: &[(TransactionId, u64)]| {
+                legs.iter().try_fold(true, |all, leg| {
+                    Result::<_>::Ok(all && self.covers(shard, &[key], *leg)?)
+                })
+            };
+            Ok((has(swap.with, &swap.gets)?, has(own, &swap.gives)?))
+        })?;
+        let possible = named
+            .map_or(self.all(), std::slice::from_ref)
+            .iter()
+            .filter(|it| sides[it.index()].value.0);
+        Ok(possible.min_by_key(|it| !sides[it.index()].value.1).ok_or(ShardError::NoCommonShard)?)
+    }
+}
+
+impl Client {
+    /// The current version of a class. A later shard waits until it has that of the first, unless the first is down.
+    pub(crate) fn newest_class(&self, name: &str) -> Result<Class> {
+        if self.index() > 0
+            && let Ok(Some(newest)) = self.first_shard().class(name)
+        {
+            let since = Stopwatch::start();
+            while self.class(name)?.is_none_or(|own| own.version < newest.version) {
+                if since.elapsed() > CLASS_WITHIN {
+                    return Err(ShardError::ClassBehind(self.label(), name.to_owned()).into());
+                }
+                thread::sleep(PAUSE);
+            }
+        }
+        self.current_class(name)
+    }
+}
+
+/// Whether a shard has the first run of a creation that can be repeated.
+fn has_created(shard: &Client, asset: &Create, issuer: &SigningKey) -> Result<bool> {
+    match &asset.idempotency_key {
+        Some(text) => shard.has_used(issuer.public(), text),
+        None => Ok(Creation::of(shard, asset, issuer)?.earlier(shard)?.is_some()),
+    }
+}
+
+/// Whether the keys have too little.
+pub(super) fn is_short(error: &Error) -> bool {
+    let Error::Payment(cause) = error else { return false };
+    matches!(**cause, PaymentError::Insufficient { .. } | PaymentError::NothingHeld { .. })
+}

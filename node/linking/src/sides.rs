@@ -1,0 +1,90 @@
+//! The two ledgers of a link.
+
+use std::path::PathBuf;
+
+use cairn_base::exit::Failure;
+use cairn_client::{Client, api::links::LedgerLinks};
+use cairn_console::print::harmless;
+use cairn_context::{
+    Context,
+    client::{self, failure},
+    profile::{Connection, Secret, Settings, checked_url},
+};
+use cairn_ledger::{ids::ChainId, link::Link};
+use clap::Args;
+
+/// A link, and how to reach both of its ledgers.
+#[derive(Debug, Args)]
+pub struct BothSides {
+    /// The name that this ledger has for the other one
+    #[arg(value_parser = crate::link_name)]
+    pub(crate) name: String,
+    /// URL of a validator of the other ledger; repeat it for each [default: those of the link]
+    #[arg(long, value_name = "URL", value_delimiter = ',', value_parser = checked_url)]
+    pub(crate) other_url: Vec<String>,
+    /// The certificate authority of the other ledger, in PEM
+    #[arg(long, value_name = "FILE")]
+    other_ca: Option<PathBuf>,
+    /// API key for the other ledger, which never gets that of this one
+    #[arg(long, env = "CAIRN_OTHER_API_KEY", value_name = "KEY", hide_env_values = true)]
+    other_api_key: Option<Secret>,
+    #[command(flatten)]
+    pub(crate) connection: Connection,
+}
+
+/// A ledger, as of its last decided block.
+pub(crate) struct Side {
+    /// Its name in messages.
+    pub(crate) name: String,
+    pub(crate) client: Client,
+    pub(crate) state: LedgerLinks,
+}
+
+impl BothSides {
+    /// The ledger to which a link leads.
+    pub(crate) fn other(&self, own: &Side, link: &Link) -> Result<Side, Failure> {
+        let shard =
+            own.client.shards().and_then(|shards| shards.of_chain(link.chain).ok().cloned());
+        let client = match shard.filter(|_| self.other_url.is_empty()) {
+            Some(shard) => shard,
+            None => {
+                let urls = if self.other_url.is_empty() { &link.urls } else { &self.other_url };
+                let (ca, api_key) = (self.other_ca.clone(), self.other_api_key.clone());
+                client::Client::with(Settings { urls: urls.clone(), ca, api_key })?.0
+            }
+        };
+        let other = Side::read(&link.name, client).map_err(|error| {
+            Failure::general(harmless(&error.to_string())).advise(
+                "--other-url, --other-ca and --other-api-key say how to reach the other ledger",
+            )
+        })?;
+        if other.state.chain != link.chain {
+            let (url, found) = (other.client.url(), other.state.chain);
+            return Err(Failure::general(format!(
+                "{url} serves chain {found}, and the link is to {}",
+                link.chain
+            )));
+        }
+        Ok(other)
+    }
+}
+
+impl Side {
+    pub(crate) fn own(connection: &Connection, context: &Context) -> Result<Self, Failure> {
+        Self::read("this ledger", client::Client::new(connection, context)?.0).map_err(failure)
+    }
+
+    pub(crate) fn read(name: &str, client: Client) -> cairn_client::Result<Self> {
+        client.chain_for_terms()?;
+        client.current_height()?;
+        Ok(Self { name: harmless(name), state: client.links()?, client })
+    }
+
+    pub(crate) fn named(&self, name: &str) -> Result<Link, Failure> {
+        self.client.link(name, None).map(|it| it.link).map_err(failure)
+    }
+
+    pub(crate) fn link_to(&self, chain: ChainId) -> Option<&Link> {
+        self.state.links.iter().map(|it| &it.link).find(|link| link.chain == chain)
+    }
+}

@@ -1,0 +1,151 @@
+//! Links, moves and shards with the command. Each ledger has one validator.
+
+use cairn_client::{Query, ShardList, Shards};
+use serde_json::{Value, json};
+
+use super::{Federation, Market, text, words};
+
+/// A market on the first of several ledgers, which are named `s0`, `s1` and so on.
+struct Ledgers {
+    market: Market,
+    others: Vec<Federation>,
+}
+
+impl Ledgers {
+    fn start(test: &str, count: usize) -> Self {
+        let start = |at| {
+            let mut federation =
+                Federation::found_of(3, &format!("{test}-{at}"), 1, 1, &crate::backend());
+            federation.start_all();
+            federation.nodes[0].commits();
+            federation
+        };
+        Self { market: Market::open(3, test), others: (1..count).map(start).collect() }
+    }
+
+    fn federation(&self, at: usize) -> &Federation {
+        at.checked_sub(1).map_or(&self.market.federation, |at| &self.others[at])
+    }
+
+    fn url(&self, at: usize) -> String {
+        format!("http://127.0.0.1:{}", self.federation(at).nodes[0].api)
+    }
+
+    fn as_member(&self, at: usize, line: &str) -> Value {
+        let key = self.federation(at).nodes[0].directory.join("member.key");
+        self.market.run(&format!("{line} --url {} --key {}", self.url(at), key.display()))
+    }
+
+    fn link(&self, from: usize, to: usize, flags: &str) {
+        let genesis = self.federation(to).scratch.0.join("genesis.json");
+        let line = format!(
+            "link vote s{to} {flags} --trust {} --other-url {}",
+            genesis.display(),
+            self.url(to)
+        );
+        assert_eq!(self.as_member(from, &line)["in_force"], true);
+    }
+
+    /// Makes the command use the first `count` ledgers as shards.
+    fn list(&mut self, count: usize, keyed: usize) -> Shards {
+        let shards =
+            (0..count).map(|at| json!({ "name": format!("s{at}"), "urls": [self.url(at)] }));
+        let list = json!({ "keyed_shards": keyed, "shards": Value::from_iter(shards) }).to_string();
+        self.market.write("shards.json", &list);
+        if !std::mem::take(&mut self.market.shell.url).is_empty() {
+            let profile = std::fs::read_to_string(self.market.shell.home.join("profile.toml"));
+            self.market
+                .write("profile.toml", &format!("shards = \"shards.json\"\n{}", profile.unwrap()));
+        }
+        Shards::new(&ShardList::read(list.as_bytes()).unwrap()).unwrap()
+    }
+}
+
+#[test]
+fn shares_cross_a_link_once_and_a_check_finds_an_arrival_that_is_gone() {
+    let mut ledgers = Ledgers::start("trade-links", 2);
+    let (market, south) = (&ledgers.market, ledgers.url(1));
+    let id = text(&market.run("asset create --data {} --amount 100"), "asset_id").to_owned();
+    let away = format!("asset move {id} 30 --to-ledger S1 --to b");
+    market.refuses(&away, "has no link `s1`");
+    ledgers.link(0, 1, "--cap 50");
+    market.refuses("link check s1", "does not exist");
+    market.refuses(&format!("{away} --idempotency-key k --timeout 10ms"), "is under way");
+    assert_eq!(market.list("move list").len(), 1);
+    ledgers.link(1, 0, "--no-cap");
+    market.run("link carry s1");
+    let moved = market.run(&format!("{away} --idempotency-key k"));
+    assert_eq!(market.run(&format!("move show {}", text(&moved, "move_id")))["state"], "settled");
+    market.refuses(&away, "LINK_CAP");
+    market.twice(&format!(
+        "asset move {id} --to-ledger s0 --to c:10 --key b --url {south} --idempotency-key k"
+    ));
+    assert_eq!(market.holdings(&id), [70, 0, 10]);
+    assert_eq!(market.holdings(&format!("{id} --url {south}")), [0, 20, 0]);
+    assert_eq!(market.run("link check s1")["moves"], 2);
+
+    ledgers.as_member(0, "link close s1 --yes");
+    market.refuses(&away, "LINK_NOT_OPEN");
+    let node = &mut ledgers.others[0].nodes[0];
+    node.kill();
+    std::fs::remove_dir_all(node.data()).unwrap();
+    node.start_and_serve();
+    node.commits();
+    let checked = ledgers.market.shell.run(&words("link check s1"));
+    let said = String::from_utf8_lossy(&checked.stdout);
+    assert!(said.contains("the shares are lost") && said.contains("exist twice"), "{checked:?}");
+    assert!(!checked.status.success());
+}
+
+#[test]
+fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
+    let mut ledgers = Ledgers::start("trade-shards", 3);
+    for (from, to) in [(0, 1), (0, 2), (1, 0), (2, 0), (1, 2), (2, 1)] {
+        ledgers.link(from, to, if to == 0 { "--as-first-shard" } else { "--as-shard" });
+    }
+    ledgers.list(2, 1);
+    ledgers.market.refuses("balance", "lacks `s2`");
+    let create = |market: &Market| {
+        [1, 2, 3, 4].map(|it| {
+            market.run(&format!("asset create --data {{}} --idempotency-key {it}"))["asset_id"]
+                .clone()
+        })
+    };
+    let before = create(&ledgers.market);
+    let (shards, market) = (ledgers.list(3, 3), &ledgers.market);
+    assert_eq!(create(market), before, "more shards repeat no creation");
+
+    market.run("class create stone --unique serial --home s2");
+    assert_eq!(market.run(r#"asset create --class stone --data {"serial":1}"#)["shard"], "s2");
+    market.run("class create eur");
+    market.run("asset create --class eur --data {} --amount 100 --shard s1");
+    market.twice("asset move EUR 60 --to-ledger s0 --to b --idempotency-key there");
+    let moved = market.twice("asset move EUR --to-ledger s2 --to a --key b --idempotency-key on");
+    assert_eq!(moved["hops"].as_array().unwrap().len(), 2);
+    assert_eq!(market.run("asset transfer --asset EUR --to c:50")["shard"], "s2");
+    market.refuses("asset transfer --asset EUR --to b:51", "can spend 50");
+    market.refuses("asset transfer --asset EUR --to b:45 --dry-run", "40 on s1, 10 on s2");
+    market.twice("asset transfer --asset EUR --to b:45 --idempotency-key pay");
+    let offer = market.shell.run(&words("swap offer --give stone/1 --get EUR:40 --with b"));
+    assert!(String::from_utf8_lossy(&offer.stderr).contains("from s2 to s1 first"), "{offer:?}");
+    market.write("offer.json", &String::from_utf8_lossy(&offer.stdout));
+    market.run("swap accept offer.json --key b --give EUR:40 --get stone/1");
+    assert_eq!((market.holdings("EUR"), market.holdings("stone/1")), ([45, 5, 50], [0, 1, 0]));
+    let supply = market.run("asset supply EUR");
+    assert_eq!((text(&supply, "circulating"), &supply["holders"]), ("100", &json!(3)));
+    assert!(market.shell.fails(2, &words("statement")).contains("--shard"));
+
+    let row = market.run("balance --asset EUR");
+    let (owner, asset) =
+        (text(&row, "owner").parse().unwrap(), text(&row, "asset_id").parse().unwrap());
+    assert_eq!(shards.balance(&owner, &asset).unwrap().total, 45);
+    let outputs = shards.outputs(&Query::new().asset(&asset).spent(false)).unwrap();
+    assert_eq!(
+        outputs.map(|it| it.unwrap().value.amount.parse::<u64>().unwrap()).sum::<u64>(),
+        100
+    );
+
+    ledgers.others[1].nodes[0].kill();
+    ledgers.market.refuses("balance", "needs shard s2");
+    ledgers.market.run(&format!("asset transfer --asset {asset} --to b:1"));
+}
