@@ -75,6 +75,8 @@ mod member_files;
 mod members;
 #[path = "processes/mock.rs"]
 mod mock;
+#[path = "processes/moves.rs"]
+mod moves;
 #[path = "processes/observer_admissions.rs"]
 mod observer_admissions;
 #[path = "processes/observers.rs"]

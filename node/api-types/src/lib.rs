@@ -17,6 +17,7 @@ pub mod erasures;
 mod events;
 mod federation;
 pub mod feed;
+pub mod links;
 pub mod lookup;
 mod observer_status;
 pub mod observers;
@@ -44,8 +45,8 @@ pub use blocks::{
     SignatureFields, WholeBlock,
 };
 pub use catalog::{
-    Action, AssetClass, AssetKind, AssetOrigin, AttachedFile, Attestation, ClassVersion, Count,
-    OutputEscrow, PolicyFields, PolicyInForce, PolicyVoter, PolicyVotes, Revocation,
+    Action, AssetClass, AssetHome, AssetKind, AssetOrigin, AttachedFile, Attestation, ClassVersion,
+    Count, OutputEscrow, PolicyFields, PolicyInForce, PolicyVoter, PolicyVotes, Revocation,
     UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues,
 };
 pub use codes::ErrorCode;

@@ -221,6 +221,12 @@ pub struct NodeStatus {
     /// The sinks that run in this node; absent without any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sinks: Vec<crate::SinkStatus>,
+    /// The links to other ledgers; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ledger_links: Vec<crate::links::LinkStatus>,
+    /// Why the links cannot become those of its file of links; otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub links_problem: Option<String>,
     /// Why the last request to the signer of the member key failed; `None` if it did not, or with a key
     /// file.
     pub signer_problem: Option<String>,
@@ -233,6 +239,12 @@ pub struct NodeStatus {
     /// How many of them were replaced.
     #[serde(default)]
     pub repaired: u64,
+    /// The store in use: `embedded` or `tikv`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store: Option<String>,
+    /// How far a change of the store is, or what it waits for, in one sentence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_change: Option<String>,
     /// Present if this node prunes, or lacks blocks that the others have pruned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pruning: Option<crate::PruningStatus>,
@@ -268,6 +280,12 @@ pub struct Status {
     /// The sinks that run in this node; absent without any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sinks: Vec<crate::SinkStatus>,
+    /// The links to other ledgers; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ledger_links: Vec<crate::links::LinkStatus>,
+    /// Why the links cannot become those of its file of links; otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub links_problem: Option<String>,
     /// Why the signer of the member key fails; absent while it works, and with a key file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer_problem: Option<String>,

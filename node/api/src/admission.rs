@@ -50,7 +50,7 @@ pub(super) struct RejectedTransaction {
 enum Missing {
     /// The transaction of an input.
     Input(TransactionId),
-    /// A class, an asset, a policy, a vote, the target of an erasure, or a change of observers.
+    /// A class, an asset, a policy, a link, a vote, the target of an erasure, or a change of observers.
     Entry,
 }
 
@@ -60,10 +60,18 @@ impl Missing {
             [Rule::ClassRequired, Rule::ClassMaker, Rule::PolicyNumber, Rule::PolicyQuorum];
         const OF_ERASURES: [Rule; 3] =
             [Rule::ErasureTarget, Rule::ErasureSigner, Rule::ErasureQuorum];
+        const OF_LINKS: [Rule; 5] = [
+            Rule::LinkUnknown,
+            Rule::LinkNotOpen,
+            Rule::LinkNumber,
+            Rule::LinkQuorum,
+            Rule::NoticeFalse,
+        ];
         match refusal {
             Refusal::InputUnknown(id) => Some(Self::Input(*id)),
             Refusal::Rule { rule, .. } if OF_POLICIES.contains(rule) => Some(Self::Entry),
             Refusal::Rule { rule, .. } if OF_ERASURES.contains(rule) => Some(Self::Entry),
+            Refusal::Rule { rule, .. } if OF_LINKS.contains(rule) => Some(Self::Entry),
             Refusal::Rule { rule: Rule::ObserverStale, .. } => Some(Self::Entry),
             _ => Prerequisite::may_cause(refusal.number()).then_some(Self::Entry),
         }

@@ -211,6 +211,7 @@ pub struct Api {
     certify_limit: v2::certify::CertifyLimit,
     certifier: OnceLock<Arc<dyn certified::Certify>>,
     erasing: OnceLock<v2::erasures::Erasing>,
+    linker: OnceLock<Arc<cairn_links::Linker>>,
 }
 
 /// The state as routes receive it.
@@ -277,6 +278,7 @@ impl Api {
             certify_limit: v2::certify::CertifyLimit::default(),
             certifier: OnceLock::new(),
             erasing: OnceLock::new(),
+            linker: OnceLock::new(),
         })
     }
 

@@ -30,8 +30,10 @@ mod federation;
 mod feed;
 mod filters;
 mod idempotency;
+mod links;
 pub(super) mod lists;
 mod lookups;
+mod moves;
 pub(crate) mod openapi;
 mod page;
 pub(super) mod parameters;
@@ -78,6 +80,13 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/erasures", get(erasures::list)),
         ("/api/v2/erasures/{id}", get(erasures::one)),
         ("/api/v2/erasure-plans", post(erasures::plan)),
+        ("/api/v2/links", get(links::list)),
+        ("/api/v2/links/{name}", get(links::one)),
+        ("/api/v2/links/{name}/deliveries", post(links::deliver)),
+        ("/api/v2/link-votes", post(links::votes)),
+        ("/api/v2/notices", post(links::notices)),
+        ("/api/v2/moves", get(moves::list)),
+        ("/api/v2/moves/{id}", get(moves::one)),
         ("/api/v2/blocks", get(blocks::list)),
         ("/api/v2/blocks/{height}", get(blocks::one)),
         ("/api/v2/blocks/{height}/receipts/{index}", get(receipts::at_place)),

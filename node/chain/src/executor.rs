@@ -12,7 +12,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::Arc,
+    sync::{Arc, Weak},
 };
 
 use cairn_ledger::{
@@ -129,6 +129,8 @@ pub struct Stored {
     pub tip: Tip,
     /// The ids of its transactions, as far as they are readable.
     pub ids: Vec<Option<TransactionId>>,
+    /// Its transactions as they were executed, until the executor frees them.
+    pub transactions: Weak<[Candidate]>,
     /// The federation for the next block.
     pub federation: FederationTip,
 }
@@ -596,7 +598,7 @@ impl Executor {
             self.electorate = federation.electorate();
             self.federation = federation.clone();
         }
-        Ok(Stored { block, tip, ids, federation })
+        Ok(Stored { block, tip, ids, transactions: Arc::downgrade(&self.stored), federation })
     }
 }
 

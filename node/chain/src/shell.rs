@@ -181,6 +181,9 @@ impl BlockInbox {
     }
 }
 
+/// Gets each block that the chain has stored, on its thread. It must return at once.
+pub type OnStored = Arc<dyn Fn(&crate::executor::Stored) + Send + Sync>;
+
 /// The components of a chain.
 pub struct Parts {
     /// Who votes on the next block, and who voted before. The chain runs until its validators change.
@@ -199,6 +202,8 @@ pub struct Parts {
     pub mesh: Arc<Mesh>,
     /// The mempool, which waits for decisions.
     pub mempool: Arc<Mempool>,
+    /// Is called after the mempool.
+    pub on_stored: OnStored,
     /// The metrics.
     pub metrics: Arc<Metrics>,
     /// The file for evidence, with one line each.
@@ -274,6 +279,7 @@ impl Parts {
             mesh: self.mesh.clone(),
             order: self.order.clone(),
             mempool: self.mempool.clone(),
+            on_stored: self.on_stored.clone(),
             evidence: self.evidence.clone(),
             may_fetch: self.may_fetch.clone(),
             inbox: inbox.clone(),

@@ -88,7 +88,7 @@ pub struct Remotes {
     pub urls: Vec<String>,
     /// The certificate authorities to trust instead of the public ones.
     pub ca: Option<PathBuf>,
-    /// The API key or token.
+    /// The API key or token; empty for none, not even that of the environment.
     pub api_key: Option<Secret>,
     /// A file with the key or token, which is read for each request.
     pub api_key_file: Option<PathBuf>,
@@ -135,7 +135,7 @@ impl Remote {
     fn exchange(&self, request: Request) -> Result<(u16, Vec<u8>), Box<dyn std::error::Error>> {
         let Request { bytes_max, timeout, .. } = request;
         let mut request = request.to(&self.root)?;
-        if let Some(key) = self.key()? {
+        if let Some(key) = self.key()?.filter(|it| !it.expose().is_empty()) {
             let value = format!("Bearer {}", key.expose()).parse();
             let value = value.map_err(|_| "the API key is not one line of text")?;
             request.headers_mut().insert(http::header::AUTHORIZATION, value);

@@ -41,7 +41,7 @@ mod tests;
 pub use groups::{GroupError, check_group_size};
 pub use outgoing::Outgoing;
 pub use prerequisites::Prerequisite;
-use state::{Insertion, MempoolState, TakenBatch};
+use state::{Insertion, MempoolState, Priority, TakenBatch};
 
 const LOG_TARGET: &str = "cairn_node::mempool";
 
@@ -198,9 +198,18 @@ impl Mempool {
         transactions: Vec<Arc<Admitted>>,
         trace: Option<Arc<TransactionTrace>>,
     ) -> Result<Vec<oneshot::Receiver<SubmitOutcome>>, Busy> {
+        self.submit_as(Priority::Normal, transactions, trace)
+    }
+
+    fn submit_as(
+        &self,
+        priority: Priority,
+        transactions: Vec<Arc<Admitted>>,
+        trace: Option<Arc<TransactionTrace>>,
+    ) -> Result<Vec<oneshot::Receiver<SubmitOutcome>>, Busy> {
         let (senders, receivers): (Vec<_>, Vec<_>) =
             transactions.iter().map(|_| oneshot::channel()).unzip();
-        self.enter(entries(transactions, senders.into_iter().map(Some), trace))?;
+        self.enter_as(priority, entries(transactions, senders.into_iter().map(Some), trace))?;
         Ok(receivers)
     }
 
@@ -211,6 +220,15 @@ impl Mempool {
         trace: Option<Arc<TransactionTrace>>,
     ) -> Result<(), Busy> {
         self.enter(entries(transactions, std::iter::repeat_with(|| None), trace))
+    }
+
+    /// Like [`Mempool::submit_each`], for the proofs that this node carries from other ledgers. They leave before the
+    /// transactions of clients, and have room beyond the limits, so load holds up no move that has begun.
+    pub fn submit_first(
+        &self,
+        transactions: Vec<Arc<Admitted>>,
+    ) -> Result<Vec<oneshot::Receiver<SubmitOutcome>>, Busy> {
+        self.submit_as(Priority::First, transactions, None)
     }
 
     /// Submits a transaction that a block is expected to refuse. It reserves no output, and the outcome of
@@ -355,11 +373,15 @@ impl Mempool {
     }
 
     fn enter(&self, entries: Vec<Insertion>) -> Result<(), Busy> {
+        self.enter_as(Priority::Normal, entries)
+    }
+
+    fn enter_as(&self, priority: Priority, entries: Vec<Insertion>) -> Result<(), Busy> {
         // Hashed without the lock, because a batch has up to a megabyte.
         let fingerprints = self.state.lock().fingerprints();
         let hashed =
             entries.iter().map(|entry| fingerprints.of(entry.transaction.bytes())).collect();
-        self.state.lock().enter(entries, hashed, Instant::now())?;
+        self.state.lock().enter(entries, hashed, priority, Instant::now())?;
         self.queued.notify_one();
         Ok(())
     }

@@ -11,7 +11,7 @@ use cairn_ledger::{
 /// Names a transaction on which another one depends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Prerequisite {
-    /// The maker of an input or of an asset.
+    /// The maker of an input or of an asset, or the delivery that proves a move.
     Transaction(TransactionId),
     /// The declaration of the version of a class with this key.
     Class(OutputReference),
@@ -26,7 +26,9 @@ impl Prerequisite {
             Some(Subject::Asset(asset)) => Some(asset),
             Some(Subject::Key(_)) | None => None,
         };
-        spent.chain(asset).chain(subject).map(Self::Transaction).chain(Self::class_of(transaction))
+        let delivery = transaction.payout().and_then(|payout| payout.delivery);
+        let makers = spent.chain(asset).chain(subject).chain(delivery);
+        makers.map(Self::Transaction).chain(Self::class_of(transaction))
     }
 
     /// The version of a class that a CREATE names, or the version before the one that it declares.
@@ -47,8 +49,14 @@ impl Prerequisite {
 
     /// Whether a missing prerequisite can be the cause of the refusal with this number.
     pub fn may_cause(refusal: u16) -> bool {
-        const RULES: [Rule; 4] =
-            [Rule::ClassUnknown, Rule::ClassVersion, Rule::ClassMismatch, Rule::SubjectUnknown];
+        const RULES: [Rule; 6] = [
+            Rule::ClassUnknown,
+            Rule::ClassVersion,
+            Rule::ClassMismatch,
+            Rule::SubjectUnknown,
+            Rule::MoveUnproven,
+            Rule::MoveTally,
+        ];
         refusal == Refusal::InputUnknown(TransactionId::default()).number()
             || RULES.iter().any(|rule| *rule as u16 == refusal)
     }

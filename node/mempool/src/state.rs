@@ -35,6 +35,17 @@ const LOAD_LIFETIME_MAX: Duration = Duration::from_secs(1);
 const BATCH_HEAD_BYTES: usize = 4;
 const LENGTH_BYTES: usize = 4;
 
+/// The transactions and bytes beyond the limits that only [`Priority::First`] can use.
+const RESERVE: (usize, usize) = (16_384, 32 << 20);
+
+/// Where transactions enter the queue.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Priority {
+    Normal,
+    /// Before all normal ones.
+    First,
+}
+
 /// A transaction that is submitted to the mempool.
 pub(super) struct Insertion {
     pub(super) transaction: Arc<Admitted>,
@@ -163,6 +174,8 @@ pub(super) struct MempoolState {
     pub(super) held: HeldMembers,
     /// Entries that wait to be appended to the log.
     queue: VecDeque<EntryId>,
+    /// So many at the front of the queue have [`Priority::First`].
+    queued_first: usize,
     /// Entries in the log that no block has decided yet, by position.
     in_log: BTreeMap<Position, Vec<EntryId>>,
     /// Entries that blocks have passed without a decision, by serial. Concurrent appends can reach
@@ -190,6 +203,7 @@ impl MempoolState {
             declaring: HashMap::new(),
             held: HeldMembers::default(),
             queue: VecDeque::new(),
+            queued_first: 0,
             in_log: BTreeMap::new(),
             deferred: BTreeMap::new(),
             by_age: VecDeque::new(),
@@ -263,6 +277,7 @@ impl MempoolState {
         &mut self,
         entries: Vec<Insertion>,
         fingerprints: Vec<u64>,
+        priority: Priority,
         now: Instant,
     ) -> Result<(), Busy> {
         if self.closed {
@@ -274,13 +289,21 @@ impl MempoolState {
         let sizes = self.sizes_of(&entries);
         let (count, bytes) =
             (sizes.iter().flatten().count(), sizes.iter().flatten().sum::<usize>());
-        if self.pending.len() + count > self.limits.transactions
-            || self.bytes + bytes > self.limits.bytes
+        let reserve = if priority == Priority::First { RESERVE } else { (0, 0) };
+        if self.pending.len() + count > self.limits.transactions.saturating_add(reserve.0)
+            || self.bytes + bytes > self.limits.bytes.saturating_add(reserve.1)
         {
             return Err(Busy { waiting: self.pending.len(), retry_after_s: 1 });
         }
+        let queued = self.queue.len();
         for ((entry, fingerprint), size) in entries.into_iter().zip(fingerprints).zip(sizes) {
             self.enter_one(entry, fingerprint, size.unwrap_or(0), now);
+        }
+        if priority == Priority::First {
+            for entry_id in self.queue.split_off(queued) {
+                self.queue.insert(self.queued_first, entry_id);
+                self.queued_first += 1;
+            }
         }
         Ok(())
     }
@@ -410,6 +433,7 @@ impl MempoolState {
                 entry_ids.push(entry_id);
             }
             self.queue.pop_front();
+            self.queued_first = self.queued_first.saturating_sub(1);
         }
         TakenBatch { batch, entry_ids }
     }

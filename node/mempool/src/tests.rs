@@ -218,6 +218,23 @@ async fn transactions_that_are_submitted_at_once_leave_in_one_batch() {
 }
 
 #[tokio::test]
+async fn carried_proofs_enter_a_full_mempool_and_leave_first_in_their_order() {
+    let limits = MempoolLimits { transactions: 1, ..MempoolLimits::default() };
+    let mempool = Mempool::start_with(None, limits, Arc::new(Metrics::new()), Box::new(|_| None));
+    let ids = |batch: &Outgoing| batch.transactions().iter().map(|it| it.id()).collect::<Vec<_>>();
+    mempool.submit_all(vec![one("client")], None).unwrap();
+    mempool.submit_first(vec![one("a"), one("b")]).unwrap();
+    assert!(mempool.submit_all(vec![one("late")], None).is_err());
+    let first = mempool.next_batch(1, BATCH_BYTES_MAX).await;
+    mempool.submit_first(vec![one("c")]).unwrap();
+    let rest = mempool.next_batch(9, BATCH_BYTES_MAX).await;
+    assert_eq!(
+        [ids(&first), ids(&rest)].concat(),
+        ["a", "b", "c", "client"].map(|it| one(it).id())
+    );
+}
+
+#[tokio::test]
 async fn submitters_get_the_reason_of_a_refusal() {
     let log = Log::new();
     let mempool = open(&log);

@@ -144,7 +144,7 @@ impl Follower {
         let history = query.history();
         let has_pending = mempool.waiting() > 0;
         let known = |bytes: &[u8]| has_pending.then(|| mempool.admitted(bytes)).flatten();
-        let Stored { block, tip, ids, federation } =
+        let Stored { block, tip, ids, federation, .. } =
             self.executor.commit_synced_knowing(block, known)?;
         let mut begins_epoch = false;
         if federation.changed() == tip.height {

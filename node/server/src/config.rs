@@ -15,6 +15,7 @@ use serde::Deserialize;
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_base::toml_text::parse_toml;
+use cairn_links::LinksFile;
 use cairn_mempool::MempoolLimits;
 use cairn_query::streams::StreamLimits;
 use cairn_telemetry::traces::TraceSettings;
@@ -27,6 +28,7 @@ mod traces;
 
 pub use api::ApiConfig;
 pub use observer::ObserverConfig;
+pub use cairn_store_change::StoreKind;
 pub use tikv::{TikvConfig, TikvTls};
 
 /// The implementation of the ordered log.
@@ -49,25 +51,6 @@ impl fmt::Display for OrderKind {
             Self::Raft => "raft",
             Self::Memory => "memory",
             Self::Direct => "direct",
-            Self::Tikv => "tikv",
-        })
-    }
-}
-
-/// Where blocks and the state are stored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, clap::ValueEnum)]
-#[serde(rename_all = "lowercase")]
-pub enum StoreKind {
-    /// In files on this validator's own volume, with unspent outputs in memory.
-    Embedded,
-    /// In a TiKV cluster, for ledgers that are too large for one machine.
-    Tikv,
-}
-
-impl fmt::Display for StoreKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Embedded => "embedded",
             Self::Tikv => "tikv",
         })
     }
@@ -124,6 +107,8 @@ pub struct Config {
     pub desired_members: Option<PathBuf>,
     /// The file with the observers that this member admits.
     pub desired_observers: Option<PathBuf>,
+    /// The file with the links that this member wants, and with its access to the other ledgers.
+    pub links: Option<LinksFile>,
     /// Whether this validator votes by itself for what that file has.
     pub approves: bool,
     /// Whether this validator approves the recovery of its chain by itself.
@@ -287,6 +272,7 @@ struct ConfigFile {
 struct FederationSection {
     members: Option<PathBuf>,
     observers: Option<PathBuf>,
+    links: Option<PathBuf>,
     approve: Option<Approval>,
     recover: Option<Approval>,
     #[serde(default)]
@@ -409,6 +395,7 @@ impl Config {
             peers,
             recovers: federation.recover == Some(Approval::Automatic),
             approves: federation.approve != Some(Approval::Manual),
+            links: LinksFile::of(base, federation.links, federation.members.as_deref()),
             desired_observers: federation.observers.map(|file| base.join(file)),
             desired_members: federation.members.map(|file| base.join(file)),
             order,

@@ -79,6 +79,7 @@ pub(crate) struct Node {
     pub(crate) tikv: Option<Tikv>,
     pub(crate) query: Arc<Query>,
     pub(crate) mempool: Arc<Mempool>,
+    pub(crate) linker: Arc<cairn_links::Linker>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) certifier: Arc<Certifier>,
     pub(crate) pruner: cairn_pruning::Pruner,
@@ -245,7 +246,9 @@ impl EpochOpener {
             signer.from = signer.from.max(promised.next());
         }
         let (node, consents) = (&self.node, self.node.consent_signer());
+        let linker = Arc::clone(&node.linker);
         let parts = Parts {
+            on_stored: Arc::new(move |stored| linker.stored(&stored.block, &stored.transactions)),
             store_repaired: self.node.store_repaired(),
             history: Arc::clone(&epoch.history),
             me: epoch.me,

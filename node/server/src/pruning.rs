@@ -123,10 +123,12 @@ async fn ask(links: &Links, peer: Peer, tip: Height) -> Option<(Peer, StoredRang
     Some((peer, StoredRange::decode(&answer.ok()?.ok()?).ok()?))
 }
 
-/// The blocks that the eraser and the node's own sinks still need.
+/// The blocks that the eraser, the links and the node's own sinks still need.
 fn holds(node: &Node, sinks: &[SinkStatus]) -> Vec<Hold> {
     let scanned = node.eraser.scanned();
     let mut holds = vec![(scanned, format!("erasures are known only up to block {scanned}"))];
+    let indexed = node.linker.prunable_to();
+    holds.extend(indexed.map(|to| (to, format!("open moves are recorded only up to block {to}"))));
     if node.config.sinks.runs_here() && sinks.is_empty() {
         holds.push((Height(0), "its sinks have not started".to_owned()));
     }

@@ -26,7 +26,7 @@ const TRANSACTIONS: &[f64] = &[1.0, 4.0, 16.0, 64.0, 128.0, 256.0, 512.0, 1024.0
 const ROUNDS: &[f64] = &[1.0, 2.0, 3.0, 4.0, 6.0, 10.0];
 
 /// Maximum number of routes of all ports, including "other".
-const ROUTES: usize = 90;
+const ROUTES: usize = 98;
 
 /// Maximum number of sinks in one node.
 pub const SINKS_MAX: usize = 18;
@@ -38,6 +38,7 @@ const ROUTE: Label =
 const STATUS: Label = ("status", Values::UpTo(16, "HTTP status"));
 const AT: Label = ("at", Values::Of(&["door", "log"]));
 const SINK: Label = ("sink", Values::UpTo(SINKS_MAX, "name of a sink"));
+const LINK: Label = ("link", Values::UpTo(64, "name of a link to another ledger"));
 const PENDING: Label = ("kind", Values::Of(&["outbox", "prepared"]));
 const STREAM: Label = ("kind", Values::Of(&["v1", "sse", "websocket"]));
 
@@ -347,6 +348,38 @@ cairn_metrics::metrics! {
     /// Blocks that came with a mark of erasure that no committed erasure covers.
     erasure_false_marks: Counter = counter("cairn_erasure_false_marks_total", "blocks");
 
+    // Links to other ledgers
+    /// 1 while the link is open, else 0.
+    link_open: Gauges = gauges("cairn_link_open", "boolean", &[LINK]);
+    /// 1 while the link is frozen, else 0.
+    link_frozen: Gauges = gauges("cairn_link_frozen", "boolean", &[LINK]);
+    /// 1 while the status of the link names a problem, else 0.
+    link_failing: Gauges = gauges("cairn_link_failing", "boolean", &[LINK]);
+    /// 1 while this validator is the carrier of the link, else 0.
+    link_carrying: Gauges = gauges("cairn_link_carrying", "boolean", &[LINK]);
+    /// Moves that are locked here for the other ledger.
+    link_open_moves: Gauges = gauges("cairn_link_open_moves", "moves", &[LINK]);
+    /// Age of the oldest move that is locked here for the other ledger.
+    link_oldest_move: Gauges = gauges("cairn_link_oldest_move_seconds", "seconds", &[LINK]);
+    /// Time since this validator last saw that the other ledger has the validators of the open link.
+    link_unchecked: Gauges = gauges("cairn_link_unchecked_seconds", "seconds", &[LINK]);
+    /// Committed transactions that this node has made for the link.
+    link_carried: Counters = counters("cairn_link_carried_transactions_total", "transactions", &[LINK]);
+    /// Requests to the other ledger that failed, or got a false proof.
+    link_source_errors: Counters = counters("cairn_link_source_errors_total", "requests", &[LINK]);
+    /// 1 while the links cannot become those of the file of links, else 0.
+    links_file_problem: Gauge = gauge("cairn_links_file_problem", "boolean");
+    /// Moves from this ledger that were locked, settled or refunded since the start.
+    moves: Counters = counters(
+        "cairn_moves_total", "moves",
+        &[("outcome", Values::Of(&["locked", "settled", "refunded"]))]
+    );
+    /// Time from the block of a lock to the block of its settlement.
+    move_duration: Histogram = histogram(
+        "cairn_move_seconds", "seconds",
+        LATENCY_SECONDS
+    );
+
     // The process
     /// Threads that run tasks.
     tokio_workers: Gauge = gauge("cairn_tokio_workers", "threads");
@@ -395,7 +428,7 @@ mod tests {
         cairn_metrics::assert_sound(metrics.described(), "cairn_");
         // With 31 validators, every route with every status, and every kind of failure of TiKV.
         let series: usize = metrics.described().iter().map(Described::series_max).sum();
-        assert!(series < 4800, "{series} series");
+        assert!(series < 5800, "{series} series");
     }
 
     #[test]

@@ -66,6 +66,8 @@ pub(super) fn needed(method: &Method, path: &str) -> Right {
                 | "/api/v2/receipts/verify"
                 | "/api/v2/unique-values"
                 | "/api/v2/erasure-plans"
+                | "/api/v2/link-votes"
+                | "/api/v2/notices"
         )
     {
         Right::Read
@@ -100,6 +102,8 @@ mod tests {
             ("GET",     "/api/v2/stream",                  Right::Read,  "following is reading"),
             ("POST",    "/api/v2/receipts/verify",         Right::Read,  "changes nothing"),
             ("POST",    "/api/v2/unique-values",           Right::Read,  "changes nothing"),
+            ("POST",    "/api/v2/notices",                 Right::Read,  "another ledger reads proofs"),
+            ("POST",    "/api/v2/links/b/deliveries",      Right::Write, ""),
             ("POST",    "/api/v1/transactions/",           Right::Write, ""),
             ("POST",    "/api/v2/transactions",            Right::Write, ""),
             ("POST",    "/",                               Right::Write, "not known to be harmless"),

@@ -9,9 +9,9 @@ use std::{
 use cairn_ledger::{
     election::Electorate,
     execution::row_of,
-    ids::OutputReference,
+    ids::{OutputReference, TransactionId},
     rules::{self, OutputState, Reads, View},
-    transaction::{Admitted, Parsed},
+    transaction::{Admitted, Declaration, Parsed},
 };
 
 use cairn_mempool::{Mempool, Prerequisite};
@@ -22,15 +22,24 @@ pub(super) struct Undecided<'a> {
     /// Admitted in this check, and not in `admitted` yet: most checks never need that map.
     unindexed: Vec<Arc<Admitted>>,
     admitted: HashMap<Prerequisite, Arc<Admitted>>,
+    /// The entries of the moves and deliveries in this check. Later ones continue their tallies.
+    of_moves: HashMap<OutputReference, TransactionId>,
 }
 
 impl<'a> Undecided<'a> {
     pub(super) fn new(mempool: &'a Mempool) -> Self {
-        Self { mempool, unindexed: Vec::new(), admitted: HashMap::new() }
+        Self { mempool, unindexed: Vec::new(), admitted: HashMap::new(), of_moves: HashMap::new() }
     }
 
     pub(super) fn add(&mut self, admitted: &Arc<Admitted>) {
         self.unindexed.push(Arc::clone(admitted));
+        if admitted.moved().is_some()
+            || matches!(admitted.declaration(), Some(Declaration::Delivery(_)))
+        {
+            self.of_moves.extend(
+                admitted.entries().iter().filter(|(_, value)| *value != admitted.id()).copied(),
+            );
+        }
     }
 
     /// The rows of these transactions, as if their undecided prerequisites were committed. It is a view of
@@ -48,6 +57,12 @@ impl<'a> Undecided<'a> {
             transactions: ids.into_iter().map(|id| (id, stored.transactions[&id])).collect(),
             outputs: outputs.into_iter().map(|at| (at, stored.outputs[&at].clone())).collect(),
         };
+        for (key, state) in &mut view.outputs {
+            let mut own = transactions.iter().flat_map(|it| it.entries());
+            if let Some(value) = self.of_moves.get(key).filter(|_| own.all(|(it, _)| it != key)) {
+                *state = OutputState::Spent(*value);
+            }
+        }
         let mut wanted: Vec<_> = transactions.iter().flat_map(|it| Prerequisite::of(it)).collect();
         let mut seen = HashSet::new();
         while let Some(next) = wanted.pop() {

@@ -174,6 +174,8 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         joining: current.joining,
         no_election_because: current.no_election_because,
         observers_problem: current.observers_problem,
+        ledger_links: current.ledger_links,
+        links_problem: current.links_problem,
         signer_problem: current.signer_problem,
         sinks,
         validator,

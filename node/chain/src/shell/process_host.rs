@@ -31,6 +31,7 @@ pub(super) struct ProcessHost {
     pub(super) mesh: Arc<Mesh>,
     pub(super) order: Arc<dyn Order>,
     pub(super) mempool: Arc<Mempool>,
+    pub(super) on_stored: super::OnStored,
     pub(super) evidence: PathBuf,
     pub(super) may_fetch: watch::Receiver<bool>,
     pub(super) inbox: Inbox,
@@ -102,6 +103,7 @@ impl Host for ProcessHost {
         self.ahead.store(waiting_bytes, Ordering::Relaxed);
         self.tip.send_replace(stored.tip.clone());
         self.mempool.decided(&stored.block, &stored.ids, times);
+        (self.on_stored)(stored);
     }
 
     fn keep_evidence(&mut self, evidence: &Evidence) -> io::Result<()> {

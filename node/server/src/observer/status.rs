@@ -57,6 +57,8 @@ pub(super) fn publish(
             sender.send_modify(|old| {
                 *old = NodeStatus {
                     sinks: old.sinks.clone(),
+                    ledger_links: old.ledger_links.clone(),
+                    links_problem: old.links_problem.clone(),
                     pruning: old.pruning.clone(),
                     erasure: old.erasure.clone(),
                     ..status
@@ -95,6 +97,7 @@ fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
         no_leader_because: None,
         unavailable_because: None,
     };
+    let store = store.status();
     NodeStatus {
         phase: Phase::Running,
         chain_id: tip.chain.to_string(),
@@ -119,6 +122,8 @@ fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
         certificate_expiry: metrics.tls_certificate_expiry.get(),
         rejected_files: cairn_api::rejected_files(),
         signer_problem: node.member_key.signer().and_then(|it| it.problem()).map(String::from),
+        store: store.name.map(String::from),
+        store_change: store.change,
         scrubbed_at: damage.read_ms.map(|ms| ms / 1000),
         damaged: damage.damaged,
         repaired: damage.repaired,

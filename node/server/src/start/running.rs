@@ -7,6 +7,7 @@ use cairn_api::{Admin, Api, ApiParts, Identity, NodeStatus, access::authorities_
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_erasure::{Eraser, EraserParts};
 use cairn_ledger::genesis::Genesis;
+use cairn_links::{LinkSettings, Linker, LinkerParts};
 use cairn_mempool::Mempool;
 use cairn_query::Query;
 use cairn_search::Search;
@@ -52,7 +53,7 @@ impl Running {
         signing: Option<Signing>,
         listeners: Listeners,
     ) -> Result<Self, Failure> {
-        let OpenedNode { genesis, history, member_key, store, tikv, http, .. } = opened;
+        let OpenedNode { genesis, history, member_key, store, stores, tikv, http, .. } = opened;
         let metrics = Arc::clone(&http.api.metrics);
         let delegator = Delegator {
             member: member_key.clone(),
@@ -68,6 +69,7 @@ impl Running {
         };
         let highest_stored_height =
             signing.as_ref().map(|it| it.highest_stored_height).unwrap_or_default();
+        let store = stores.change_to(config.store, store, highest_stored_height)?;
         let traces = open_traces(&config, &genesis, &metrics)?;
         let mempool = open_mempool(&config, &store, &metrics);
         let (status_sender, status) = watch::channel(NodeStatus::default());
@@ -85,7 +87,16 @@ impl Running {
         let certifier =
             Certifier::new(Arc::clone(&query), Arc::clone(&metrics), Arc::clone(&eraser));
         let pruner = crate::pruning::open(&config, &genesis, &store, &metrics)?;
+        let linker = Linker::open(LinkerParts {
+            store: Arc::clone(&store) as _,
+            query: Arc::clone(&query),
+            mempool: Arc::clone(&mempool),
+            metrics: Arc::clone(&metrics),
+            status: status_sender.clone(),
+            data: config.data.clone(),
+        });
         let node = Node {
+            linker,
             pruner,
             config,
             genesis,
@@ -133,6 +144,7 @@ impl Running {
             settings: settings(config, http.access),
         });
         node.certifier.attach(&api);
+        api.link_with(Arc::clone(&node.linker));
         api.erase_with(Arc::clone(&node.eraser), Arc::clone(&node.certifier) as _);
         let (stop_serving, stop) = watch::channel(false);
         let http = [
@@ -146,6 +158,12 @@ impl Running {
         let purger = Purger::new(Arc::clone(&node), Arc::clone(&search), api.streams());
         let host = ErasingNode { node: Arc::clone(&node), purger, status: sinks_status.clone() };
         servers.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));
+        let links = LinkSettings {
+            file: config.links.clone(),
+            member: config.approves.then(|| node.member_key.clone()),
+            is_observer: config.observer.is_some(),
+        };
+        servers.push(tokio::spawn(Arc::clone(&node.linker).run(links, stop.clone())));
         let sinks = SinkHost {
             api: api.router(),
             genesis: Arc::clone(genesis),

@@ -170,6 +170,8 @@ impl StatusReporter {
             status.send_if_modified(|old| {
                 let now = NodeStatus {
                     sinks: old.sinks.clone(),
+                    ledger_links: old.ledger_links.clone(),
+                    links_problem: old.links_problem.clone(),
                     pruning: old.pruning.clone(),
                     erasure: old.erasure.clone(),
                     ..now
@@ -298,7 +300,7 @@ impl StatusReporter {
     /// The fields that are read from their sources, without those that [`Self::status`] judges.
     fn facts(&mut self, chain: &ChainStatus) -> NodeStatus {
         let DamageCounts { damaged, repaired, read_ms, .. } = self.damage_counts();
-        let now = self.since.elapsed();
+        let (now, store) = (self.since.elapsed(), self.store.status());
         NodeStatus {
             phase: Phase::Running,
             chain_id: self.set.chain().to_string(),
@@ -329,6 +331,8 @@ impl StatusReporter {
             certificate_expiry: self.metrics.tls_certificate_expiry.get(),
             rejected_files: cairn_api::rejected_files(),
             signer_problem: self.signer.as_ref().and_then(|it| it.problem()).map(String::from),
+            store: store.name.map(String::from),
+            store_change: store.change,
             scrubbed_at: read_ms.map(|ms| ms / 1000),
             damaged,
             repaired,

@@ -1,0 +1,94 @@
+//! The proofs of a block's notices. They are computed once for all links.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{
+    block::{Block, Header, Lineage},
+    execution::Candidate,
+    ids::Height,
+    link::Evidence,
+    validator_set::ValidatorSet,
+};
+use cairn_store::StoreError;
+
+use crate::Linker;
+
+/// Maximum number of blocks and notices in the cache. A notice takes about 1 KiB.
+const WEIGHT_MAX: usize = 8192;
+
+/// For so long after a carrier has asked for new blocks, their proofs are computed in advance.
+const FOLLOWED_FOR: Duration = Duration::from_secs(40);
+
+/// `None` for a block without notices.
+type BlockEvidence = Option<Arc<Evidence>>;
+
+#[derive(Default)]
+pub(crate) struct EvidenceCache {
+    blocks: HashMap<Height, BlockEvidence>,
+    by_age: VecDeque<(Height, usize)>,
+    weight: usize,
+    pub(crate) followed: Option<Stopwatch>,
+}
+
+impl EvidenceCache {
+    /// Whether a block is known to have no notices.
+    pub(crate) fn is_without_notices(&self, height: Height) -> bool {
+        matches!(self.blocks.get(&height), Some(None))
+    }
+
+    fn insert(&mut self, height: Height, evidence: BlockEvidence) {
+        let weight = 1 + evidence.as_ref().map_or(0, |it| it.notices.len());
+        while self.weight + weight > WEIGHT_MAX
+            && let Some((oldest, its_weight)) = self.by_age.pop_front()
+        {
+            self.blocks.remove(&oldest);
+            self.weight -= its_weight;
+        }
+        if self.blocks.insert(height, evidence).is_none() {
+            self.by_age.push_back((height, weight));
+            self.weight += weight;
+        }
+    }
+}
+
+impl Linker {
+    /// `transactions` is `None` if the block has no notices.
+    pub(crate) fn keep_evidence(&self, block: &Block, transactions: Option<&[Candidate]>) {
+        let height = block.header.height;
+        let Some(transactions) = transactions else {
+            return self.evidence.lock().insert(height, None);
+        };
+        let is_followed =
+            self.evidence.lock().followed.as_ref().is_some_and(|it| it.elapsed() < FOLLOWED_FOR);
+        if is_followed && let Ok(voters) = self.voters_of(&block.header) {
+            let evidence = cairn_moves::evidence_of_executed(block, &voters, transactions);
+            self.evidence.lock().insert(height, evidence.map(Arc::new));
+        }
+    }
+
+    pub(crate) fn evidence_at(&self, height: Height) -> Result<BlockEvidence, StoreError> {
+        if let Some(known) = self.evidence.lock().blocks.get(&height) {
+            return Ok(known.clone());
+        }
+        let block = self.node.query.block_to_copy(height)?;
+        let voters = self.voters_of(&block.header)?;
+        let evidence = cairn_moves::evidence_of_block(&block, &voters).map(Arc::new);
+        self.evidence.lock().insert(height, evidence.clone());
+        Ok(evidence)
+    }
+
+    /// The history can lag behind the store while an epoch begins.
+    pub(crate) fn voters_of(&self, header: &Header) -> Result<Arc<ValidatorSet>, StoreError> {
+        let voters = self.node.query.validators_at(header.height);
+        let named = header.federation.as_ref().and_then(|it| it.lineage);
+        match named.is_none_or(|it| it.voters == Lineage::of(&voters, &[]).voters) {
+            true => Ok(voters),
+            false => Err(StoreError::Unreachable("the validators are changing".to_owned())),
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Requests to the nodes of another ledger.
+
+use std::{
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use cairn_api_types::{
+    Problem,
+    links::{NoticePage, NoticeRequest},
+};
+use cairn_base::terminal::harmless;
+use cairn_feed::{BodyKind, Remotes, Request, Transport};
+
+use crate::file::FileEntry;
+
+/// The time for an answer, beside the time that the request asks to wait.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+
+/// How this node reaches another ledger.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Endpoints {
+    urls: Vec<String>,
+    api_key_file: Option<PathBuf>,
+    ca_file: Option<PathBuf>,
+    ca_modified: Option<SystemTime>,
+}
+
+impl Endpoints {
+    /// The file has precedence over the elected URLs.
+    pub(crate) fn of(entry: &FileEntry, elected: &[String]) -> Self {
+        let urls = [&entry.connect, &entry.urls].into_iter().find(|it| !it.is_empty());
+        let urls = urls.map_or(elected, Vec::as_slice).iter();
+        Self {
+            urls: urls.map(|it| it.trim_end_matches('/').to_owned()).collect(),
+            api_key_file: entry.api_key_file.clone(),
+            ca_file: entry.ca_file.clone(),
+            ca_modified: entry.ca_file.as_ref().and_then(|it| it.metadata().ok()?.modified().ok()),
+        }
+    }
+
+    /// One source for each URL, and at least one.
+    pub(crate) fn open(&self) -> Result<Vec<Source>, String> {
+        let Self { urls, api_key_file, ca_file: ca, .. } = self.clone();
+        if urls.is_empty() {
+            return Err("it has no URL, so only clients carry: set `connect` in the file of links"
+                .to_owned());
+        }
+        // Without an empty key, the other ledger would get `CAIRN_API_KEY`, which is meant for this one.
+        let remotes = Remotes { urls, ca, api_key: Some(String::new().into()), api_key_file };
+        Ok(remotes.transports().map_err(|it| it.to_string())?.into_iter().map(Source).collect())
+    }
+}
+
+/// A node of the other ledger. Its errors do not name it, because the public status shows them.
+pub(crate) struct Source(Arc<dyn Transport>);
+
+impl Source {
+    pub(crate) fn url(&self) -> &str {
+        self.0.name()
+    }
+
+    pub(crate) async fn notices(&self, request: &NoticeRequest) -> Result<Vec<u8>, String> {
+        let body = serde_json::to_vec(request).expect("its keys are texts");
+        self.ask("notices", Some((BodyKind::Json, body)), request.wait_ms).await
+    }
+
+    pub(crate) async fn trust(&self) -> Result<Vec<u8>, String> {
+        self.ask("trust", None, 0).await
+    }
+
+    /// Only a proof shows what has become of the transactions.
+    pub(crate) async fn submit(&self, transactions: &[Vec<u8>]) -> Result<(), String> {
+        let list = [b"[", &*transactions.join(&b','), b"]"].concat();
+        self.ask("transactions?wait=committed", Some((BodyKind::Json, list)), 0).await.map(drop)
+    }
+
+    async fn ask(
+        &self,
+        route: &str,
+        body: Option<(BodyKind, Vec<u8>)>,
+        wait_ms: u64,
+    ) -> Result<Vec<u8>, String> {
+        let (path, timeout) =
+            (format!("/api/v2/{route}"), ANSWER_WITHIN + Duration::from_millis(wait_ms));
+        let (status, body) =
+            self.0.send(Request { path, body, bytes_max: NoticePage::BYTES_MAX, timeout }).await?;
+        let remedy = match status {
+            200..300 => return Ok(body),
+            401 | 403 => ": set `api_key_file` in the file of links",
+            404 | 405 => ": it is not the API of a node, or its version has no links",
+            _ => "",
+        };
+        let detail = serde_json::from_slice(&body)
+            .map(|it: Problem| format!(" ({:.200})", harmless(&it.detail)));
+        Err(format!("status {status}{}{remedy}", detail.unwrap_or_default()))
+    }
+}

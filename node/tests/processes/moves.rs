@@ -1,0 +1,251 @@
+//! Two ledgers carry moves while sources lie, carriers are cut off, and validators change.
+
+use std::fs;
+
+use axum::response::IntoResponse;
+use cairn_base::clock::unix_ms;
+use cairn_client::{
+    Move, Moved,
+    api::links::{NoticePage, NoticeRequest},
+};
+use cairn_ledger::{
+    ids::{ChainId, Height, TransactionId},
+    link::{Link, LinkState, Move as Record, MoveState, Tallies, voucher_id},
+    policy::Policy,
+    signature::SigningKey,
+    transaction::build::{self, Share},
+    vote::{VoteKind, vote_sign_bytes},
+};
+use cairn_moves::{Attempt, Author, State};
+use cairn_node::keys;
+use serde_json::Value;
+
+use super::{
+    client::{Client, id_of},
+    commands::Shell,
+    federation::{Federation, Node, until},
+    mock::MockServer,
+};
+
+/// The time that a move has to arrive, if it should, and if it should not.
+const LONG_MS: u64 = 600_000;
+const SHORT_MS: u64 = 3000;
+
+fn owner() -> SigningKey {
+    SigningKey::from_seed([7; 32])
+}
+
+/// Waits until the problem of a validator's link has these words.
+fn reports(node: &Node, words: &str) {
+    until(words, || {
+        node.status()?["ledger_links"][0]["problem"].as_str()?.contains(words).then_some(())
+    });
+}
+
+/// A ledger whose only link is called `other`.
+struct Ledger {
+    federation: Federation,
+    chain: ChainId,
+    url: String,
+    client: cairn_client::Client,
+}
+
+impl Ledger {
+    fn start(name: &str, validators: usize) -> Self {
+        let mut federation = Federation::found_changing(name, validators, validators);
+        for node in &federation.nodes {
+            let settings = fs::read_to_string(node.config()).unwrap();
+            fs::write(node.config(), format!("federation.links = 'links.toml'\n{settings}"))
+                .unwrap();
+        }
+        federation.start_all();
+        let url = format!("http://127.0.0.1:{}", federation.nodes[0].api);
+        let client = cairn_client::Client::new([url.clone()]).unwrap();
+        Self { chain: federation.genesis.chain(), federation, url, client }
+    }
+
+    fn node(&self) -> &Node {
+        &self.federation.nodes[0]
+    }
+
+    /// Has a validator vote for the link to `other`, and reach that at these URLs.
+    fn lists(&self, validator: usize, Self { chain, url, .. }: &Self, connect: &[&str]) {
+        let file = self.federation.nodes[validator].directory.join("links.toml");
+        let text =
+            format!("[links.other]\nchain = '{chain}'\nurls = ['{url}']\nconnect = {connect:?}");
+        fs::write(file.with_extension("new"), text).unwrap();
+        fs::rename(file.with_extension("new"), file).unwrap();
+    }
+
+    fn link(&self) -> Link {
+        until("the link is elected", || self.client.link("other", None).ok()).link
+    }
+
+    fn commit(&self, transaction: &[u8]) -> TransactionId {
+        let (status, body) = Client::new().commit(self.node().api, transaction).unwrap();
+        assert_eq!(status, 202, "{body}");
+        id_of(transaction)
+    }
+
+    fn elect(&self, link: &Link) {
+        let member = keys::read(&self.node().directory.join("member.key")).unwrap();
+        self.commit(&Author::new(self.chain, &member).vote(link));
+        self.commit(&Author::new(self.chain, &member).elect(link, 0));
+    }
+
+    fn create(&self) -> TransactionId {
+        self.commit(
+            &build::create("null", "null", &[Share::to(owner().public(), 100)], &owner()).unwrap(),
+        )
+    }
+
+    fn lock(&self, asset: TransactionId, amount: u64, within_ms: u64) -> Moved {
+        let wanted = Move::of(asset, "other", owner().public()).amount(amount);
+        self.client.lock(&wanted.until(unix_ms() + within_ms), &[&owner()]).unwrap()
+    }
+
+    fn get(&self, route: &str) -> Option<Value> {
+        Client::new().json(self.node().api, &format!("/api/v2/{route}"))
+    }
+
+    fn reaches(&self, moved: &Moved, state: &str) {
+        until(state, || {
+            self.get(&format!("moves/{}?wait_ms=500", moved.id)).filter(|it| it["state"] == state)
+        });
+    }
+
+    fn balance(&self, asset: TransactionId) -> u64 {
+        self.client.balance(&owner().public(), &asset).unwrap()
+    }
+
+    fn notices(&self, request: &NoticeRequest) -> NoticePage {
+        let asked =
+            ureq::post(format!("{}/api/v2/notices", self.url)).content_type("application/json");
+        let answer = asked.send(serde_json::to_vec(request).unwrap()).unwrap();
+        NoticePage::decode(&answer.into_body().read_to_vec().unwrap()).unwrap()
+    }
+
+    fn deliver(&self, page: &NoticePage) -> Value {
+        let answer =
+            Client::new().post(self.node().api, "/api/v2/links/other/deliveries", &page.encode());
+        serde_json::from_str(&answer.unwrap().1).unwrap()
+    }
+}
+
+#[test]
+fn validators_carry_moves_past_faulty_sources_and_carriers() {
+    let (mut home, away) = (Ledger::start("moves-home", 1), Ledger::start("moves-away", 2));
+    let empty = NoticePage {
+        chain: home.chain,
+        next: Height(1 << 40),
+        is_linked: true,
+        ..Default::default()
+    };
+    let omits = MockServer::start(move |_| empty.encode().into_response());
+    let babbles = MockServer::start(|_| "no page".into_response());
+    home.lists(0, &away, &[]);
+    away.lists(0, &home, &[&omits.url, &babbles.url, &home.url]);
+    away.lists(1, &home, &[]);
+    assert_eq!((home.link().chain, away.link().chain), (away.chain, home.chain));
+
+    // The only carrier that can work begins with the source that omits everything.
+    away.lists(1, &home, &[&babbles.url]);
+    reports(&away.federation.nodes[1], "no node of the other ledger gives proofs");
+    let asset = home.create();
+    let voucher = voucher_id(home.chain, asset);
+    home.reaches(&home.lock(asset, 30, LONG_MS), "settled");
+    away.reaches(&away.lock(voucher, 10, LONG_MS), "settled");
+
+    // A move outlives a restart, and the validators that have certified its lock.
+    away.lists(0, &home, &[&babbles.url]);
+    reports(away.node(), "no node of the other ledger gives proofs");
+    let waiting = home.lock(asset, 5, LONG_MS);
+    let shell = Shell::at(&home.federation.scratch.0, home.node().api);
+    shell.says(&[
+        "federation",
+        "propose",
+        "power",
+        "validator-0",
+        "2",
+        "--key=validator-0/member.key",
+    ]);
+    home.federation.nodes[0].kill();
+    home.federation.nodes[0].start_and_serve();
+    until("the move is listed", || {
+        home.get("moves").filter(|it| it["items"][0]["id"] == waiting.id.to_string())
+    });
+    // The validator on duty stays cut off.
+    away.lists(1, &home, &[]);
+    home.reaches(&waiting, "settled");
+    assert_eq!((away.link().number, home.balance(asset), away.balance(voucher)), (2, 75, 25));
+
+    assert!(home.federation.nodes[0].stop().success());
+    [home, away].iter().for_each(|it| it.federation.nothing_alarming());
+}
+
+/// The state of a ledger on which nothing has arrived.
+struct Untouched;
+
+impl State for Untouched {
+    fn move_state(&mut self, _: &Record) -> MoveState {
+        MoveState::default()
+    }
+    fn tallies(&mut self, _: ChainId, _: TransactionId) -> Tallies {
+        Tallies::default()
+    }
+    fn has_voucher(&mut self, _: TransactionId) -> bool {
+        false
+    }
+    fn class_version(&mut self, _: &str) -> u32 {
+        0
+    }
+    fn policy(&mut self) -> Policy {
+        Policy::default()
+    }
+}
+
+#[test]
+fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
+    let (home, away) = (Ledger::start("carried-home", 1), Ledger::start("carried-away", 1));
+    home.lists(0, &away, &[]);
+    let (link, asset) = (home.link(), home.create());
+    let unanswered = home.lock(asset, 1, SHORT_MS);
+    reports(home.node(), "no open link to this one");
+    home.reaches(&unanswered, "refunded");
+
+    // Without a URL only clients carry: by transactions of their own, or by a page.
+    let validators =
+        serde_json::from_value(home.get("links").unwrap()["validators"].take()).unwrap();
+    let back = Link { chain: home.chain, validators, urls: Vec::new(), ..link.clone() };
+    away.elect(&back);
+    let open = NoticeRequest { open_for_ms: Some(0), ..NoticeRequest::of(away.chain, &back) };
+    let both = [2, 3].map(|amount| home.lock(asset, amount, LONG_MS));
+    let (evidence, attempt) =
+        (home.notices(&open).evidence, Attempt { now_ms: unix_ms(), is_retry: false });
+    let plan = Author::new(away.chain, &owner()).carry(&back, &evidence, &mut Untouched, attempt);
+    Client::new().commit_many(away.node().api, &plan.transactions).unwrap();
+    both.iter().for_each(|it| home.reaches(it, "settled"));
+    let (third, page) = (home.lock(asset, 4, LONG_MS), home.notices(&open));
+    let mut forged = page.clone();
+    forged.evidence[0].block.certificate.signatures[0].1[0] ^= 1;
+    assert!(away.deliver(&forged)["detail"].as_str().unwrap().contains("is false"));
+    assert_eq!([&page, &page].map(|it| away.deliver(it)["transactions"].take()), [2, 0]);
+    home.reaches(&third, "settled");
+
+    // The validator of `away` signs a second block of one height.
+    let stranded = home.lock(asset, 8, SHORT_MS);
+    let mut fork = away.notices(&NoticeRequest::of(home.chain, &link));
+    let mut twin = fork.heads[0].clone();
+    twin.header.time_ms += 1;
+    let (block, round) = (twin.header.id(), twin.certificate.round);
+    let vote =
+        vote_sign_bytes(&away.chain, VoteKind::Precommit, twin.header.height, round, Some(block));
+    let key = keys::read(&away.node().data().join("consensus.key")).unwrap();
+    (twin.certificate.block, twin.certificate.signatures) = (block, vec![(0, key.sign(&vote))]);
+    fork.heads.push(twin);
+    assert_eq!(home.deliver(&fork)["problem"], "the link other is frozen");
+    reports(home.node(), "a recovery or a fork");
+    home.elect(&Link { number: 3, state: LinkState::Closed, ..link });
+    home.reaches(&stranded, "refunded");
+    assert_eq!((home.balance(asset), away.balance(voucher_id(home.chain, asset))), (91, 9));
+}
