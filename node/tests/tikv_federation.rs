@@ -11,6 +11,8 @@ use std::sync::{
 
 #[path = "tikv/admin.rs"]
 mod admin;
+#[path = "tikv/archives.rs"]
+mod archives;
 #[path = "processes/client.rs"]
 mod client;
 #[path = "processes/crashes.rs"]
@@ -30,6 +32,8 @@ mod members;
 mod network;
 #[path = "tikv/outages.rs"]
 mod outages;
+#[path = "tikv/parity.rs"]
+mod parity;
 #[path = "tikv/partial_writes.rs"]
 mod partial_writes;
 #[path = "tikv/servers.rs"]

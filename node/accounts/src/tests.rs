@@ -15,8 +15,9 @@ use cairn_ledger::{
 };
 use cairn_store::{
     DamagedBlocks, Store,
-    embedded::{Embedded, IdRange},
+    embedded::Embedded,
     memory::MemoryStore,
+    snapshot_parts,
     testing::{Draft, Federation, Signed, create, key},
 };
 use serde_json::{Value, json};
@@ -303,12 +304,11 @@ async fn after_a_join_from_a_snapshot_it_waits_for_the_earlier_blocks_and_says_s
     });
     let blocks =
         [1, 2, 3].map(|amount| chain.federation.commit(&*source, &[chain.give(amount).bytes]));
-    let chunk = |shard| source.snapshots().unwrap().chunk(Height(2), IdRange::of_shard(shard));
-    let mut shards = (0..=u8::MAX).map(|shard| vec![chunk(shard).unwrap().unwrap().into()]);
+    let mut parts = snapshot_parts(source.snapshots().unwrap(), Height(2)).map(Result::unwrap);
     joined
         .snapshots()
         .unwrap()
-        .install(&blocks[1], blocks[2].header.state_root, &mut shards)
+        .install(&blocks[1], blocks[2].header.state_root, &mut parts)
         .unwrap();
     let accounts =
         Accounts::open(AccountsSettings::default(), joined.clone(), Arc::default()).unwrap();

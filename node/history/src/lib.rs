@@ -312,7 +312,8 @@ impl History {
             StoreError::Unreachable(_) if store.incomplete_because().is_some() => {
                 let why =
                     format!("{COPIES}/{height} is lost, and the validator joined from a snapshot");
-                corrupt(height, &format!("{why}: remove snapshot/, so that it joins again"))
+                let files = "snapshot/ (with TiKV: tikv.secret, tikv.keys and tip.pinned)";
+                corrupt(height, &format!("{why}: remove {files}, so that it joins again"))
             }
             StoreError::Pruned { .. } => {
                 let why = format!("{COPIES}/{height} is lost, and the block is pruned");

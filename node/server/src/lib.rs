@@ -41,6 +41,6 @@ pub use failures::store_failure;
 pub use governance::{RunningMembers, power_advice};
 pub use observer::{ObserverSetup, ObserverSetupReport};
 pub use recovery::signed_by_earlier_version;
-pub use start::{genesis_of, open_store, run};
+pub use start::{discard_store_in, genesis_of, open_store, open_store_in, run};
 
 const LOG_TARGET: &str = "cairn_node::node";

@@ -1,6 +1,7 @@
 //! Runs a validator: opens its files, starts mesh, log, chain and API in this order, and stops them in
 //! the opposite order.
 
+mod backends;
 pub(crate) mod founding;
 mod genesis;
 mod http;
@@ -14,14 +15,19 @@ mod store;
 mod tikv;
 mod trust;
 
-use cairn_base::exit::Failure;
+use std::path::Path;
+
+use cairn_base::exit::{ExitCode, Failure};
 use cairn_store::Findings;
 
+pub use self::{
+    backends::{discard_store_in, open_store, open_store_in},
+    genesis::genesis_of,
+};
 use self::{
     founding::FoundedNode, listeners::Listeners, pid_file::PidFile, running::Running,
     shutdown::ShutdownSignal,
 };
-pub use self::{genesis::genesis_of, store::open_store};
 pub(crate) use self::{opened::OpenedNode, store::read_history, tikv::Tikv};
 use crate::{LOG_TARGET, config::Config};
 
@@ -39,6 +45,7 @@ pub fn run(config: Config) -> Result<(), Failure> {
         store = %config.store,
         "starts"
     );
+    check_not_importing(&config.data)?;
     cairn_heap::trim_while_quiet()
         .map_err(|error| Failure::general(format!("a thread does not start: {error}")))?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -54,6 +61,17 @@ pub fn run(config: Config) -> Result<(), Failure> {
             None => Ok(()),
         }
     })
+}
+
+/// Refuses the data directory of an import or a restore that has not ended. Those move `store.json` there last.
+fn check_not_importing(data: &Path) -> Result<(), Failure> {
+    let has = |name| data.join(name).exists();
+    if has(".importing") && !has("store.json") || has("importing") && !has("imported") {
+        let why = format!("{} has a restore or an import that has not ended", data.display());
+        let remedy = "wait for it, run it again, or empty the directory";
+        return Err(Failure::new(ExitCode::DataDirectory, why).advise(remedy));
+    }
+    Ok(())
 }
 
 /// Opens, starts, and runs until a signal ends it.

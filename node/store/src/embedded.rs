@@ -19,7 +19,7 @@
 //! [`Renewal::new_index`], [`StateFiles::writer`], [`BlockFiles::rewriting`], [`Work`], [`State`],
 //! [`QueryIndex::open`], the others of [`BlockFiles`].
 
-mod backfill;
+pub(crate) mod backfill;
 mod block_files;
 mod chunks;
 mod cores;
@@ -30,7 +30,7 @@ mod indexing;
 mod install;
 mod last_spent;
 mod opening;
-mod outputs;
+pub(crate) mod outputs;
 mod pruning;
 mod query_index;
 mod reading;
@@ -52,7 +52,6 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use cairn_base::{clock::Stopwatch, pace::Pace};
 use cairn_ledger::{
     block::Block,
@@ -66,19 +65,30 @@ use cairn_metrics::Histogram;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
-pub use self::chunks::IdRange;
 use self::{
     block_files::BlockFiles, chunks::Chunks, index::Index, indexing::Indexer,
     last_spent::LastSpent, opening::Opened, query_index::QueryIndex, renewal::Renewal,
     scrub::Scrub, state::State, state_files::StateFiles,
 };
 use super::{
-    DamageCounts, DamagedBlocks, Findings, Maintenance, Snapshots, Store, StoreError, StoreWriter,
+    DamageCounts, DamagedBlocks, Findings, Maintenance, SnapshotPart, Snapshots, Store, StoreError,
+    StoreStatus, StoreWriter,
     files::Directory,
     pool,
     rows::Rows,
     threads::{Monitor, Workers},
 };
+pub use crate::IdRange;
+
+/// Its files and directories in the data directory.
+const FILES: [&str; 6] = [
+    install::DIRECTORY,
+    renewal::DIRECTORY,
+    query_index::DIRECTORY,
+    "index.damaged",
+    snapshot::DIRECTORY,
+    "blocks",
+];
 
 /// Limits that tests reduce.
 #[derive(Clone, Copy, Debug)]
@@ -178,6 +188,37 @@ impl Embedded {
         )
     }
 
+    /// Opens the store in the directory of an open store in TiKV.
+    ///
+    /// # Errors
+    /// Those of [`Embedded::open`] with [`DamagedBlocks::Refuse`].
+    pub fn open_beside(
+        directory: Arc<Directory>,
+        genesis: Arc<Genesis>,
+    ) -> Result<Self, StoreError> {
+        let (options, findings) = (Options::default(), &Findings::ignored());
+        let opened = Opened::read(directory, genesis, DamagedBlocks::Refuse, options, findings)?;
+        Self::start(opened, options, findings)
+    }
+
+    /// Its locked directory.
+    pub fn directory(&self) -> Arc<Directory> {
+        Arc::clone(&self.directory)
+    }
+
+    /// Whether a directory has files of such a store.
+    pub fn is_in(directory: &Path) -> bool {
+        FILES.iter().any(|name| directory.join(name).exists())
+    }
+
+    /// Deletes a store that is not open.
+    ///
+    /// # Errors
+    /// When a file cannot be removed. The call may be repeated.
+    pub fn delete(directory: &Directory) -> Result<(), StoreError> {
+        directory.remove(&FILES)
+    }
+
     /// Starts the threads.
     fn start(opened: Opened, options: Options, findings: &Findings) -> Result<Self, StoreError> {
         pool::start();
@@ -194,7 +235,7 @@ impl Embedded {
         let Opened { blocks, index, state, writer, directory } = opened;
         let renewal = index.as_ref().and_then(Index::partial_to).map(|_| Height(1));
         let work = Arc::new(Monitor::new(Work { renewal, ..Work::default() }));
-        let (tips, directory) = (watch::Sender::new(state.tip.height), Arc::new(directory));
+        let tips = watch::Sender::new(state.tip.height);
         let (blocks, state) = (Arc::new(blocks), Arc::new(RwLock::new(state)));
         let state_files = Arc::new(StateFiles {
             writer: Mutex::new(writer),
@@ -319,6 +360,10 @@ impl Store for Embedded {
         Some(self)
     }
 
+    fn status(&self) -> StoreStatus {
+        StoreStatus { name: Some("embedded"), change: None }
+    }
+
     fn interrupt(&self) {
         self.work.update(|work| work.interrupted = true);
     }
@@ -435,9 +480,9 @@ impl Snapshots for Embedded {
         &self,
         last: &Block,
         state_root: Hash,
-        shards: &mut dyn Iterator<Item = Vec<Bytes>>,
+        parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(), StoreError> {
-        Self::install(self, last, state_root, shards)
+        self.install_parts(last, state_root, parts)
     }
 
     fn first_absent(&self) -> Option<Height> {

@@ -168,6 +168,17 @@ impl Directory {
         self.path.join(name)
     }
 
+    /// Removes files and directories durably, in this order.
+    pub(super) fn remove(&self, names: &[&str]) -> Result<(), StoreError> {
+        for path in names.iter().map(|name| self.join(name)).filter(|path| path.exists()) {
+            let removed =
+                if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
+            removed.map_err(io_error("removing", &path))?;
+            sync_directory(&self.path)?;
+        }
+        Ok(())
+    }
+
     fn check_label(
         &self,
         chain: ChainId,

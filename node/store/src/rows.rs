@@ -105,7 +105,7 @@ impl Rows {
             let (id, asset) = (parsed.id(), parsed.asset());
             rows.committed.push(Committed { id, index, asset });
             let spends = parsed.inputs().iter().filter_map(|input| input.spends);
-            rows.spent.extend(spends.chain(parsed.retired()).map(|at| (at, id)));
+            rows.spent.extend(spends.chain(parsed.withdrawn()).map(|at| (at, id)));
             rows.entries.extend(parsed.entries());
             rows.created.extend((0..).zip(parsed.outputs()).map(|(output, made)| Created {
                 at: OutputReference { transaction: id, index: output },

@@ -10,7 +10,10 @@ use cairn_base::{
     files::{is_full, open_uncached},
     pace::Pace,
 };
-use fjall::{AbstractTree as _, Database, Keyspace, UserKey, UserValue};
+use fjall::{
+    AbstractTree as _, Database, Keyspace, KeyspaceCreateOptions, UserKey, UserValue,
+    config::{PartitioningPolicy, PinningPolicy},
+};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::{StoreError, files::io_error};
@@ -19,6 +22,15 @@ use crate::{StoreError, files::io_error};
 pub fn open(path: &Path, cache_bytes: u64) -> Result<Database, fjall::Error> {
     let builder = Database::builder(path).cache_size(cache_bytes);
     builder.max_cached_files(Some(64)).worker_threads(1).open()
+}
+
+/// The options of a tree whose memory does not grow: its filters and indexes are read in parts, through the cache.
+pub fn partitioned() -> KeyspaceCreateOptions {
+    KeyspaceCreateOptions::default()
+        .filter_block_partitioning_policy(PartitioningPolicy::all(true))
+        .index_block_partitioning_policy(PartitioningPolicy::all(true))
+        .filter_block_pinning_policy(PinningPolicy::disabled())
+        .index_block_pinning_policy(PinningPolicy::disabled())
 }
 
 /// Writes all rows or none. They are durable when this returns. Of several rows with the same key,

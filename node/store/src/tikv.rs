@@ -14,18 +14,22 @@
 //! The pieces of a block are written, and the tip is moved to it, at the same time; then the validator
 //! pins that tip, which commits the block. Blocks above the pinned tip do not exist. The pinned tip takes
 //! precedence, so that a rollback of TiKV is detected ([`opening`]). [`remote`] has the calls to TiKV,
-//! and [`fault_injection`] the faults for the simulation.
+//! and [`fault_injection`] the faults for the simulation. [`chunks`] serves a snapshot, [`install`] begins with one,
+//! and [`backfill`] is the history before it.
 //!
-//! A thread that holds several locks takes them in this order: [`Committer::commits`] or
-//! [`BlockKeys::rewriting`], [`Signals`], [`State`].
+//! A thread that holds several locks takes them in this order: [`TikvStore::fetched`], [`Committer::commits`],
+//! [`BlockKeys::rewriting`], [`TikvStore::reader`], [`Signals`], [`State`].
 
 mod authenticated;
+mod backfill;
 mod block_keys;
+mod chunks;
 mod commit;
 mod families;
 pub mod fault_injection;
 mod index;
 mod index_reads;
+mod install;
 mod keyring;
 mod opening;
 mod overlay;
@@ -45,7 +49,8 @@ use std::{ops::RangeInclusive, path::Path, sync::Arc, time::Duration};
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     genesis::Genesis,
-    ids::{Height, OutputReference, PublicKey, TransactionId},
+    ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
+    limits::BLOCK_BYTES_MAX,
     protocol::Protocol,
     rules::{Reads, View},
     state::{Changes, StateHash},
@@ -63,15 +68,23 @@ use self::{
     opening::Opened,
     overlay::Overlay,
     reading::RowReader,
-    remote::{RemoteKeys, TikvKeys},
+    remote::{RemoteKeys, TikvKeys, remove_range},
     scrub::Scrub,
     signals::Signals,
     writer::RowWriter,
 };
 use super::{
-    AssetRange, DamageCounts, Findings, Located, Maintenance, Spent, Store, StoreError,
-    StoreReader, StoreWriter, files::Directory, threads::Workers,
+    AssetRange, DamageCounts, Findings, IdRange, Located, Maintenance, SnapshotPart, Snapshots,
+    Spent, Store, StoreError, StoreReader, StoreStatus, StoreWriter,
+    files::Directory,
+    pruned::{Horizon, first_arrival},
+    threads::Workers,
 };
+
+/// Its files in the data directory, beside the index and the pinned tip.
+const SECRET: &str = "tikv.secret";
+const KEYS: &str = "tikv.keys";
+const NOTE: &str = "tikv.damaged";
 
 /// Limits that tests reduce.
 #[derive(Clone, Copy, Debug)]
@@ -101,7 +114,12 @@ pub struct TikvStore {
     blocks: Arc<BlockKeys>,
     index: Arc<Index>,
     state: Arc<RwLock<State>>,
-    reader: RowReader,
+    /// Reads share it, so that none sees the index of a snapshot with the state before it.
+    reader: RwLock<RowReader>,
+    /// It is locked while blocks before a snapshot are stored or pruned.
+    fetched: Mutex<backfill::FetchedBlocks>,
+    /// The last of them, for readers.
+    fetched_to: Mutex<Height>,
     writer: Arc<RowWriter>,
     committer: Committer,
     scrub: Arc<Scrub>,
@@ -111,7 +129,7 @@ pub struct TikvStore {
     pruning: Mutex<removal::PruningProgress>,
     workers: Workers,
     /// Dropped last, so that the directory stays locked until then.
-    directory: Directory,
+    directory: Arc<Directory>,
 }
 
 /// The state that reads see. It changes only by complete blocks.
@@ -157,25 +175,90 @@ impl TikvStore {
         validator: &str,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let plain = |remote: TikvKeys| -> Arc<dyn RemoteKeys> { Arc::new(remote) };
-        Self::open_over(space, directory, genesis, validator, Options::default(), findings, plain)
+        let directory = Self::claim(directory, &genesis, findings)?;
+        Self::open_over(space, directory, genesis, validator, Options::default(), findings, |it| {
+            Arc::new(it)
+        })
+    }
+
+    /// Opens the store in the directory of an open embedded store.
+    ///
+    /// # Errors
+    /// Those of [`TikvStore::open`].
+    pub fn open_beside(
+        space: Space,
+        directory: Arc<Directory>,
+        genesis: Arc<Genesis>,
+        validator: &str,
+    ) -> Result<Self, StoreError> {
+        let (options, findings) = (Options::default(), &Findings::ignored());
+        Self::open_over(space, directory, genesis, validator, options, findings, |it| Arc::new(it))
+    }
+
+    /// Keeps erasures from deleting blocks of the validator's other volumes, one of which may still be in use.
+    pub fn spare_other_volumes(&mut self) {
+        self.all_volumes = None;
+    }
+
+    /// Its locked directory.
+    pub fn directory(&self) -> Arc<Directory> {
+        Arc::clone(&self.directory)
+    }
+
+    /// Whether a directory has the files of such a store.
+    pub fn is_in(directory: &Path) -> bool {
+        directory.join(SECRET).exists()
+    }
+
+    /// Deletes a store that is not open. Without `space`, its keys stay in TiKV.
+    ///
+    /// # Errors
+    /// When TiKV does not respond, or a file cannot be removed. The call may be repeated.
+    pub fn delete(
+        space: Option<&Space>,
+        directory: &Directory,
+        validator: &str,
+    ) -> Result<(), StoreError> {
+        directory.remove(&[
+            KEYS,
+            pinned::FILE,
+            index::DRAFT,
+            index::DIRECTORY,
+            "rows.damaged",
+            NOTE,
+        ])?;
+        if let Some(space) = space.filter(|_| Self::is_in(directory.path())) {
+            let volume = Secret::read_or_make(&directory.join(SECRET))?.volume();
+            remove_range(
+                &TikvKeys::new(space_of(validator, space).below(&volume)),
+                vec![0]..vec![0xFF],
+            )?;
+        }
+        // Last, because it names the keys.
+        directory.remove(&[SECRET])
+    }
+
+    fn claim(
+        path: &Path,
+        genesis: &Genesis,
+        findings: &Findings,
+    ) -> Result<Arc<Directory>, StoreError> {
+        let chain = genesis.chain();
+        Directory::claim(path, chain, findings, |path| Ok(pinned::is_of_chain(path, chain)))
+            .map(Arc::new)
     }
 
     fn open_over(
         space: Space,
-        directory: &Path,
+        held: Arc<Directory>,
         genesis: Arc<Genesis>,
         validator: &str,
         options: Options,
         findings: &Findings,
         over: impl FnOnce(TikvKeys) -> Arc<dyn RemoteKeys>,
     ) -> Result<Self, StoreError> {
-        let chain = genesis.chain();
-        let held = Directory::claim(directory, chain, findings, |path| {
-            Ok(pinned::is_of_chain(path, chain))
-        })?;
-        let secret = Secret::read_or_make(&held.join("tikv.secret"))?;
-        let all = space.below(&format!("v-{validator}"));
+        let secret = Secret::read_or_make(&held.join(SECRET))?;
+        let all = space_of(validator, &space);
         let remote = over(TikvKeys::new(all.below(&secret.volume())));
         let all = TikvKeys::new(all);
         opening::log_other_volumes(&all, &secret.volume(), findings)?;
@@ -192,6 +275,19 @@ impl TikvStore {
     /// [`StoreError::Unreachable`] when TiKV does not respond.
     pub fn scrub(&self) -> Result<ScrubReport, StoreError> {
         self.scrub.run(true)
+    }
+
+    /// Reads a list, which needs the rows of all blocks. The horizon is 0 if the index has those of the pruned ones.
+    fn list<T>(
+        &self,
+        read: impl FnOnce(&RowReader, Horizon) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        let reader = self.reader.read();
+        self.check_complete()?;
+        read(
+            &reader,
+            Horizon(if self.index.base().has_skipped { self.pruned_to() } else { Height(0) }),
+        )
     }
 
     fn of_trusted_block<T>(
@@ -214,6 +310,9 @@ impl TikvStore {
         if height == Height(0) || height > self.state.read().tip.height {
             return Ok(None);
         }
+        if self.absent().contains(&height) {
+            self.check_complete()?;
+        }
         read().map_err(|error| match error {
             StoreError::Corrupt { .. } => {
                 self.scrub.was_found_damaged(height, &error);
@@ -222,6 +321,11 @@ impl TikvStore {
             other => other,
         })
     }
+}
+
+/// The keys of all volumes of a validator.
+fn space_of(validator: &str, chain: &Space) -> Space {
+    chain.below(&format!("v-{validator}"))
 }
 
 impl Drop for TikvStore {
@@ -242,7 +346,7 @@ impl StoreReader for TikvStore {
     }
 
     fn view(&self, reads: &Reads) -> Result<View, StoreError> {
-        self.reader.view(reads)
+        self.reader.read().view(reads)
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
@@ -258,7 +362,7 @@ impl StoreReader for TikvStore {
     }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
-        self.reader.locate(id)
+        self.reader.read().locate(id)
     }
 
     fn transactions_along(
@@ -266,11 +370,16 @@ impl StoreReader for TikvStore {
         asset: &TransactionId,
         range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
-        self.reader.transactions_along(asset, range)
+        let arrived = first_arrival(self, asset)?;
+        self.list(|reader, horizon| {
+            let created = reader.creation(asset)?.or(arrived);
+            horizon.along(created, range, reader.transactions_along(asset, range)?)
+        })
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
-        self.reader.last_transaction_of(asset)
+        let arrived = first_arrival(self, asset)?;
+        self.list(|reader, horizon| horizon.last(reader.last_transaction_of(asset)?.or(arrived)))
     }
 
     fn outputs_of(
@@ -279,7 +388,10 @@ impl StoreReader for TikvStore {
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
-        self.reader.outputs_of(owner, spent, most)
+        self.list(|reader, horizon| {
+            horizon.spent(spent)?;
+            reader.outputs_of(owner, spent, most)
+        })
     }
 
     fn outputs_between(
@@ -289,7 +401,10 @@ impl StoreReader for TikvStore {
         newest_first: bool,
         least: usize,
     ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-        self.reader.outputs_between(owner, &heights, newest_first, least)
+        self.list(|reader, horizon| {
+            let found = reader.outputs_between(owner, &heights, newest_first, least)?;
+            horizon.between(&heights, newest_first, least, found)
+        })
     }
 
     fn pruned_to(&self) -> Height {
@@ -299,11 +414,24 @@ impl StoreReader for TikvStore {
     fn unavailable_because(&self) -> Option<String> {
         self.tikv.unavailable_because()
     }
+
+    fn incomplete_because(&self) -> Option<String> {
+        self.backfill().map(|backfill| backfill.to_string())
+    }
+
+    fn snapshot_height(&self) -> Option<Height> {
+        Some(self.index.base().unindexed()).filter(|it| !it.is_empty()).map(|it| it.end)
+    }
 }
 
 impl StoreWriter for TikvStore {
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        self.committer.commit(block, changes, &self.directory)
+        self.committer.commit(&[(block, changes)], &self.directory)
+    }
+
+    fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
+        let blocks: Vec<_> = blocks.iter().map(|(block, changes)| (block, changes)).collect();
+        self.committer.commit(&blocks, &self.directory)
     }
 
     fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
@@ -334,7 +462,10 @@ impl Maintenance for TikvStore {
     }
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
-        self.scrub.repair(block)
+        match self.absent().contains(&block.header.height) {
+            true => self.add_earlier(block),
+            false => self.scrub.repair(block),
+        }
     }
 
     fn distrust(&self, height: Height) {
@@ -369,7 +500,43 @@ impl Maintenance for TikvStore {
     }
 }
 
+impl Snapshots for TikvStore {
+    fn output_count(&self) -> u64 {
+        self.reader.read().output_count()
+    }
+
+    fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError> {
+        self.reader.read().chunk(height, range, BLOCK_BYTES_MAX)
+    }
+
+    fn install(
+        &self,
+        last: &Block,
+        state_root: Hash,
+        parts: &mut dyn Iterator<Item = SnapshotPart>,
+    ) -> Result<(), StoreError> {
+        self.install_parts(last, state_root, parts)
+    }
+
+    fn first_absent(&self) -> Option<Height> {
+        Some(self.absent()).filter(|it| !it.is_empty()).map(|it| it.start)
+    }
+
+    fn absent_count(&self) -> usize {
+        let absent = self.absent();
+        absent.end.0.saturating_sub(absent.start.0) as usize
+    }
+}
+
 impl Store for TikvStore {
+    fn snapshots(&self) -> Option<&dyn Snapshots> {
+        Some(self)
+    }
+
+    fn status(&self) -> StoreStatus {
+        StoreStatus { name: Some("tikv"), change: None }
+    }
+
     fn interrupt(&self) {
         self.tikv.close();
         self.signals.request(|work| work.closing = true);

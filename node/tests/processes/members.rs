@@ -119,15 +119,13 @@ fn validators_join_leave_and_lose_a_volume_while_clients_write() {
     for node in &mut federation.nodes {
         node.kill();
     }
-    if super::backend().store == "embedded" {
-        for line in [
-            "export --config validator-1/cairn.toml --out ledger",
-            "verify ledger ledger --genesis genesis.json",
-        ] {
-            let mut command = Command::new(env!("CARGO_BIN_EXE_cairn"));
-            let done = command.args(line.split(' ')).current_dir(&federation.scratch.0).output();
-            assert!(done.as_ref().unwrap().status.success(), "{line}: {done:?}");
-        }
+    for line in [
+        "export --config validator-1/cairn.toml --out ledger",
+        "verify ledger ledger --genesis genesis.json",
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_cairn"));
+        let done = command.args(line.split(' ')).current_dir(&federation.scratch.0).output();
+        assert!(done.as_ref().unwrap().status.success(), "{line}: {done:?}");
     }
     federation.start_all();
     federation.nodes[4].commits();

@@ -6,7 +6,7 @@ use std::{collections::HashSet, ops::Range};
 use cairn_tikv::{Client, Pair, Settings, Write};
 
 use super::{
-    federation::{Federation, Node, Scratch, until},
+    federation::{Backend, Federation, Node, Scratch, until},
     in_tikv,
     servers::Servers,
 };
@@ -37,8 +37,7 @@ impl TikvFederation {
         let scratch = Scratch::new(&format!("{test}-servers"));
         let servers = Servers::start_with(&scratch.0, options);
         let backend = in_tikv(&servers.pd);
-        let prefix = backend.section.split('"').nth(3).expect("the prefix comes second");
-        let hand = TikvAdmin::new(&servers, prefix);
+        let hand = TikvAdmin::of(&backend);
         let federation = Federation::found_in(test, 4, &backend);
         Self { federation, hand, servers, _scratch: scratch }
     }
@@ -66,9 +65,9 @@ pub(crate) struct Slot {
 }
 
 impl TikvAdmin {
-    fn new(servers: &Servers, prefix: &str) -> Self {
-        let client = Client::open(Settings::of(vec![servers.pd.clone()])).unwrap();
-        Self { client, prefix: prefix.to_owned() }
+    pub(crate) fn of(backend: &Backend) -> Self {
+        let [pd, prefix] = [1, 3].map(|at| backend.section.split('"').nth(at).unwrap().to_owned());
+        Self { client: Client::open(Settings::of(vec![pd])).unwrap(), prefix }
     }
 
     /// A key of the log.

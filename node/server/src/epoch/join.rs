@@ -33,19 +33,15 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 use cairn_mesh::{AskError, Mesh, Peer, PeerEvent};
-use cairn_store::{Snapshots, StoreError};
-use futures_util::{
-    StreamExt,
-    future::join_all,
-    stream::{self, FuturesUnordered},
-};
+use cairn_store::{IdRange, Snapshots, StoreError};
+use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use tokio::{
     sync::{mpsc, watch},
     task::{AbortHandle, block_in_place, spawn_blocking},
     time::{Instant, sleep, sleep_until},
 };
 
-use self::sources::{STEP_TIMEOUT, Sources, has_a_correct_one};
+use self::sources::{ChunkQueue, STEP_TIMEOUT, Sources, has_a_correct_one};
 pub(crate) use self::{links::Links, sources::Ask};
 use super::{
     Node, OpenedEpoch,
@@ -69,9 +65,6 @@ const OFFERS_WITHIN: Duration = Duration::from_secs(10);
 
 /// The interval between attempts to find a block for the snapshot.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
-
-/// The number of shards that are fetched at the same time.
-const SHARDS_AT_ONCE: usize = 4;
 
 const TOO_FEW: &str = "the validators that offer one have no more than a third of the voting power";
 
@@ -212,26 +205,25 @@ impl SnapshotFetch<'_> {
         };
         let height = last.header.height;
         tracing::info!(target: "cairn_node::node", height = height.0, "fetches a snapshot");
-        let (sender, mut receiver) = mpsc::channel(SHARDS_AT_ONCE);
+        let (sender, mut receiver) = mpsc::channel::<Vec<_>>(1);
         let store = Arc::clone(&self.node.store);
         let installed = spawn_blocking(move || {
             let store = store.snapshots().expect("no other store asks for a snapshot");
-            store.install(&last, next.state_root, &mut iter::from_fn(|| receiver.blocking_recv()))
+            store.install(
+                &last,
+                next.state_root,
+                &mut iter::from_fn(|| receiver.blocking_recv()).flatten(),
+            )
         });
         let sources = Sources::new(&known.links, &known.history.epoch().set, height);
-        let shards = stream::iter(0..=u8::MAX).map(|shard| sources.shard(shard));
-        let (mut shards, mut fetched) = (shards.buffered(SHARDS_AT_ONCE).enumerate(), Ok(()));
-        while let Some((done, chunks)) = shards.next().await {
-            (self.report)(&format!("has fetched {} % of it", done * 100 / 256));
-            let is_taken = match chunks {
-                Ok(chunks) => sender.send(chunks).await.is_ok(),
-                Err(why) => {
-                    fetched = Err(NotJoined::Because(why));
-                    false
-                }
-            };
-            if !is_taken {
-                break;
+        let mut queue: ChunkQueue = (0..=u8::MAX).map(|it| (IdRange::of_shard(it), None)).collect();
+        let mut fetched = Ok(());
+        while let Some((next, _)) = queue.front().filter(|_| fetched.is_ok() && !sender.is_closed())
+        {
+            (self.report)(&format!("has fetched {} % of it", u32::from(next.shard()) * 100 / 256));
+            match sources.advance(&mut queue).await {
+                Ok(parts) => _ = sender.send(parts).await,
+                Err(why) => fetched = Err(NotJoined::Because(why)),
             }
         }
         drop(sender);

@@ -10,11 +10,17 @@ use cairn_signer::MemberKey;
 use cairn_store::{DamagedBlocks, Findings, Store};
 
 use super::{
-    Tikv, founding, genesis::find_me, genesis_of, http::HttpServices, read_history, store::store,
+    Tikv,
+    backends::{LockedStores, StoreLocation},
+    founding,
+    genesis::find_me,
+    genesis_of,
+    http::HttpServices,
+    read_history,
 };
 use crate::{
     CannotStart, Problem,
-    config::{Config, OrderKind, StoreKind},
+    config::{Config, OrderKind},
     epoch::{
         Peers, check_order,
         signing::{Signing, check_not_misplaced, open_signing, set_aside_replaced_key},
@@ -31,7 +37,8 @@ pub(crate) struct OpenedNode {
     role: Role,
     pub(crate) member_key: MemberKey,
     pub(crate) store: Arc<dyn Store>,
-    /// Set if the log or the store is in TiKV.
+    pub(super) stores: LockedStores,
+    /// Set if the log or a store is in TiKV.
     pub(crate) tikv: Option<Tikv>,
     pub(crate) http: HttpServices,
 }
@@ -42,6 +49,7 @@ impl OpenedNode {
         http: Option<HttpServices>,
         findings: &Findings,
     ) -> Result<Self, CannotStart> {
+        super::check_not_importing(&config.data)?;
         fork::check_none_recorded(&config.data)?;
         let genesis = Arc::new(genesis_of(config)?);
         if config.create_keys {
@@ -64,18 +72,16 @@ impl OpenedNode {
         let http = http.map_or_else(|| HttpServices::open(config), Ok)?;
         std::fs::create_dir_all(&config.data)
             .map_err(|error| create_dir_failure(&config.data, error))?;
-        let wanted = config.order == OrderKind::Tikv || config.store == StoreKind::Tikv;
-        let tikv = match config.tikv.as_ref().filter(|_| wanted) {
-            Some(cluster) => Some(Tikv::open(cluster, genesis.chain(), &http.api.metrics)?),
-            None => None,
-        };
+        let location =
+            StoreLocation::new(config, &config.data, &genesis, Arc::clone(&http.api.metrics))?;
+        let tikv = location.tikv.clone();
         // A peer has every decided block. The founder of a chain may have got peers later.
         let was_changed = History::was_changed(&config.data);
         let damaged = match genesis.validators().len() {
             1 if is_validator && !was_changed => DamagedBlocks::Refuse,
             _ => DamagedBlocks::Fetch,
         };
-        let store = store(config, &genesis, tikv.as_ref(), &http.api.metrics, damaged, findings)?;
+        let (store, stores) = location.open(damaged, findings)?;
         if config.create_keys {
             founding::pin(config, &genesis)?;
         }
@@ -84,12 +90,14 @@ impl OpenedNode {
             check_order(config, history.rules(), &history.epoch().set)?;
         }
         match &tikv {
-            Some(tikv) if history.rules().has_direct_path() => tikv.try_claim()?,
+            Some(tikv) if history.rules().has_direct_path() || config.order != OrderKind::Tikv => {
+                tikv.try_claim()?
+            }
             Some(tikv) => drop(tikv.claim()?),
             None => {}
         }
         let role = Peers::of(config, &genesis, &history, &member_key)?.role;
-        Ok(Self { genesis, history, role, member_key, store, tikv, http })
+        Ok(Self { genesis, history, role, member_key, store, stores, tikv, http })
     }
 
     /// `None` for an observer.

@@ -1,4 +1,4 @@
-//! Opens the store, and what is read from it: the history of the validators and the indexes.
+//! Opens what is read from the store: the history of the validators and the indexes.
 
 use std::sync::Arc;
 
@@ -8,63 +8,11 @@ use cairn_history::History;
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_query::Query;
 use cairn_search::Search;
-use cairn_store::{DamagedBlocks, Findings, Store, StoreError, embedded::Embedded};
+use cairn_store::Store;
 use cairn_telemetry::metrics::Metrics;
 
-use super::{Tikv, trust};
-use crate::{
-    CannotStart,
-    config::{Config, StoreKind},
-    store_failure,
-};
-
-/// Opens the store of a validator that does not run.
-///
-/// # Errors
-/// One sentence, and the exit code for it.
-pub fn open_store(config: &Config, genesis: &Arc<Genesis>) -> Result<Arc<dyn Store>, Failure> {
-    let cluster = config.tikv.as_ref().filter(|_| config.store == StoreKind::Tikv);
-    let metrics = Arc::default();
-    let tikv = match cluster {
-        Some(cluster) => Some(Tikv::open(cluster, genesis.chain(), &metrics)?),
-        None => None,
-    };
-    Ok(store(
-        config,
-        genesis,
-        tikv.as_ref(),
-        &metrics,
-        DamagedBlocks::Refuse,
-        &Findings::ignored(),
-    )?)
-}
-
-pub(super) fn store(
-    config: &Config,
-    genesis: &Arc<Genesis>,
-    tikv: Option<&Tikv>,
-    metrics: &Metrics,
-    damaged: DamagedBlocks,
-    findings: &Findings,
-) -> Result<Arc<dyn Store>, CannotStart> {
-    if let (StoreKind::Tikv, Some(tikv)) = (config.store, tikv) {
-        return tikv.store(&config.data, genesis, &config.name, findings);
-    }
-    let opened = Embedded::open_recording(&config.data, Arc::clone(genesis), damaged, findings);
-    let opened = opened.map_err(|error| {
-        let alone = genesis.validators().len() == 1;
-        let advice = match alone {
-            true => "no other validator has the blocks of this chain: put the file back from a backup, or make a new data directory of an exported ledger with `cairn import`",
-            false => "start the validator: it fetches what is damaged from the others",
-        };
-        match error {
-            StoreError::Corrupt { .. } => CannotStart::Other(store_failure(error).advise(advice)),
-            _ => error.into(),
-        }
-    })?;
-    opened.count_snapshots(metrics.snapshot.clone());
-    Ok(Arc::new(opened))
-}
+use super::trust;
+use crate::{config::Config, store_failure};
 
 /// Reads the history of the validators, and checks it against the trust file.
 pub(crate) fn read_history(

@@ -19,7 +19,7 @@ use cairn_order::{
     forward::MeshTransport,
     tikv::{IndependentConfig, Prefix, Tikv as TikvOrder, TikvConfig as OrderConfig},
 };
-use cairn_store::{Findings, Store, StoreError, tikv::TikvStore};
+use cairn_store::{Findings, StoreError, tikv::TikvStore};
 use cairn_telemetry::metrics::Metrics;
 
 const LOG_TARGET: &str = "cairn_node::node::tikv";
@@ -80,6 +80,13 @@ impl Tikv {
         }
     }
 
+    /// Takes the prefix for the chain in one attempt.
+    pub(crate) fn space(&self) -> Result<Space, StoreError> {
+        let prefix = Arc::clone(&self.prefix);
+        let claimed = self.client.wait(|_| async move { prefix.space().await.cloned() });
+        claimed.map_err(|error| StoreError::Unreachable(error.to_string()))
+    }
+
     /// Waits for TiKV, and takes the prefix for the chain.
     pub(crate) fn claim(&self) -> Result<Space, Failure> {
         let (started, mut said) = (Stopwatch::start(), false);
@@ -109,7 +116,7 @@ impl Tikv {
         genesis: &Arc<Genesis>,
         validator: &str,
         findings: &Findings,
-    ) -> Result<Arc<dyn Store>, CannotStart> {
+    ) -> Result<TikvStore, CannotStart> {
         let space = self.claim()?;
         let (started, mut said) = (Stopwatch::start(), false);
         loop {
@@ -120,7 +127,7 @@ impl Tikv {
                 validator,
                 findings,
             ) {
-                Ok(store) => return Ok(Arc::new(store)),
+                Ok(store) => return Ok(store),
                 Err(StoreError::Unreachable(why)) if started.elapsed() < START_TIMEOUT => {
                     if !std::mem::replace(&mut said, true) {
                         tracing::warn!(target: LOG_TARGET, why, "waits for TiKV");

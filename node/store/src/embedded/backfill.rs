@@ -8,7 +8,7 @@ use cairn_ledger::ids::Height;
 
 /// How far a store is with the history before its snapshot.
 #[derive(Debug)]
-pub(super) enum Backfill {
+pub(crate) enum Backfill {
     /// This number of blocks is absent.
     Fetching(usize),
     /// All blocks are there, and the whole index needs the block `next`.

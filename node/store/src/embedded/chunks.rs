@@ -3,18 +3,11 @@
 //! It is not stored. Each chunk is computed when it is requested, from the current state without the
 //! changes of later blocks. So it is the same on all validators, byte for byte, whatever their
 //! heights are, and one can confirm what another has sent.
-//!
-//! ```text
-//! chunk = count (u32) ‖ (id ‖ status)*      the committed transactions of a range of ids
-//!       ‖ count (u32) ‖ (output ‖ spender)* their spent outputs, and entries of the registry
-//!       ‖ steps                             their unspent outputs; each part is sorted
-//! ```
 
 use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
-    encoding::{DecodeError, Reader, Writer},
     execution::row_of,
     ids::{Height, OutputReference, TransactionId},
     registry, transaction,
@@ -23,14 +16,15 @@ use parking_lot::{Mutex, RwLock};
 
 use super::{
     block_files::BlockFiles,
-    index::{Index, RuleRows},
+    index::Index,
     last_spent::LastSpent,
     outputs::{self, Outputs},
     query_index::QueryIndex,
     state::State,
 };
 use crate::{
-    StoreError, StoreReader,
+    IdRange, StoreError, StoreReader,
+    chunk::{COMMITTED_BYTES, RuleRows, encode},
     files::corrupt,
     pending::{Stored, TransactionStatus},
 };
@@ -46,48 +40,6 @@ const READ_WITHIN: Duration = Duration::from_secs(5);
 /// A height is served until so many outputs were spent after it, or a quarter of the unspent ones if
 /// that is more. This limits the memory.
 const SPENT_MAX: u64 = 1_000_000;
-
-/// Transaction ids with the same first byte, given by their first eight bytes as a big-endian number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct IdRange {
-    first: u64,
-    last: u64,
-}
-
-impl IdRange {
-    /// All ids with this first byte.
-    pub fn of_shard(shard: u8) -> Self {
-        let first = u64::from(shard) << 56;
-        Self { first, last: first | (u64::MAX >> 8) }
-    }
-
-    /// Its lower and its upper half; `None` if it cannot be divided.
-    pub fn halves(self) -> Option<[Self; 2]> {
-        let (Self { first, last }, middle) = (self, self.first.midpoint(self.last));
-        (first < last).then(|| [Self { first, last: middle }, Self { first: middle + 1, last }])
-    }
-
-    /// Writes the binary form.
-    pub fn write(self, writer: &mut Writer) -> &mut Writer {
-        writer.u64(self.first).u64(self.last)
-    }
-
-    /// Reads the binary form.
-    pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (first, last) = (reader.u64()?, reader.u64()?);
-        let is_valid = first <= last && first >> 56 == last >> 56;
-        is_valid.then_some(Self { first, last }).ok_or_else(|| reader.malformed())
-    }
-
-    fn ids(self) -> RangeInclusive<TransactionId> {
-        let id = |front: u64, rest| {
-            let mut id = [rest; 32];
-            id[..8].copy_from_slice(&front.to_be_bytes());
-            TransactionId(id)
-        };
-        id(self.first, 0)..=id(self.last, u8::MAX)
-    }
-}
 
 /// The outputs that the blocks after a height have spent.
 #[derive(Debug)]
@@ -145,7 +97,10 @@ impl Chunks {
             let pending: Vec<_> = state.pending.blocks().cloned().collect();
             Ok((steps, pending, state.pending.indexed()))
         })?;
-        let (mut committed, mut spent) = self.rule_rows(&ids, indexed, &pending)?;
+        let Some((mut committed, mut spent)) = self.rule_rows((height, &ids), indexed, &pending)?
+        else {
+            return Ok(None);
+        };
         // Last, so that it covers every block whose rows were read above.
         let spent_later = self.spent_since(height, &ids)?;
         committed.retain(|(_, status)| status.place().height <= height);
@@ -190,18 +145,29 @@ impl Chunks {
     }
 
     /// The committed transactions of a range and their spent outputs, from the index and the blocks
-    /// that were pending when it had the height `indexed`.
+    /// that were pending when it had the height `indexed`. `None` if those up to `height` alone exceed a chunk.
     fn rule_rows(
         &self,
-        ids: &RangeInclusive<TransactionId>,
+        (height, ids): (Height, &RangeInclusive<TransactionId>),
         indexed: Height,
         pending: &[Stored],
-    ) -> Result<RuleRows, StoreError> {
-        let mut committed =
-            self.in_slices(indexed, |index, after| index.statuses_in(ids, after, SLICE_ROWS))?;
-        committed.retain(|(_, status)| matches!(status, TransactionStatus::Committed { .. }));
-        let mut spent =
-            self.in_slices(indexed, |index, after| index.spenders_in(ids, after, SLICE_ROWS))?;
+    ) -> Result<Option<RuleRows>, StoreError> {
+        let ((mut committed, mut spent), most) =
+            (RuleRows::default(), self.bytes_max / COMMITTED_BYTES);
+        let statuses = |index: &Index, after| index.statuses_in(ids, after, SLICE_ROWS);
+        self.in_slices(indexed, statuses, |mut slice| {
+            slice.retain(|it| matches!(it.1, TransactionStatus::Committed { place, .. } if place.height <= height));
+            committed.extend(slice);
+            committed.len() <= most
+        })?;
+        if committed.len() > most {
+            return Ok(None);
+        }
+        let spenders = |index: &Index, after| index.spenders_in(ids, after, SLICE_ROWS);
+        self.in_slices(indexed, spenders, |slice| {
+            spent.extend(slice);
+            true
+        })?;
         for (_, rows) in pending {
             committed.extend(rows.committed.iter().filter(|it| ids.contains(&it.id)).map(|it| {
                 let (place, created) = (rows.place(it.index), it.id == it.asset);
@@ -214,26 +180,27 @@ impl Chunks {
         committed.dedup();
         spent.sort();
         spent.dedup();
-        Ok((committed, spent))
+        Ok(Some((committed, spent)))
     }
 
-    /// Reads rows, a slice after each last key, from an index that has at least the height `indexed`.
+    /// Reads rows, a slice after each last key, from an index that has at least the height `indexed`,
+    /// until `take` returns false.
     fn in_slices<K: Copy, V>(
         &self,
         indexed: Height,
         slice: impl Fn(&Index, Option<K>) -> Result<Vec<(K, V)>, StoreError>,
-    ) -> Result<Vec<(K, V)>, StoreError> {
-        let mut rows: Vec<(K, V)> = Vec::new();
+        mut take: impl FnMut(Vec<(K, V)>) -> bool,
+    ) -> Result<(), StoreError> {
+        let mut after = None;
         loop {
-            let after = rows.last().map(|(key, _)| *key);
             let more = self.index.read(|state, index| match state.pending.indexed() < indexed {
                 true => Err(StoreError::Unreachable("the query index was rebuilt".to_owned())),
                 false => slice(index, after),
             })?;
             let is_last = more.len() < SLICE_ROWS;
-            rows.extend(more);
-            if is_last {
-                return Ok(rows);
+            after = more.last().map(|(key, _)| *key);
+            if !take(more) || is_last {
+                return Ok(());
             }
         }
     }
@@ -293,38 +260,4 @@ fn status_of<'a>(
     id: &TransactionId,
 ) -> Option<&'a TransactionStatus> {
     sorted.binary_search_by_key(id, |(id, _)| *id).ok().map(|at| &sorted[at].1)
-}
-
-fn encode<'a>((committed, spent): &RuleRows, steps: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
-    let count = |rows: usize| u32::try_from(rows).expect("a shard has fewer than 2^32 rows");
-    let mut writer = Writer::default();
-    writer.u32(count(committed.len()));
-    for (id, status) in committed {
-        writer.raw(&id.0).raw(&status.encode());
-    }
-    writer.u32(count(spent.len()));
-    for (at, spender) in spent {
-        writer.raw(&at.transaction.0).u32(at.index).raw(&spender.0);
-    }
-    for step in steps {
-        writer.raw(step);
-    }
-    writer.finish()
-}
-
-/// Appends the rows of a chunk to those of its shard. Returns its steps.
-pub(super) fn decode<'a>(
-    chunk: &'a [u8],
-    (committed, spent): &mut RuleRows,
-) -> Result<&'a [u8], DecodeError> {
-    let mut reader = Reader::new("chunk of a snapshot", chunk);
-    for _ in 0..reader.u32()? {
-        let id = TransactionId(reader.array()?);
-        committed.push((id, TransactionStatus::decode(reader.raw(TransactionStatus::BYTES)?)?));
-    }
-    for _ in 0..reader.u32()? {
-        let (transaction, index) = (TransactionId(reader.array()?), reader.u32()?);
-        spent.push((OutputReference { transaction, index }, TransactionId(reader.array()?)));
-    }
-    Ok(reader.rest())
 }

@@ -34,10 +34,7 @@ use fjall::{
 };
 use parking_lot::Mutex;
 
-pub(super) use self::{
-    partial::RuleRows,
-    pruned::{History, OwnerRows},
-};
+pub(super) use self::pruned::{History, OwnerRows};
 use super::pruning::irreplaceable;
 use crate::{
     AssetRange, Findings, Problem, StoreError,

@@ -4,34 +4,39 @@
 //! outputs have the certified hash. The snapshot of the state is written last. After a crash before
 //! that, the store opens at its old height, because the blocks after it are missing.
 
-use std::{fs, iter};
+use std::{fs, mem};
 
+use bytes::Bytes;
 use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::{
     block::{Block, Tip},
-    encoding::{DecodeError, Reader},
     ids::{Hash, Height},
     state::StateHash,
 };
 
 use super::{
-    Embedded, chunks,
+    Embedded,
     cores::on_all_cores,
-    index::{Index, RuleRows},
+    index::Index,
     opening::seed,
-    outputs::{COMES_BYTES, Outputs, SHARDS, Shard},
+    outputs::{COMES_BYTES, Outputs},
     state::State,
 };
-use crate::{StoreError, files::io_error, pending::Pending};
+use crate::{
+    SnapshotPart, StoreError,
+    chunk::{ChunkReader, RuleRows, refused},
+    files::io_error,
+    pending::Pending,
+};
 
 /// The name of the directory in which the index is built.
 pub(super) const DIRECTORY: &str = "index-partial";
 
-/// The number of shards that are decoded and hashed in parallel.
+/// The number of shards that are decoded and hashed in parallel. It divides the number of all.
 const SHARDS_AT_ONCE: usize = 8;
 
 impl Embedded {
-    /// [`crate::Snapshots::install`], for chunks of any type.
+    /// [`crate::Snapshots::install`], for the chunks of each shard in a list.
     ///
     /// # Errors
     /// Those of that method.
@@ -41,50 +46,66 @@ impl Embedded {
         state_root: Hash,
         shards: impl Iterator<Item = Vec<C>>,
     ) -> Result<(), StoreError> {
-        let state = self.build(last, state_root, shards).map_err(|error| {
+        let part = |chunk: C| SnapshotPart::Chunk(Bytes::copy_from_slice(chunk.as_ref()));
+        let mut parts =
+            shards.flat_map(|it| it.into_iter().map(part).chain([SnapshotPart::EndOfShard]));
+        self.install_parts(last, state_root, &mut parts)
+    }
+
+    pub(super) fn install_parts(
+        &self,
+        last: &Block,
+        state_root: Hash,
+        parts: &mut dyn Iterator<Item = SnapshotPart>,
+    ) -> Result<(), StoreError> {
+        let state = self.build(last, state_root, parts).map_err(|error| {
             // Where it cannot be removed, it takes space only.
             let _ = fs::remove_dir_all(self.directory.join(DIRECTORY));
-            StoreError::Foreign(error.to_string())
+            refused(error)
         })?;
         self.switch_to(last, state)
     }
 
     /// Builds the state in memory, and the index in its own directory.
-    fn build<C: AsRef<[u8]> + Sync>(
+    fn build(
         &self,
         last: &Block,
         state_root: Hash,
-        shards: impl Iterator<Item = Vec<C>>,
+        parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<State, StoreError> {
         let (header, path) = (&last.header, self.directory.join(DIRECTORY));
         if header.height <= self.state.read().tip.height {
             return Err(StoreError::Foreign(format!("block {} is here already", header.height)));
         }
         let (mut outputs, mut hash) = (Outputs::new(seed()), StateHash::default());
-        let (mut shards, mut taken) = (shards.take(SHARDS).enumerate(), 0);
-        let mut decode_next = || {
-            let some: Vec<_> = shards.by_ref().take(SHARDS_AT_ONCE).collect();
-            // The rest of the disk is for blocks.
-            check_room(self.blocks.directory(), 4 * RESERVE_BYTES)
-                .map_err(io_error("making", &path))?;
-            let mut rows = RuleRows::default();
-            for shard in on_all_cores(&some, |(number, chunks)| decode(&outputs, *number, chunks)) {
-                let (more, shard, of_shard) =
-                    shard.map_err(|error| StoreError::Foreign(error.to_string()))?;
-                rows.0.extend(more.0);
-                rows.1.extend(more.1);
-                hash.merge(&of_shard);
-                outputs.set_shard(taken, shard);
-                taken += 1;
+        let (mut reader, mut steps, mut ended) = (ChunkReader::default(), Vec::new(), Vec::new());
+        let take = |part| {
+            if let SnapshotPart::Chunk(chunk) = part {
+                // The rest of the disk is for blocks.
+                check_room(self.blocks.directory(), 4 * RESERVE_BYTES)
+                    .map_err(io_error("making", &path))?;
+                let (rows, more) = reader.read(&chunk).map_err(refused)?;
+                steps.extend_from_slice(more);
+                return Ok(rows);
             }
-            Ok((!some.is_empty()).then_some(rows))
+            ended.push((reader.end_shard()?, mem::take(&mut steps)));
+            if ended.len() == SHARDS_AT_ONCE {
+                let decoded = on_all_cores(&mem::take(&mut ended), |(number, steps)| {
+                    let shard =
+                        outputs.decode_shard(*number, steps, &[], steps.len() / COMES_BYTES);
+                    shard.map(|shard| (*number, shard.hash(), shard))
+                });
+                for shard in decoded {
+                    let (number, of_shard, shard) = shard.map_err(refused)?;
+                    hash.merge(&of_shard);
+                    outputs.set_shard(number, shard);
+                }
+            }
+            Ok(RuleRows::default())
         };
         let index = Index::reset(&path, &header.chain)?;
-        index.fill_partially(header, iter::from_fn(|| decode_next().transpose()))?;
-        if taken < SHARDS || hash.root() != state_root {
-            let why = "its outputs do not have the hash that the validators have certified";
-            return Err(StoreError::Foreign(why.to_owned()));
-        }
+        index.fill_partially(header, parts.map(take))?;
+        reader.finish(&hash, state_root)?;
         let (tip, pending) = (Tip::after(header, state_root), Pending::new(header.height));
         Ok(State { tip, header: Some(header.clone()), hash, outputs, pending })
     }
@@ -110,27 +131,4 @@ impl Embedded {
         self.tips.send_replace(height);
         Ok(())
     }
-}
-
-/// The rows of a shard for the index, its unspent outputs, and their hash.
-fn decode(
-    outputs: &Outputs,
-    number: usize,
-    chunks: &[impl AsRef<[u8]>],
-) -> Result<(RuleRows, Shard, StateHash), DecodeError> {
-    let (mut rows, mut steps) = (RuleRows::default(), Vec::new());
-    for chunk in chunks {
-        steps.extend_from_slice(chunks::decode(chunk.as_ref(), &mut rows)?);
-    }
-    // The tree panics on keys that are out of order.
-    let (committed, spent) = &rows;
-    let mut ids = committed.iter().map(|it| it.0).chain(spent.iter().map(|it| it.0.transaction));
-    let is_sorted =
-        committed.is_sorted_by(|a, b| a.0 < b.0) && spent.is_sorted_by(|a, b| a.0 < b.0);
-    if !is_sorted || ids.any(|id| usize::from(id.0[0]) != number) {
-        return Err(Reader::new("order of a snapshot's rows", &[]).malformed());
-    }
-    let shard = outputs.decode_shard(number, &steps, &[], steps.len() / COMES_BYTES)?;
-    let hash = shard.hash();
-    Ok((rows, shard, hash))
 }

@@ -49,7 +49,7 @@ pub(super) struct Opened {
     pub(super) index: Option<Index>,
     pub(super) state: State,
     pub(super) writer: SnapshotWriter,
-    pub(super) directory: Directory,
+    pub(super) directory: Arc<Directory>,
 }
 
 impl Opened {
@@ -85,6 +85,16 @@ impl Opened {
         let directory = Directory::claim(path, chain, findings, |path| {
             segments::are_of_chain(&path.join("blocks"), &chain)
         })?;
+        Self::read(Arc::new(directory), genesis, damaged, options, findings)
+    }
+
+    pub(super) fn read(
+        directory: Arc<Directory>,
+        genesis: Arc<Genesis>,
+        damaged: DamagedBlocks,
+        options: Options,
+        findings: &Findings,
+    ) -> Result<Self, StoreError> {
         // A replacement that was not complete. Where it cannot be removed, it takes space only.
         for name in [renewal::DIRECTORY, install::DIRECTORY] {
             let _ = fs::remove_dir_all(directory.join(name));

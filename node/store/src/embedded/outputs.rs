@@ -26,7 +26,7 @@ use hashbrown::{HashTable, hash_table::Entry};
 use crate::pool;
 
 /// The number of shards: one for each first byte of a transaction id.
-pub(super) const SHARDS: usize = 256;
+pub(crate) const SHARDS: usize = 256;
 /// The shards that one thread changes in one pass over the changes of a block.
 const SHARDS_TOGETHER: usize = 32;
 
@@ -42,6 +42,24 @@ pub(super) fn split<'a>(
         hand(step.at(), &steps[start..reader.at()]);
     }
     Ok(())
+}
+
+/// Writes the step that creates an output.
+pub(crate) fn put_created(steps: &mut Writer, at: OutputReference, output: &OutputRow) {
+    let (row, wide) = Row::of(at, output);
+    row.encode(wide.as_ref(), steps);
+}
+
+/// The outputs that some steps create. Any other step is an error.
+pub(crate) fn take_created(steps: &[u8]) -> Result<Vec<(OutputReference, OutputRow)>, DecodeError> {
+    let (mut reader, mut outputs) = (Reader::new("unspent outputs", steps), Vec::new());
+    while !reader.is_done() {
+        let OutputChange::Comes(row, wide) = OutputChange::decode(&mut reader)? else {
+            return Err(reader.malformed());
+        };
+        outputs.push((row.at(), wide.unwrap_or_else(|| row.output())));
+    }
+    Ok(outputs)
 }
 
 /// The shard of an output.
@@ -114,6 +132,21 @@ impl Row {
         (row, row.is_wide.then(|| output.clone()))
     }
 
+    /// The output of a row that is not wide.
+    fn output(&self) -> OutputRow {
+        let Self { asset, amount, owner, .. } = *self;
+        OutputRow { asset, amount, condition: Fingerprint::of_key(&owner), owners: [owner].into() }
+    }
+
+    fn encode(&self, wide: Option<&OutputRow>, steps: &mut Writer) {
+        let Self { transaction, asset, owner, amount, index, is_wide } = self;
+        steps.u8((*is_wide).into()).raw(&transaction.0).u32(*index).raw(&asset.0);
+        match wide {
+            Some(output) => encode_wide(steps, output),
+            None => _ = steps.u64(*amount).raw(&owner.0),
+        }
+    }
+
     fn at(&self) -> OutputReference {
         OutputReference { transaction: self.transaction, index: self.index }
     }
@@ -175,12 +208,7 @@ impl Shard {
         if row.is_wide {
             return self.wide.get(&row.at()).expect("a wide row is there").clone();
         }
-        OutputRow {
-            asset: row.asset,
-            amount: row.amount,
-            condition: Fingerprint::of_key(&row.owner),
-            owners: [row.owner].into(),
-        }
+        row.output()
     }
 
     /// Inserts an output. Returns false if it exists already.
@@ -248,13 +276,7 @@ impl Shard {
 
     /// Writes the step that creates a row.
     fn encode(&self, row: &Row, steps: &mut Writer) {
-        let Row { transaction, asset, owner, amount, index, is_wide } = row;
-        steps.u8((*is_wide).into()).raw(&transaction.0).u32(*index).raw(&asset.0);
-        if *is_wide {
-            encode_wide(steps, &self.wide[&row.at()]);
-        } else {
-            steps.u64(*amount).raw(&owner.0);
-        }
+        row.encode(row.is_wide.then(|| &self.wide[&row.at()]), steps);
     }
 }
 

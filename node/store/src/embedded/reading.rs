@@ -16,7 +16,7 @@ use crate::{
     AssetRange, Located, Spent, StoreError, StoreReader,
     pending::TransactionStatus,
     pool::{self, AllCores},
-    pruned::Horizon,
+    pruned::{Horizon, first_arrival},
     whole_blocks,
 };
 
@@ -113,17 +113,19 @@ impl StoreReader for Embedded {
         asset: &TransactionId,
         range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
+        let arrived = first_arrival(self, asset)?;
         self.index.read_whole(|state, index| {
             let made = state.creation(index, asset)?;
             let indexed = state.pending.indexed().min(range.to);
             let transfers = index.transfers_along(asset, indexed, range);
             let pending = state.pending.transfers(asset).map(Ok);
             let found = range.select(made.map(Ok).into_iter().chain(transfers).chain(pending))?;
-            Horizon(index.pruned_to()).along(made, range, found)
+            Horizon(index.pruned_to()).along(made.or(arrived), range, found)
         })
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
+        let arrived = first_arrival(self, asset)?;
         self.index.read_whole(|state, index| {
             if let Some(place) = state.pending.transfers(asset).next_back() {
                 return Ok(Some(place));
@@ -132,7 +134,7 @@ impl StoreReader for Embedded {
                 Some(place) => place.map(Some),
                 None => state.creation(index, asset),
             }?;
-            Horizon(index.pruned_to()).last(found)
+            Horizon(index.pruned_to()).last(found.or(arrived))
         })
     }
 

@@ -65,6 +65,16 @@ impl BlockKeys {
         pairs.into_iter().map(|pair| version.stored(&block.header, pair)).collect()
     }
 
+    /// Writes the copy of a peer. The caller holds [`BlockKeys::rewriting`].
+    pub(super) fn write_copy(&self, block: &Block, rows: &Rows) -> Result<(), StoreError> {
+        let height = block.header.height;
+        // The stored block may have other bytes, which its key must no longer open.
+        if block.marks().next().is_some() || self.distrusted.lock().contains(&height) {
+            return self.switch_to(&[(height, self.write_version(block)?)]);
+        }
+        self.tikv.put_each(self.pairs(block, rows)?)
+    }
+
     /// Writes a block under a new key. It counts after [`BlockKeys::switch_to`].
     pub(super) fn write_version(&self, block: &Block) -> Result<TreeKey, StoreError> {
         let key = TreeKey::replacement(cairn_base::clock::random());

@@ -42,34 +42,63 @@ pub(super) struct Commits {
 impl Committer {
     pub(super) fn commit(
         &self,
-        block: &Arc<Block>,
-        changes: &Changes,
+        blocks: &[(&Arc<Block>, &Changes)],
         directory: &Directory,
     ) -> Result<(), StoreError> {
-        let rows = Rows::of(block, changes);
+        let rows: Vec<_> = blocks.iter().map(|(block, changes)| Rows::of(block, changes)).collect();
         let mut commits = self.commits.lock();
-        let before = {
-            // Detects errors of the caller before anything is written.
+        let mut stored = {
             let state = self.state.read();
-            crate::assert_next(&state.tip, block);
-            let after = state.hash.rows() + rows.created.len() as u64;
+            StoredTip { tip: state.tip.clone(), state: state.hash.clone(), writer: self.me }
+        };
+        let mut pieces = Vec::new();
+        for ((block, changes), rows) in blocks.iter().zip(&rows) {
+            // Detects errors of the caller before anything is written.
+            crate::assert_next(&stored.tip, block);
+            let after = stored.state.rows() + rows.created.len() as u64;
             assert_eq!(
                 after.checked_sub(rows.spent.len() as u64),
                 Some(changes.state.rows()),
                 "changes and their state hash count the same outputs"
             );
-            state.tip.clone()
-        };
+            directory.prepare_for(&block.header, self.blocks.genesis())?;
+            pieces.extend(self.blocks.pairs(block, rows)?);
+            stored.tip = Tip::after(&block.header, changes.state.root());
+            stored.state = changes.state.clone();
+        }
+        self.writer.wait_for_rows()?;
+        if blocks.len() > 1 {
+            // The next start takes missing pieces for damage, unless they are of the one block after the pinned tip.
+            self.tikv.put_each(std::mem::take(&mut pieces))?;
+        }
+        self.move_tip(&mut commits, &stored, pieces)?;
+        blocks.iter().for_each(|(block, _)| self.blocks.cache(block));
+        let height = stored.tip.height;
+        {
+            let mut state = self.state.write();
+            for ((block, _), rows) in blocks.iter().zip(rows) {
+                state.overlay.push(block.header.id(), Arc::new(rows));
+            }
+            state.tip = stored.tip;
+            state.hash = stored.state;
+        }
+        self.signals.work.notify();
+        self.tips.send_replace(height);
+        Ok(())
+    }
+
+    /// Moves the tip in TiKV, and pins it. Readers still see the old one.
+    pub(super) fn move_tip(
+        &self,
+        commits: &mut Commits,
+        stored: &StoredTip,
+        pieces: Vec<Pair>,
+    ) -> Result<(), StoreError> {
         if let Some(why) = &commits.over {
             return Err(StoreError::Foreign(why.clone()));
         }
-        self.writer.wait_for_rows()?;
-        directory.prepare_for(&block.header, self.blocks.genesis())?;
-        let pieces = self.blocks.pairs(block, &rows)?;
-        let tip = Tip::after(&block.header, changes.state.root());
-        let stored = StoredTip { tip, state: changes.state.clone(), writer: self.me };
-        let written =
-            self.write(before, &stored, pieces).and_then(|()| commits.pinned.pin(&stored));
+        let before = self.state.read().tip.clone();
+        let written = self.write(before, stored, pieces).and_then(|()| commits.pinned.pin(stored));
         if let Err(error) = written {
             // An unreachable store may have stored the block, so the caller repeats the commit.
             // After any other error, all later commits fail.
@@ -78,15 +107,6 @@ impl Committer {
             }
             return Err(error);
         }
-        self.blocks.cache(block);
-        {
-            let mut state = self.state.write();
-            state.overlay.push(stored.tip.block, Arc::new(rows));
-            state.tip = stored.tip;
-            state.hash = stored.state;
-        }
-        self.signals.work.notify();
-        self.tips.send_replace(block.header.height);
         Ok(())
     }
 

@@ -1,6 +1,6 @@
 //! The families of keys, one module each: blocks and the positions in them are in TiKV, the others
-//! in the index. A row never changes once it is written, so writing it again is harmless; only the
-//! tip and the mark change.
+//! in the index. A block always has the same rows, so writing them again is harmless. They replace
+//! the rows from a snapshot; otherwise only the tip and the mark change.
 
 pub(super) mod assets;
 pub(super) mod blocks;
@@ -34,6 +34,12 @@ pub(super) const LETTERS: [u8; 2] = [blocks::LETTER, ends::LETTER];
 /// All keys of a family.
 pub(super) fn all_of(letter: u8) -> Range<Vec<u8>> {
     vec![letter]..vec![letter + 1]
+}
+
+/// The keys of all versions of some blocks in a family.
+pub(super) fn keys_at(letter: u8, heights: Range<Height>) -> Range<Vec<u8>> {
+    let key = |height: Height| [&[letter][..], &height.0.to_be_bytes()].concat();
+    key(heights.start)..key(heights.end)
 }
 
 /// The length of the part of a key that identifies its subject. In lists, the rest is the position

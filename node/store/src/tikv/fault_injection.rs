@@ -73,7 +73,9 @@ impl TikvStore {
         let disturb = |remote: TikvKeys| -> Arc<dyn RemoteKeys> {
             Arc::new(FaultyKeys { remote: Arc::new(remote), by })
         };
-        Self::open_over(space, directory, genesis, validator, SMALL, &Findings::ignored(), disturb)
+        let findings = &Findings::ignored();
+        let directory = Self::claim(directory, &genesis, findings)?;
+        Self::open_over(space, directory, genesis, validator, SMALL, findings, disturb)
     }
 }
 

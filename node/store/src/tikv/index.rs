@@ -1,48 +1,59 @@
 //! The index for queries and rules: a row for each transaction, spent output, owner and asset, on
 //! the validator's own volume. All of it follows from the blocks in TiKV.
 //!
-//! It is an LSM tree, into which the rows of many blocks are written together, sorted. The key of a
-//! row is a keyed hash of its subject, followed by the position for rows of a list. The overlay
-//! keeps the rows of a block until they are written here. The index is never the only copy: one
+//! It is an LSM tree, into which the rows of many blocks are written together, sorted. Transactions and
+//! spenders sort by id, as in a snapshot. A list has a keyed hash of its subject as its key, and then the
+//! position. The overlay keeps the rows of a block until they are written here. An index
 //! that is missing, behind, damaged or of another volume is rebuilt from the blocks.
 
 use std::{
     collections::BTreeSet,
     fs, io,
-    ops::Range,
+    ops::{Range, RangeInclusive},
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
 };
 
+use cairn_base::pace::Pace;
 use cairn_ledger::{
     encoding::{DecodeError, Reader},
-    ids::Height,
+    ids::{Height, TransactionId},
 };
-use fjall::{
-    Database, Keyspace, KeyspaceCreateOptions, PersistMode, UserKey, UserValue,
-    config::{PartitioningPolicy, PinningPolicy},
-};
-use parking_lot::Mutex;
+use fjall::{Database, Keyspace, PersistMode, UserKey, UserValue};
+use parking_lot::{MappedRwLockReadGuard, Mutex, RwLock, RwLockReadGuard};
 
 use cairn_tikv::Pair;
 
-use super::{authenticated::IndexBinding, families::subject_bytes};
+use super::{
+    authenticated::IndexBinding,
+    backfill::SnapshotBase,
+    families::{spenders, subject_bytes, transactions},
+    keyring::START_ANEW,
+};
 use crate::{
     Findings, Problem, StoreError,
-    files::{corrupt, io_error},
+    files::{corrupt, io_error, remove_if_there, sync_directory},
     sorted::{self, failed},
 };
 
+/// Its directory in the data directory.
+pub(super) const DIRECTORY: &str = "rows";
+/// The directory in which it is built from a snapshot.
+pub(super) const DRAFT: &str = "rows-partial";
+/// The number of rows that are written together while it is built, which have about ten megabytes.
+pub(super) const ROWS_TOGETHER: usize = 100_000;
 /// The size of the block cache.
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;
-/// The size of the hash of a row's subject. It excludes collisions.
-const SUBJECT_BYTES: usize = 16;
+/// The size of a family's letter and the hash of a subject. It excludes collisions.
+const SUBJECT_BYTES: usize = 1 + 16;
 /// The version of the layout. An index with another version is rebuilt.
-const LAYOUT: u8 = 2;
+const LAYOUT: u8 = 3;
 /// The key of the binding. It is written first, so that a tree that lost its files, and is opened
 /// as an empty one, is detected.
 const BORN: &[u8] = b"born";
-/// The key of the index's progress. Both keys are shorter than the names of rows.
+/// The key of its [`SnapshotBase`].
+const BASE: &[u8] = b"base";
+/// The key of the index's progress. All three keys are shorter than the names of rows.
 const REACH: &[u8] = b"reach";
 /// The maximum number of gaps while the index is rebuilt.
 const GAPS_MAX: usize = 1024;
@@ -50,11 +61,11 @@ const GAPS_MAX: usize = 1024;
 /// An open index.
 pub(super) struct Index {
     path: PathBuf,
-    rows: Keyspace,
+    /// `None` after a replacement has failed. The database has the threads that merge files.
+    tree: RwLock<Option<(Keyspace, Database)>>,
     key: [u8; 32],
     reach: Mutex<IndexProgress>,
-    /// The threads of the tree that merge files.
-    _database: Database,
+    base: Mutex<SnapshotBase>,
 }
 
 /// The progress of the index.
@@ -64,6 +75,8 @@ struct IndexProgress {
     to: Height,
     /// Blocks that were missing when their rows were to be computed.
     gaps: BTreeSet<Height>,
+    /// The approximate number of spenders.
+    spent: u64,
 }
 
 impl IndexProgress {
@@ -72,15 +85,15 @@ impl IndexProgress {
         self.gaps.first().map_or(self.to, |gap| Height(gap.0 - 1).min(self.to))
     }
 
-    fn encode(&self) -> [u8; 8] {
-        self.whole().0.to_be_bytes()
+    fn encode(&self) -> Vec<u8> {
+        [self.whole().0, self.spent].map(u64::to_be_bytes).concat()
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("reach of the index", bytes);
-        let to = Height(reader.u64()?);
+        let (to, spent) = (Height(reader.u64()?), reader.u64()?);
         reader.finish()?;
-        Ok(Self { to, gaps: BTreeSet::new() })
+        Ok(Self { to, gaps: BTreeSet::new(), spent })
     }
 }
 
@@ -94,7 +107,10 @@ impl Index {
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let note = damage_note(path);
-        if !note.exists() {
+        if note.exists() {
+            let why = fs::read_to_string(&note).unwrap_or_default();
+            findings.add(Problem::UnusableRows, path, why);
+        } else {
             // The tree is a library, which may panic on damaged files.
             let why = match catch_unwind(AssertUnwindSafe(|| Self::try_open(path, binding))) {
                 Ok(Ok(index)) if index.height() <= tip => return Ok(index),
@@ -115,16 +131,7 @@ impl Index {
     fn try_open(path: &Path, binding: &IndexBinding) -> Result<Self, StoreError> {
         let opening = |error| failed("opening", path, error);
         let database = sorted::open(path, CACHE_BYTES).map_err(opening)?;
-        // Filters and indexes grow with the ledger, so they are partitioned and only partly in
-        // memory.
-        let options = || {
-            KeyspaceCreateOptions::default()
-                .filter_block_partitioning_policy(PartitioningPolicy::all(true))
-                .index_block_partitioning_policy(PartitioningPolicy::all(true))
-                .filter_block_pinning_policy(PinningPolicy::disabled())
-                .index_block_pinning_policy(PinningPolicy::disabled())
-        };
-        let rows = database.keyspace("rows", options).map_err(opening)?;
+        let rows = database.keyspace("rows", sorted::partitioned).map_err(opening)?;
         let born = [&[LAYOUT][..], &binding.label].concat();
         match rows.get(BORN).map_err(opening)? {
             Some(found) if *found == born[..] => {}
@@ -138,8 +145,73 @@ impl Index {
         let reach = found.map(|bytes| IndexProgress::decode(&bytes)).transpose();
         let reach = reach.map_err(|error| corrupt(path, 0, error.to_string()))?;
         let reach = Mutex::new(reach.unwrap_or_default());
-        let path = path.to_owned();
-        Ok(Self { path, rows, key: binding.key, reach, _database: database })
+        let base = rows.get(BASE).map_err(opening)?.map(|bytes| SnapshotBase::decode(&bytes));
+        let base = base.transpose().map_err(|error| corrupt(path, 0, error.to_string()))?;
+        let (base, tree) =
+            (Mutex::new(base.unwrap_or_default()), RwLock::new(Some((rows, database))));
+        Ok(Self { path: path.to_owned(), tree, key: binding.key, reach, base })
+    }
+
+    /// After a crash, takes the draft of a snapshot if the tip had moved to it, and removes it otherwise.
+    pub(super) fn resolve_draft(
+        path: &Path,
+        binding: &IndexBinding,
+        tip: Height,
+    ) -> Result<(), StoreError> {
+        let draft = path.with_file_name(DRAFT);
+        let is_installed = draft.exists()
+            && tip > Height(0)
+            && Self::open(&draft, binding, tip, &Findings::ignored())?.base().height == tip;
+        if is_installed { take_draft(path) } else { remove(&draft) }
+    }
+
+    /// Continues with the rows of the draft, which is closed.
+    pub(super) fn switch_to_draft(&self, binding: &IndexBinding) -> Result<(), StoreError> {
+        let mut tree = self.tree.write();
+        *tree = None;
+        take_draft(&self.path)?;
+        let new = Self::try_open(&self.path, binding)?;
+        *tree = new.tree.into_inner();
+        *self.reach.lock() = new.reach.into_inner();
+        *self.base.lock() = new.base.into_inner();
+        Ok(())
+    }
+
+    fn rows(&self) -> Result<MappedRwLockReadGuard<'_, Keyspace>, StoreError> {
+        RwLockReadGuard::try_map(self.tree.read_recursive(), |tree| Some(&tree.as_ref()?.0))
+            .map_err(|_| StoreError::Unreachable("its index is closed".to_owned()))
+    }
+
+    /// Compares its files with their checksums. After an error it is rebuilt when it is opened.
+    pub(super) fn check_files(&self) -> Result<(), StoreError> {
+        sorted::check(&*self.rows()?, &Pace::at_once())
+            .map_err(|error| self.damaged(error.to_string()))
+    }
+
+    pub(super) fn base(&self) -> SnapshotBase {
+        *self.base.lock()
+    }
+
+    /// The approximate number of spent outputs and entries of the registry.
+    pub(super) fn spent_count(&self) -> u64 {
+        self.reach.lock().spent
+    }
+
+    /// Passes the transactions or the spenders of a range of ids to `take`, until it returns false.
+    pub(super) fn visit(
+        &self,
+        letter: u8,
+        ids: &RangeInclusive<TransactionId>,
+        mut take: impl FnMut(&[u8], &[u8]) -> Result<bool, StoreError>,
+    ) -> Result<(), StoreError> {
+        let key = |id: &TransactionId, rest: &[u8]| [&[letter][..], &id.0, rest].concat();
+        for guard in self.rows()?.range(key(ids.start(), &[])..key(ids.end(), &[u8::MAX; 5])) {
+            let (key, value) = guard.into_inner().map_err(|error| self.unreadable(error))?;
+            if !take(&key, &value)? {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// The height of the index.
@@ -149,7 +221,7 @@ impl Index {
 
     /// The value of a row. With gaps, a missing row does not mean that the data does not exist.
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        let found = self.rows.get(self.name(key)).map_err(|error| self.unreadable(error))?;
+        let found = self.rows()?.get(self.name(key)).map_err(|error| self.unreadable(error))?;
         Ok(found.map(|value| value.to_vec()))
     }
 
@@ -166,7 +238,8 @@ impl Index {
         if first >= end {
             return Ok(Vec::new());
         }
-        let found = self.rows.range(first..end);
+        let rows = self.rows()?;
+        let found = rows.range(first..end);
         let row = |guard: fjall::Guard| {
             let (name, value) = guard.into_inner().map_err(|error| self.unreadable(error))?;
             Ok(([subject, &name[SUBJECT_BYTES..]].concat(), value.to_vec()))
@@ -182,13 +255,32 @@ impl Index {
     pub(super) fn write(&self, rows: &[Pair], to: Height) -> Result<(), StoreError> {
         let reach = {
             let mut reach = self.reach.lock();
-            reach.to = reach.to.max(to);
+            if to >= reach.to {
+                reach.to = to;
+                reach.spent +=
+                    rows.iter().filter(|(key, _)| key[0] == spenders::LETTER).count() as u64;
+            }
             reach.encode()
         };
+        self.ingest(rows, (REACH.into(), reach.into()))
+    }
+
+    /// Writes rows of blocks up to the snapshot, and the base that says so: both or neither.
+    pub(super) fn write_earlier(
+        &self,
+        rows: &[Pair],
+        base: SnapshotBase,
+    ) -> Result<(), StoreError> {
+        self.ingest(rows, (BASE.into(), base.encode().into()))?;
+        *self.base.lock() = base;
+        Ok(())
+    }
+
+    fn ingest(&self, rows: &[Pair], progress: (UserKey, UserValue)) -> Result<(), StoreError> {
         let mut rows: Vec<(UserKey, UserValue)> =
             rows.iter().map(|(key, value)| (self.name(key).into(), value[..].into())).collect();
-        rows.push((REACH.into(), reach.into()));
-        sorted::ingest(&self.rows, rows).map_err(|error| failed("writing", &self.path, error))
+        rows.push(progress);
+        sorted::ingest(&*self.rows()?, rows).map_err(|error| failed("writing", &self.path, error))
     }
 
     /// Records a gap: a block is missing, so its rows cannot be computed.
@@ -198,7 +290,7 @@ impl Index {
         if reach.gaps.len() > GAPS_MAX {
             let what = format!(
                 "it cannot be made again: more than {GAPS_MAX} blocks are missing in TiKV; \
-                 restore them, or let the validator begin anew with an empty volume"
+                 restore them, or {START_ANEW}"
             );
             return Err(corrupt(&self.path, 0, what));
         }
@@ -215,18 +307,22 @@ impl Index {
         self.reach.lock().gaps.first().copied()
     }
 
-    /// The name of a row: the hash of its subject, then its position in the list of the subject.
+    /// The name of a row. In a list it is its letter, the hash of its subject, and its position.
     fn name(&self, key: &[u8]) -> Vec<u8> {
+        if let [transactions::LETTER | spenders::LETTER, ..] = key {
+            return key.to_vec();
+        }
         let (subject, place) = key.split_at(subject_bytes(key));
-        let mut name = vec![0; SUBJECT_BYTES];
-        blake3::Hasher::new_keyed(&self.key).update(subject).finalize_xof().fill(&mut name);
+        let mut name = vec![key[0]; SUBJECT_BYTES];
+        blake3::Hasher::new_keyed(&self.key).update(subject).finalize_xof().fill(&mut name[1..]);
         name.extend(place);
         name
     }
 
     /// The error for an inconsistent row. The index is rebuilt at the next start.
     pub(super) fn damaged(&self, what: impl Into<String>) -> StoreError {
-        let _ = fs::write(damage_note(&self.path), b"");
+        let what = what.into();
+        let _ = fs::write(damage_note(&self.path), &what);
         corrupt(&self.path, 0, what)
     }
 
@@ -244,6 +340,13 @@ impl Index {
 
 fn damage_note(path: &Path) -> PathBuf {
     path.with_extension("damaged")
+}
+
+fn take_draft(path: &Path) -> Result<(), StoreError> {
+    remove(path)?;
+    remove_if_there(&damage_note(path))?;
+    fs::rename(path.with_file_name(DRAFT), path).map_err(io_error("replacing", path))?;
+    path.parent().map_or(Ok(()), sync_directory)
 }
 
 fn remove(path: &Path) -> Result<(), StoreError> {

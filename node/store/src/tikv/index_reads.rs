@@ -43,7 +43,7 @@ impl Index {
     }
 
     /// With a gap, a missing row may belong to the missing block.
-    fn assert_certain(&self) -> Result<(), StoreError> {
+    pub(super) fn assert_certain(&self) -> Result<(), StoreError> {
         match self.gap() {
             None => Ok(()),
             Some(gap) => Err(StoreError::Unreachable(format!(

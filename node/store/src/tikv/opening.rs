@@ -15,12 +15,12 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use super::{
-    Options, State, TikvStore,
+    KEYS, NOTE, Options, State, TikvStore,
     authenticated::{AuthenticatedKeys, Secret},
     block_keys::BlockKeys,
     commit::{Commits, Committer},
     families::{CHECKPOINT, Checkpoint, TIP, blocks, rows_of},
-    index::Index,
+    index::{self, Index, ROWS_TOGETHER},
     keyring::{ENCRYPTED, Keyring, START_ANEW},
     overlay::Overlay,
     pinned::{self, Pinned},
@@ -40,9 +40,6 @@ use cairn_base::clock::Stopwatch;
 
 /// The number of attempts to select a tip while another process changes it.
 const CLAIMS: usize = 3;
-/// The number of rows that are written together while the index is rebuilt, which have about ten
-/// megabytes.
-const ROWS_TOGETHER: usize = 100_000;
 /// The interval between log messages about progress.
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 
@@ -78,21 +75,21 @@ pub(super) struct Opened {
     pinned: Pinned,
     /// The id of this process in the tip.
     me: [u8; 16],
-    directory: Directory,
+    directory: Arc<Directory>,
 }
 
 impl Opened {
     pub(super) fn open(
         remote: Arc<dyn RemoteKeys>,
-        directory: Directory,
+        directory: Arc<Directory>,
         secret: Secret,
         genesis: Arc<Genesis>,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let note = directory.join("tikv.damaged");
+        let note = directory.join(NOTE);
         let tikv = Arc::new(AuthenticatedKeys::new(
             remote,
-            (&secret, Keyring::open(directory.join("tikv.keys"))?),
+            (&secret, Keyring::open(directory.join(KEYS))?),
             &genesis.chain(),
             note,
             findings.clone(),
@@ -119,13 +116,18 @@ impl Opened {
             let lower = Checkpoint { height: settled, block: stored.tip.block };
             tikv.update(CHECKPOINT, move |_| Ok(Some(lower.encode())))?;
         }
-        // The index has its own damage note in the same directory.
-        let index =
-            Index::open(&directory.join("rows"), &tikv.binding(), stored.tip.height, findings)?;
+        let (path, binding) = (directory.join(index::DIRECTORY), tikv.binding());
+        Index::resolve_draft(&path, &binding, stored.tip.height)?;
+        let open_index = || Index::open(&path, &binding, stored.tip.height, findings);
+        let mut index = open_index()?;
+        if findings.are_recorded() && pruned == Height(0) && index.check_files().is_err() {
+            drop(index);
+            index = open_index()?;
+        }
         if index.height() < pruned {
             let what =
                 format!("it is lost, and the blocks up to {pruned} are pruned: {START_ANEW}");
-            return Err(corrupt(&directory.join("rows"), 0, what));
+            return Err(corrupt(&path, 0, what));
         }
         let state =
             State { tip: stored.tip.clone(), hash: stored.state, overlay: Overlay::new(settled) };
@@ -140,11 +142,13 @@ impl TikvStore {
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
+        crate::pool::start();
         let store = Self::connect(opened, options, findings);
         let (writer, scrub) = (Arc::clone(&store.writer), Arc::clone(&store.scrub));
         store.fill_index(findings)?;
         store.workers.spawn("rows", store.directory.path(), move || writer.run())?;
         store.replay()?;
+        store.resume_backfill(&mut store.fetched.lock())?;
         if store.index.gap().is_none() {
             findings.mark_repaired(Problem::UnusableRows);
         }
@@ -194,7 +198,9 @@ impl TikvStore {
             blocks,
             index,
             state,
-            reader,
+            reader: RwLock::new(reader),
+            fetched: Mutex::default(),
+            fetched_to: Mutex::default(),
             writer,
             committer,
             scrub,

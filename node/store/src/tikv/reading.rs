@@ -59,7 +59,16 @@ impl RowReader {
         }
     }
 
-    /// The place of an asset's CREATE transaction: from the overlay, otherwise from the index.
+    /// The place of an asset's CREATE transaction.
+    pub(super) fn creation(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
+        let (later, settled) = {
+            let overlay = &self.state.read().overlay;
+            (overlay.status(asset), overlay.settled())
+        };
+        self.made(asset, later, settled)
+    }
+
+    /// The same: from the overlay, otherwise from the index.
     fn made(
         &self,
         asset: &TransactionId,
@@ -101,7 +110,6 @@ impl RowReader {
             {
                 let made = self.made(asset, later, settled)?;
                 made.into_iter().all(&mut take);
-                self.assert_made(made, &places)?;
             }
         } else {
             let made = self.made(asset, later, settled)?;
@@ -111,17 +119,8 @@ impl RowReader {
             {
                 pending.into_iter().all(&mut take);
             }
-            self.assert_made(made, &places)?;
         }
         Ok(places)
-    }
-
-    /// An asset with transfers has a CREATE transaction. Otherwise its row was lost.
-    fn assert_made(&self, made: Option<Place>, moved: &[Place]) -> Result<(), StoreError> {
-        if made.is_some() || moved.is_empty() {
-            return Ok(());
-        }
-        Err(self.index.damaged("a transferred asset does not exist"))
     }
 
     pub(super) fn last_transaction_of(
@@ -266,7 +265,7 @@ impl RowReader {
                     return Err(self.index.damaged(what));
                 }
                 (Some(_), Some(spender)) => OutputState::Spent(spender),
-                (Some(entry), None) => match entry.outputs.get(at.index as usize) {
+                (Some(entry), None) => match entry.output(at.index) {
                     Some(row) => OutputState::Unspent(row.clone()),
                     None => OutputState::Unknown,
                 },

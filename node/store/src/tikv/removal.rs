@@ -1,12 +1,12 @@
 //! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete what these have encrypted.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::collections::BTreeMap;
 
 use cairn_ledger::{block::Block, ids::Height};
 
 use super::{
     TikvStore,
-    families::{LETTERS, blocks, ends},
+    families::{LETTERS, blocks, ends, keys_at},
     keyring::is_committed_in_clear,
     remote::{RemoteKeys, remove_range},
 };
@@ -34,7 +34,7 @@ impl TikvStore {
         for some in heights.chunks(BLOCKS_TOGETHER) {
             let _rewriting = self.blocks.rewriting.lock();
             let (mut versions, mut headers) = (Vec::new(), Vec::new());
-            for &height in some {
+            for &height in some.iter().filter(|it| !self.absent().contains(it)) {
                 let stored =
                     match self.of_trusted_block(height, || self.blocks.read(height).map(Some)) {
                         Ok(Some(block)) => block,
@@ -100,10 +100,14 @@ impl TikvStore {
             self.writer.settle();
         }
         let to = to.min(self.state.read().overlay.settled());
+        let mut fetched = self.fetched.lock();
         if to > self.pruned_to() && self.index.gap().is_none() {
+            self.write_fetched(&mut fetched)?;
             let _rewriting = self.blocks.rewriting.lock();
             self.blocks.forget_through(to)?;
         }
+        self.skip_pruned()?;
+        drop(fetched);
         self.delete_pruned().map(|()| self.pruned_to())
     }
 
@@ -119,6 +123,7 @@ impl TikvStore {
     /// Reads the sizes of the kept blocks. The newest are missing while TiKV is unreachable.
     pub(super) fn with_sizes<T>(&self, read: impl FnOnce(&BTreeMap<Height, u64>) -> T) -> T {
         let (pruned, tip) = (self.pruned_to(), self.state.read().tip.height);
+        let has_absent = !self.absent().is_empty();
         let sizes = &mut self.pruning.lock().sizes;
         *sizes = sizes.split_off(&pruned.next());
         let known = sizes.keys().next_back().copied().unwrap_or(pruned);
@@ -127,12 +132,10 @@ impl TikvStore {
             let Ok(found) = self.blocks.sizes(heights.clone()) else { break };
             sizes.extend(heights.zip(found));
         }
-        read(sizes)
+        let result = read(sizes);
+        if has_absent {
+            sizes.clear();
+        }
+        result
     }
-}
-
-/// The keys of all versions of some blocks in a family.
-fn keys_at(letter: u8, heights: Range<Height>) -> Range<Vec<u8>> {
-    let key = |height: Height| [&[letter][..], &height.0.to_be_bytes()].concat();
-    key(heights.start)..key(heights.end)
 }

@@ -128,6 +128,10 @@ impl Scrub {
         let settled = self.state.read().overlay.settled();
         for height in (pruned.0 + 1..=settled.0).map(Height) {
             let (mut bytes, rewriting) = (0, self.blocks.rewriting.lock());
+            if self.index.base().unindexed().contains(&height) {
+                chained = None;
+                continue;
+            }
             chained = match self.signals.retry(|| self.blocks.read(height)) {
                 Ok(block) => {
                     bytes = block.body.iter().map(|transaction| transaction.len()).sum();
@@ -269,7 +273,7 @@ impl Scrub {
             let value = found.get(&key).ok_or_else(gone)?;
             let entry = transactions::TransactionRow::decode(&key, value);
             let entry = entry.map_err(|error| self.index.malformed(error))?;
-            let row = entry.outputs.get(at.index as usize).ok_or_else(gone)?;
+            let row = entry.output(at.index).ok_or_else(gone)?;
             Ok((*at, row.clone()))
         };
         outputs.iter().map(row).collect()
@@ -333,14 +337,10 @@ impl Scrub {
         if header.height <= self.tikv.keyring.pruned_to() {
             return Ok(());
         }
-        // The stored block may have other bytes, which its key must no longer open.
-        if block.marks().next().is_some() || self.blocks.distrusted.lock().contains(&header.height)
-        {
-            self.blocks.switch_to(&[(header.height, self.blocks.write_version(block)?)])?;
-        } else {
-            self.tikv.put_each(self.blocks.pairs(block, &rows)?)?;
+        self.blocks.write_copy(block, &rows)?;
+        if !self.index.base().unindexed().contains(&header.height) {
+            self.index.write(&families::rows_of(&rows), Height(0))?;
         }
-        self.index.write(&families::rows_of(&rows), Height(0))?;
         self.index.found(header.height);
         self.blocks.remove_damaged(header.height);
         Ok(())

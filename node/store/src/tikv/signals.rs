@@ -91,7 +91,7 @@ impl Signals {
     /// Repeats a step for a while if TiKV is unreachable.
     pub(super) fn retry<T>(
         &self,
-        step: impl Fn() -> Result<T, StoreError>,
+        mut step: impl FnMut() -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         let mut tries = 1;
         loop {

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod index;
+mod joining;
 mod large;
 mod lists;
 mod memory_keys;
@@ -70,7 +71,7 @@ fn open(
     let secret = Secret::read_or_make(&held.join("tikv.secret"))?;
     let remote = Arc::<MemoryKeys>::clone(memory_keys);
     TikvStore::start(
-        Opened::open(remote, held, secret, Arc::clone(genesis), &findings)?,
+        Opened::open(remote, held.into(), secret, Arc::clone(genesis), &findings)?,
         OPTIONS,
         &findings,
     )

@@ -123,7 +123,7 @@ impl RowWriter {
 
     /// Records that all rows up to this block are written. The checkpoint never moves backwards
     /// here.
-    fn move_checkpoint(&self, checkpoint: Checkpoint) -> Result<(), StoreError> {
+    pub(super) fn move_checkpoint(&self, checkpoint: Checkpoint) -> Result<(), StoreError> {
         self.tikv.update(CHECKPOINT, move |value| {
             let there = value.and_then(|value| Checkpoint::decode(value).ok());
             let ahead = there.is_some_and(|there| there.height >= checkpoint.height);

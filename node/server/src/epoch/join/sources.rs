@@ -4,13 +4,17 @@
 //! counts only when validators with more than a third of the voting power have the same one: one
 //! sends it, and the others its hash. At least one of them is correct.
 
-use std::{cell::RefCell, collections::BTreeMap, time::Duration};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use cairn_ledger::{ids::Height, quorum::includes_correct, validator_set::ValidatorSet};
 use cairn_mesh::{AskError, Channel, Mesh, Peer};
-use cairn_store::embedded::IdRange;
-use futures_util::future::join_all;
+use cairn_store::{IdRange, SnapshotPart};
+use futures_util::future::{join_all, try_join_all};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
@@ -21,6 +25,12 @@ pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The pause before a chunk is requested again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// The number of chunks that are fetched at the same time.
+const CHUNKS_AT_ONCE: usize = 4;
+
+/// The ranges that the store has not got yet, in order, with the chunks that were fetched.
+pub(super) type ChunkQueue = VecDeque<(IdRange, Option<Bytes>)>;
 
 /// The validators that can be asked.
 pub(crate) trait Ask {
@@ -66,19 +76,29 @@ impl<'a, A: Ask> Sources<'a, A> {
         Self { peers, set, height, faults: RefCell::default() }
     }
 
-    /// The chunks of the ids with this first byte, in order.
-    pub(super) async fn shard(&self, shard: u8) -> Result<Vec<Bytes>, String> {
-        let (mut ranges, mut chunks) = (vec![IdRange::of_shard(shard)], Vec::new());
-        while let Some(range) = ranges.pop() {
-            let chunk = self.chunk(range, shard.into()).await?;
-            if chunk.is_empty() {
-                let [lower, upper] = range.halves().ok_or("a chunk is too large")?;
-                ranges.extend([upper, lower]);
-            } else {
-                chunks.push(chunk);
-            }
+    /// Fetches some ranges from the front of a queue, and removes the parts that are next in order. Memory does not
+    /// depend on the size of a shard.
+    pub(super) async fn advance(
+        &self,
+        queue: &mut ChunkQueue,
+    ) -> Result<Vec<SnapshotPart>, String> {
+        let front = queue.drain(..CHUNKS_AT_ONCE.min(queue.len())).map(async |(range, chunk)| {
+            let chunk = match chunk {
+                Some(chunk) => chunk,
+                None => self.chunk(range, range.shard().into()).await?,
+            };
+            Ok::<_, String>(match chunk.is_empty() {
+                true => range.halves().ok_or("a chunk is too large")?.map(|it| (it, None)).into(),
+                false => vec![(range, Some(chunk))],
+            })
+        });
+        let (front, mut parts) = (try_join_all(front).await?, Vec::new());
+        front.into_iter().flatten().rev().for_each(|it| queue.push_front(it));
+        while let Some((range, Some(chunk))) = queue.front().cloned() {
+            parts.extend(range.parts(chunk));
+            queue.pop_front();
         }
-        Ok(chunks)
+        Ok(parts)
     }
 
     /// Asks as few validators as suffice; after a failure, all. `turn` spreads the work.
@@ -185,6 +205,17 @@ mod tests {
         }
     }
 
+    impl Sources<'_, Letters> {
+        async fn shard(&self, shard: u8) -> Result<Vec<SnapshotPart>, String> {
+            let (mut queue, mut parts) =
+                (ChunkQueue::from([(IdRange::of_shard(shard), None)]), Vec::new());
+            while !queue.is_empty() {
+                parts.extend(self.advance(&mut queue).await?);
+            }
+            Ok(parts)
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_chunk_counts_when_more_than_a_third_of_the_power_has_the_same() {
         #[rustfmt::skip]
@@ -213,7 +244,8 @@ mod tests {
                 let whole = IdRange::of_shard(shard);
                 let ranges =
                     if shard == 0 { whole.halves().unwrap().to_vec() } else { vec![whole] };
-                let chunks: Vec<_> = ranges.iter().map(|range| format!("{range:?}")).collect();
+                let chunks = ranges.iter().map(|it| SnapshotPart::Chunk(format!("{it:?}").into()));
+                let chunks: Vec<_> = chunks.chain([SnapshotPart::EndOfShard]).collect();
                 assert_eq!(sources.shard(shard).await.unwrap(), chunks, "{why}");
             }
             let requests = peers.1.into_inner();

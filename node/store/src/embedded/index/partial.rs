@@ -14,11 +14,7 @@ use cairn_ledger::{
 use fjall::Keyspace;
 
 use super::{Coverage, Index, IndexedBlock, MARK, spenders};
-use crate::{StoreError, pending::TransactionStatus, sorted::failed};
-
-/// Transactions with their statuses, and spent outputs with their spenders, each sorted.
-pub(in crate::embedded) type RuleRows =
-    (Vec<(TransactionId, TransactionStatus)>, Vec<(OutputReference, TransactionId)>);
+use crate::{StoreError, chunk::RuleRows, pending::TransactionStatus, sorted::failed};
 
 impl Index {
     /// The height up to which it has only committed transactions and spenders; `None` if it has all

@@ -10,9 +10,9 @@ const CREATED: u8 = 2;
 
 impl TransactionStatus {
     /// The length of the binary form.
-    pub(in crate::embedded) const BYTES: usize = 1 + 8 + 4;
+    pub(crate) const BYTES: usize = 1 + 8 + 4;
 
-    pub(in crate::embedded) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let (kind, place) = match *self {
             Self::Refused { place } => (REFUSED, place),
             Self::Committed { place, created: false } => (TRANSFERRED, place),
@@ -23,7 +23,7 @@ impl TransactionStatus {
         writer.finish()
     }
 
-    pub(in crate::embedded) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("status of a transaction", bytes);
         let malformed = reader.malformed();
         let kind = reader.u8()?;

@@ -7,8 +7,10 @@ use std::{
 };
 
 use cairn_ledger::{
+    block::Place,
     encoding::{DecodeError, Reader, Writer},
     ids::{Height, OutputReference, PublicKey, TransactionId},
+    rules::OutputRow,
 };
 use cairn_tikv::Pair;
 
@@ -19,7 +21,7 @@ pub(in super::super) const LETTER: u8 = b'w';
 /// The maximum number of outputs in a row, which keeps rows below 128 KiB.
 const OUTPUTS_MAX: usize = 3000;
 
-fn key(owner: &PublicKey, height: Height, number: u16) -> Vec<u8> {
+fn key(owner: &PublicKey, height: Height, number: u32) -> Vec<u8> {
     let mut writer = Writer::tagged(&[LETTER]);
     writer.raw(&owner.0);
     put_sorted(&mut writer, height.0);
@@ -68,18 +70,34 @@ pub(in super::super) fn decode(value: &[u8]) -> Result<Vec<OutputReference>, Dec
 
 /// The rows of a block's outputs, by owner.
 pub(in super::super) fn rows(rows: &Rows) -> Vec<Pair> {
-    let mut by_owner: BTreeMap<PublicKey, Vec<OutputReference>> = BTreeMap::new();
-    for created in &rows.created {
-        for owner in owners(&created.row) {
-            by_owner.entry(*owner).or_default().push(created.at);
-        }
-    }
+    let by_owner = by_owner(rows.created.iter().map(|it| (it.at, &it.row)));
     let mut pairs = Vec::with_capacity(by_owner.len());
     for (owner, outputs) in &by_owner {
         let parts = (0..).zip(outputs.chunks(OUTPUTS_MAX));
         pairs.extend(parts.map(|(number, part)| (key(owner, rows.height, number), encode(part))));
     }
     pairs
+}
+
+/// The rows of one transaction's outputs, in place of those of a block that the store never had.
+pub(in super::super) fn rows_at<'a>(
+    place: Place,
+    outputs: impl Iterator<Item = (OutputReference, &'a OutputRow)>,
+) -> Vec<Pair> {
+    by_owner(outputs)
+        .iter()
+        .map(|(owner, its)| (key(owner, place.height, place.index), encode(its)))
+        .collect()
+}
+
+fn by_owner<'a>(
+    outputs: impl Iterator<Item = (OutputReference, &'a OutputRow)>,
+) -> BTreeMap<PublicKey, Vec<OutputReference>> {
+    let mut by_owner = BTreeMap::<_, Vec<_>>::new();
+    for (at, row) in outputs {
+        owners(row).for_each(|owner| by_owner.entry(*owner).or_default().push(at));
+    }
+    by_owner
 }
 
 #[cfg(test)]

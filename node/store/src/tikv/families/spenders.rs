@@ -7,7 +7,7 @@ use cairn_ledger::{
 };
 use cairn_tikv::Pair;
 
-use super::compact::{put, take};
+use super::compact::{put, take, take_u32};
 use crate::rows::Rows;
 
 pub(in super::super) const LETTER: u8 = b's';
@@ -19,7 +19,16 @@ pub(in super::super) fn key(at: &OutputReference) -> Vec<u8> {
     writer.finish()
 }
 
-fn encode(spender: &TransactionId, height: Height) -> Vec<u8> {
+pub(in super::super) fn output_in(key: &[u8]) -> Result<OutputReference, DecodeError> {
+    let mut reader = Reader::new("key of a spent output", key);
+    reader.u8()?;
+    Ok(OutputReference {
+        transaction: TransactionId(reader.array()?),
+        index: take_u32(&mut reader)?,
+    })
+}
+
+pub(in super::super) fn encode(spender: &TransactionId, height: Height) -> Vec<u8> {
     let mut writer = Writer::tagged(&spender.0);
     put(&mut writer, height.0);
     writer.finish()

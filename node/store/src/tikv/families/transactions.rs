@@ -6,7 +6,7 @@ use cairn_ledger::{
     block::Place,
     condition::Fingerprint,
     encoding::{DecodeError, Reader, Writer},
-    ids::{PublicKey, TransactionId},
+    ids::{OutputReference, PublicKey, TransactionId},
     limits::TRANSACTION_BYTES_MAX,
     rules::OutputRow,
 };
@@ -23,12 +23,20 @@ pub(in super::super) fn key(id: &TransactionId) -> Vec<u8> {
     writer.finish()
 }
 
+pub(in super::super) fn id_in(key: &[u8]) -> Result<TransactionId, DecodeError> {
+    let mut reader = Reader::new("key of a transaction", key);
+    reader.u8()?;
+    let id = TransactionId(reader.array()?);
+    reader.finish().map(|()| id)
+}
+
 /// The row of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in super::super) struct TransactionRow {
     pub(in super::super) place: Place,
     pub(in super::super) asset: TransactionId,
-    pub(in super::super) outputs: Vec<OutputRow>,
+    /// A row from a snapshot lacks the outputs that were spent before it.
+    pub(in super::super) outputs: Vec<Option<OutputRow>>,
 }
 
 /// An output with one owner, whose key is also its condition, as nearly all outputs are. The
@@ -37,13 +45,29 @@ const PLAIN: u8 = 0;
 /// An output with another condition, which is stored.
 const ED25519: u8 = 1;
 const THRESHOLD: u8 = 2;
+/// An output that a snapshot lacks.
+const SPENT: u8 = 3;
 
 impl TransactionRow {
-    fn encode(
+    pub(in super::super) fn output(&self, index: u32) -> Option<&OutputRow> {
+        self.outputs.get(index as usize)?.as_ref()
+    }
+
+    /// The outputs that the row has.
+    pub(in super::super) fn outputs_of(
+        &self,
+        transaction: TransactionId,
+    ) -> impl Iterator<Item = (OutputReference, &OutputRow)> {
+        (0..).zip(&self.outputs).filter_map(move |(index, row)| {
+            Some((OutputReference { transaction, index }, row.as_ref()?))
+        })
+    }
+
+    pub(in super::super) fn encode(
         place: Place,
         id: &TransactionId,
         asset: &TransactionId,
-        outputs: &[&OutputRow],
+        outputs: &[Option<&OutputRow>],
     ) -> Vec<u8> {
         let mut writer = Writer::default();
         put_place(&mut writer, place);
@@ -52,16 +76,16 @@ impl TransactionRow {
         writer.u8(moved.is_some().into()).raw(moved.unwrap_or_default());
         put_count(&mut writer, outputs.len());
         for output in outputs {
-            put_output(&mut writer, output);
+            match output {
+                Some(output) => put_output(&mut writer, output),
+                None => _ = writer.u8(0).u8(SPENT),
+            }
         }
         writer.finish()
     }
 
     pub(in super::super) fn decode(key: &[u8], bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut reader = Reader::new("key of a transaction", key);
-        reader.u8()?;
-        let id = TransactionId(reader.array()?);
-        reader.finish()?;
+        let id = id_in(key)?;
         let mut reader = Reader::new("row of a transaction", bytes);
         let place = take_place(&mut reader)?;
         let malformed = reader.malformed();
@@ -98,15 +122,19 @@ fn put_output(writer: &mut Writer, output: &OutputRow) {
     }
 }
 
-fn take_output(reader: &mut Reader<'_>, asset: TransactionId) -> Result<OutputRow, DecodeError> {
+fn take_output(
+    reader: &mut Reader<'_>,
+    asset: TransactionId,
+) -> Result<Option<OutputRow>, DecodeError> {
     let amount = take(reader)?;
     let malformed = reader.malformed();
     let threshold = match reader.u8()? {
         PLAIN => {
             let owner = PublicKey(reader.array()?);
             let condition = Fingerprint::of_key(&owner);
-            return Ok(OutputRow { asset, amount, condition, owners: [owner].into() });
+            return Ok(Some(OutputRow { asset, amount, condition, owners: [owner].into() }));
         }
+        SPENT => return Ok(None),
         ED25519 => false,
         THRESHOLD => true,
         _ => return Err(malformed),
@@ -115,7 +143,7 @@ fn take_output(reader: &mut Reader<'_>, asset: TransactionId) -> Result<OutputRo
     let owners = take_count(reader, TRANSACTION_BYTES_MAX)?;
     let owners = (0..owners).map(|_| Ok(PublicKey(reader.array()?)));
     let owners = owners.collect::<Result<Box<[_]>, DecodeError>>()?;
-    Ok(OutputRow { asset, amount, condition, owners })
+    Ok(Some(OutputRow { asset, amount, condition, owners }))
 }
 
 /// The rows of a block's transactions.
@@ -127,7 +155,7 @@ pub(in super::super) fn rows(rows: &Rows) -> Vec<Pair> {
             // Both lists are in the order of the block.
             let mut outputs = Vec::new();
             while let Some(made) = created.next_if(|made| made.at.transaction == transaction.id) {
-                outputs.push(&made.row);
+                outputs.push(Some(&made.row));
             }
             let place = rows.place(transaction.index);
             let row = TransactionRow::encode(place, &transaction.id, &transaction.asset, &outputs);
@@ -169,7 +197,8 @@ mod tests {
                 [vec![], vec![output(1, &[1])], vec![plain(u64::MAX)], vec![dear(9), plain(1)]];
             let more = [vec![output(2, &[]), output(3, &[1, 2]), plain(4)]];
             for outputs in several.into_iter().chain(more) {
-                let named = outputs.iter().collect::<Vec<_>>();
+                let outputs: Vec<_> = outputs.into_iter().flat_map(|it| [None, Some(it)]).collect();
+                let named = outputs.iter().map(Option::as_ref).collect::<Vec<_>>();
                 let bytes = TransactionRow::encode(place, &id, &asset, &named);
                 let decode = |bytes: &[u8]| TransactionRow::decode(&key(&id), bytes);
                 assert_eq!(decode(&bytes), Ok(TransactionRow { place, asset, outputs }));
@@ -189,7 +218,7 @@ mod tests {
         let output = OutputRow { asset: id, amount: 1, condition, owners };
         let place = Place { height: Height(10_000), index: 1000 };
         assert_eq!(
-            TransactionRow::encode(place, &id, &id, &[&output]).len(),
+            TransactionRow::encode(place, &id, &id, &[Some(&output)]).len(),
             2 + 2 + 1 + 1 + 1 + 1 + 32
         );
     }

@@ -122,6 +122,11 @@ impl<P: PartialEq> Findings<P> {
         Self(None)
     }
 
+    /// Whether findings are kept, as for `cairn doctor`.
+    pub fn are_recorded(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Adds a problem that is not repaired yet.
     pub fn add(&self, problem: P, path: impl Into<PathBuf>, cause: impl Display) {
         if let Some(all) = &self.0 {

@@ -4,7 +4,6 @@
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
@@ -14,14 +13,19 @@ use cairn_ledger::{
 };
 use tokio::sync::watch;
 
-use crate::{AssetRange, DamageCounts, Located, Spent, StoreError, embedded::IdRange};
+use crate::{AssetRange, DamageCounts, IdRange, Located, SnapshotPart, Spent, StoreError};
 
-/// A store for blocks and state. All calls may block for disk I/O. The tests in `tests/contract.rs` check
+/// A store for blocks and state. All calls may block for disk I/O. The contract tests of `cairn_store` check
 /// every implementation.
 pub trait Store: StoreReader + StoreWriter + Maintenance {
     /// Its snapshots for joining, if it gives and takes them.
     fn snapshots(&self) -> Option<&dyn Snapshots> {
         None
+    }
+
+    /// Which store this is.
+    fn status(&self) -> StoreStatus {
+        StoreStatus::default()
     }
 
     /// Ends calls to a remote backend early, because the process is about to exit. Local stores
@@ -30,6 +34,15 @@ pub trait Store: StoreReader + StoreWriter + Maintenance {
 
     /// Ends background work and writes pending data.
     fn stop(&self);
+}
+
+/// The result of [`Store::status`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StoreStatus {
+    /// The name of the store in `cairn.toml`.
+    pub name: Option<&'static str>,
+    /// How far the change to another store is, in one sentence.
+    pub change: Option<String>,
 }
 
 /// Reads blocks and state. Any thread may read at any time, and sees only complete blocks.
@@ -142,6 +155,12 @@ pub trait StoreWriter {
     /// When the block is not the next one.
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError>;
 
+    /// Stores the next blocks, of a few MiB together. In TiKV that takes about as long as one commit. After an
+    /// error, the store must be opened again, and may have some of them.
+    fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
+        blocks.iter().try_for_each(|(block, changes)| self.commit(block, changes))
+    }
+
     /// Marks the data directory of an upgraded chain, so that programs without this protocol refuse it.
     fn require(&self, _protocol: Protocol) -> Result<(), StoreError> {
         Ok(())
@@ -216,7 +235,7 @@ pub trait Maintenance {
 
     /// Drops the blocks up to a height, but never the last one. Returns [`StoreReader::pruned_to`].
     /// A node that prunes calls it regularly from its start on, also with an unchanged height. A store
-    /// that began with a snapshot drops all blocks before that or none, and then needs none fetched.
+    /// that began with a snapshot needs no dropped block fetched. The embedded one drops all before it or none.
     ///
     /// # Errors
     /// When what must outlive the blocks cannot be written now. The call may be repeated.
@@ -246,9 +265,8 @@ pub trait Snapshots {
     /// [`StoreError::Unreachable`] when the height is not reached, or too far back.
     fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError>;
 
-    /// Continues after the block `last`, whose certificate the caller has verified. `shards` has the
-    /// chunks of each first byte of an id, all in order; `state_root` is from the header after `last`.
-    /// Nothing may be committed meanwhile.
+    /// Continues after the block `last`, whose certificate the caller has verified. `state_root` is from the
+    /// header after `last`. Nothing may be committed meanwhile.
     ///
     /// # Errors
     /// [`StoreError::Foreign`] when the snapshot was not taken, and the store is as before. After any
@@ -257,7 +275,7 @@ pub trait Snapshots {
         &self,
         last: &Block,
         state_root: Hash,
-        shards: &mut dyn Iterator<Item = Vec<Bytes>>,
+        parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(), StoreError>;
 
     /// The first block before the installed snapshot that was not fetched yet.

@@ -1,0 +1,95 @@
+//! How a snapshot is divided, so that neither its sender nor its receiver holds all of it.
+
+use std::{iter, ops::RangeInclusive};
+
+use bytes::Bytes;
+use cairn_ledger::{
+    encoding::{DecodeError, Reader, Writer},
+    ids::{Height, TransactionId},
+};
+
+use crate::{Snapshots, StoreError};
+
+/// A part of a snapshot. The parts come in the order of the ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SnapshotPart {
+    /// The result of [`Snapshots::chunk`].
+    Chunk(Bytes),
+    /// The end of the ids with one first byte. A snapshot is complete after 256 of them.
+    EndOfShard,
+}
+
+/// Transaction ids with the same first byte, given by their first eight bytes as a big-endian number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IdRange {
+    first: u64,
+    last: u64,
+}
+
+impl IdRange {
+    /// All ids with this first byte.
+    pub fn of_shard(shard: u8) -> Self {
+        let first = u64::from(shard) << 56;
+        Self { first, last: first | (u64::MAX >> 8) }
+    }
+
+    /// Its lower and its upper half; `None` if it cannot be divided.
+    pub fn halves(self) -> Option<[Self; 2]> {
+        let (Self { first, last }, middle) = (self, self.first.midpoint(self.last));
+        (first < last).then(|| [Self { first, last: middle }, Self { first: middle + 1, last }])
+    }
+
+    /// Writes the binary form.
+    pub fn write(self, writer: &mut Writer) -> &mut Writer {
+        writer.u64(self.first).u64(self.last)
+    }
+
+    /// Reads the binary form.
+    pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (first, last) = (reader.u64()?, reader.u64()?);
+        let is_valid = first <= last && first >> 56 == last >> 56;
+        is_valid.then_some(Self { first, last }).ok_or_else(|| reader.malformed())
+    }
+
+    /// The first byte of its ids.
+    pub fn shard(self) -> u8 {
+        self.first.to_be_bytes()[0]
+    }
+
+    /// The parts for its chunk: that, and the end of the shard after its last range.
+    pub fn parts(self, chunk: Bytes) -> impl Iterator<Item = SnapshotPart> {
+        let is_last = self.last == Self::of_shard(self.shard()).last;
+        iter::once(SnapshotPart::Chunk(chunk)).chain(is_last.then_some(SnapshotPart::EndOfShard))
+    }
+
+    /// Its first and its last id.
+    pub fn ids(self) -> RangeInclusive<TransactionId> {
+        let id = |front: u64, rest| {
+            let mut id = [rest; 32];
+            id[..8].copy_from_slice(&front.to_be_bytes());
+            TransactionId(id)
+        };
+        id(self.first, 0)..=id(self.last, u8::MAX)
+    }
+}
+
+/// Reads the snapshot after a block from a store in this process.
+pub fn snapshot_parts(
+    store: &dyn Snapshots,
+    height: Height,
+) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
+    let mut ranges: Vec<_> = (0..=u8::MAX).rev().map(IdRange::of_shard).collect();
+    let next = move || {
+        let range = ranges.pop()?;
+        Some(match (store.chunk(height, range), range.halves()) {
+            (Ok(Some(chunk)), _) => range.parts(chunk.into()).map(Ok).collect(),
+            (Ok(None), Some([lower, upper])) => {
+                ranges.extend([upper, lower]);
+                Vec::new()
+            }
+            (Ok(None), None) => vec![Err(StoreError::Foreign("a chunk is too large".to_owned()))],
+            (Err(error), _) => vec![Err(error)],
+        })
+    };
+    iter::from_fn(next).flatten()
+}

@@ -1,0 +1,105 @@
+//! The bytes of a chunk of a snapshot, which are the same from both stores. [`crate::embedded::outputs`] has
+//! those of a step.
+//!
+//! ```text
+//! chunk = count (u32) ‖ (id ‖ status)*      the committed transactions of a range of ids
+//!       ‖ count (u32) ‖ (output ‖ spender)* their spent outputs, and entries of the registry
+//!       ‖ steps                             their unspent outputs; each part is sorted
+//! ```
+
+use cairn_ledger::{
+    encoding::{DecodeError, Reader, Writer},
+    ids::{Hash, OutputReference, TransactionId},
+    state::StateHash,
+};
+
+use crate::{StoreError, embedded::outputs::SHARDS, pending::TransactionStatus};
+
+/// The size of a committed transaction in a chunk.
+pub(super) const COMMITTED_BYTES: usize = 32 + TransactionStatus::BYTES;
+/// The size of a spent output in a chunk.
+pub(super) const SPENT_BYTES: usize = 32 + 4 + 32;
+
+/// Transactions with their statuses, and spent outputs with their spenders, each sorted.
+pub(super) type RuleRows =
+    (Vec<(TransactionId, TransactionStatus)>, Vec<(OutputReference, TransactionId)>);
+
+pub(super) fn encode<'a>(
+    (committed, spent): &RuleRows,
+    steps: impl Iterator<Item = &'a [u8]>,
+) -> Vec<u8> {
+    let count = |rows: usize| u32::try_from(rows).expect("a shard has fewer than 2^32 rows");
+    let mut writer = Writer::default();
+    writer.u32(count(committed.len()));
+    for (id, status) in committed {
+        writer.raw(&id.0).raw(&status.encode());
+    }
+    writer.u32(count(spent.len()));
+    for (at, spender) in spent {
+        writer.raw(&at.transaction.0).u32(at.index).raw(&spender.0);
+    }
+    for step in steps {
+        writer.raw(step);
+    }
+    writer.finish()
+}
+
+/// Decodes the chunks of a snapshot, and checks their order.
+#[derive(Default)]
+pub(super) struct ChunkReader {
+    /// The number of shards that have ended.
+    shard: usize,
+    /// The greatest id so far.
+    last: Option<TransactionId>,
+}
+
+impl ChunkReader {
+    /// The rows of the next chunk, and its steps.
+    pub(super) fn read<'a>(
+        &mut self,
+        chunk: &'a [u8],
+    ) -> Result<(RuleRows, &'a [u8]), DecodeError> {
+        let (mut reader, (mut committed, mut spent)) =
+            (Reader::new("chunk of a snapshot", chunk), RuleRows::default());
+        for _ in 0..reader.u32()? {
+            let id = TransactionId(reader.array()?);
+            committed.push((id, TransactionStatus::decode(reader.raw(TransactionStatus::BYTES)?)?));
+        }
+        for _ in 0..reader.u32()? {
+            let (transaction, index) = (TransactionId(reader.array()?), reader.u32()?);
+            spent.push((OutputReference { transaction, index }, TransactionId(reader.array()?)));
+        }
+        // A tree panics on keys that are out of order.
+        let ids = committed.iter().map(|it| it.0).chain(spent.iter().map(|it| it.0.transaction));
+        let is_sorted =
+            committed.is_sorted_by(|a, b| a.0 < b.0) && spent.is_sorted_by(|a, b| a.0 < b.0);
+        if !is_sorted
+            || ids.clone().any(|id| usize::from(id.0[0]) != self.shard || Some(id) <= self.last)
+        {
+            return Err(Reader::new("order of a snapshot's rows", &[]).malformed());
+        }
+        self.last = ids.max().or(self.last);
+        Ok(((committed, spent), reader.rest()))
+    }
+
+    /// Returns the number of the shard that ends.
+    pub(super) fn end_shard(&mut self) -> Result<usize, StoreError> {
+        self.shard += 1;
+        (self.shard <= SHARDS).then_some(self.shard - 1).ok_or_else(|| refused("it is too long"))
+    }
+
+    /// Checks that the snapshot is complete, and that its unspent outputs are the certified ones.
+    pub(super) fn finish(&self, outputs: &StateHash, state_root: Hash) -> Result<(), StoreError> {
+        if self.shard < SHARDS || outputs.root() != state_root {
+            return Err(refused(
+                "its outputs do not have the hash that the validators have certified",
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// The error for a snapshot that was not taken.
+pub(super) fn refused(why: impl ToString) -> StoreError {
+    StoreError::Foreign(why.to_string())
+}

@@ -1,0 +1,171 @@
+//! Snapshots from and for the store in TiKV, and the history that follows them.
+
+use super::*;
+use crate::{DamagedBlocks, embedded::Embedded, snapshot_parts, with_changes};
+
+fn parts_of(store: &dyn Snapshots, height: u64) -> Vec<SnapshotPart> {
+    snapshot_parts(store, Height(height)).map(Result::unwrap).collect()
+}
+
+/// The scenario, and its snapshot after block 3.
+struct Source(Scenario, Vec<SnapshotPart>);
+
+impl Source {
+    fn new() -> Self {
+        let (scratch, federation) = (Scratch::new(), Federation::newest(4));
+        let store = open(&MemoryKeys::new(), &scratch.0, &federation.genesis).unwrap();
+        Self(Scenario::run(federation, &store), parts_of(&store, 3))
+    }
+
+    /// Opens the same store at each call.
+    fn opener(&self, keys: &Arc<MemoryKeys>) -> impl Fn() -> TikvStore {
+        let scratch = Scratch::new();
+        move || open(keys, &scratch.0, &self.0.federation.genesis).unwrap()
+    }
+
+    fn install(&self, store: &TikvStore, parts: &[SnapshotPart]) -> Result<(), StoreError> {
+        let blocks = &self.0.blocks;
+        store.install(&blocks[2], blocks[3].header.state_root, &mut parts.iter().cloned())
+    }
+
+    fn complete(&self, store: &TikvStore) {
+        while let Some(height) = store.first_absent() {
+            store.repair(&self.0.blocks[height.0 as usize - 1]).unwrap();
+        }
+        commit_rest(store, &plan(&self.0)).unwrap();
+        assert!(store.scrub().unwrap().is_clean());
+    }
+}
+
+#[test]
+fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
+    let (scratches, chain) = ([(); 3].map(|()| Scratch::new()), contract::TermsChain::new());
+    let genesis = &chain.federation.genesis;
+    let embedded =
+        Embedded::open(&scratches[0].0, Arc::clone(genesis), DamagedBlocks::Refuse).unwrap();
+    let [tikv, joined] =
+        [1, 2].map(|at| open(&MemoryKeys::new(), &scratches[at].0, genesis).unwrap());
+    chain.set_up(&embedded);
+    let last = chain.federation.commit(&embedded, &[]);
+    let later = [chain.scenario.refusals(), chain.scenario.continuation()].concat();
+    let next = chain.commit(&embedded, &later);
+    let tip = embedded.tip().0.height.0;
+    let blocks: Vec<_> = (1..=tip).map(|it| embedded.block(Height(it)).unwrap().unwrap()).collect();
+    for (number, some) in blocks.chunks(blocks.len().div_ceil(2)).enumerate() {
+        tikv.commit_all(&with_changes(&tikv, some.to_vec()).unwrap()).unwrap();
+        // The rows of the second half stay in the overlay.
+        tikv.stop();
+        assert_eq!(tikv.index.height() == tikv.tip().0.height, number == 0);
+    }
+    for height in 1..=tip {
+        assert!(parts_of(&tikv, height) == parts_of(&embedded, height), "{height}");
+    }
+    assert!(tikv.chunk(Height(tip + 1), IdRange::of_shard(0)).is_err());
+    for range in (0..=u8::MAX).map(IdRange::of_shard) {
+        let bytes = embedded.chunk(Height(tip), range).unwrap().unwrap().len();
+        let fits = |most| tikv.reader.read().chunk(Height(tip), range, most).unwrap().is_some();
+        assert!(fits(bytes) && !fits(bytes - 1));
+    }
+    let mut parts = parts_of(&embedded, last.header.height.0).into_iter();
+    joined.install(&last, next[0].header.state_root, &mut parts).unwrap();
+    assert_eq!(chain.commit(&joined, &later), next);
+    assert!(parts_of(&joined, tip) == parts_of(&embedded, tip));
+}
+
+#[test]
+fn the_history_follows_a_snapshot_also_across_restarts() {
+    let (source, keys) = (Source::new(), MemoryKeys::new());
+    let (open, blocks) = (source.opener(&keys), &source.0.blocks);
+    source.install(&open(), &source.1).unwrap();
+    let store = open();
+    for refused in [
+        store.block(Height(1)).err(),
+        store.outputs_of(&key(1).public(), Spent::No, 9).err(),
+        store.chunk(Height(2), IdRange::of_shard(0)).err(),
+    ] {
+        assert!(matches!(refused, Some(StoreError::Unreachable(_))), "{refused:?}");
+    }
+    assert!(store.scrub().unwrap().is_clean());
+    [1, 0].into_iter().for_each(|at| store.repair(&blocks[at]).unwrap());
+    drop(store);
+    let store = open();
+    assert_eq!((store.first_absent(), store.snapshot_height()), (Some(Height(2)), Some(Height(3))));
+    let (federation, fork) = (&source.0.federation, MemoryStore::new(&source.0.federation.genesis));
+    federation.commit(&fork, &blocks[0].body);
+    let other =
+        federation.commit(&fork, &[create(&key(9), "fork", &[(&[key(9).public()], 1)]).bytes]);
+    assert!(matches!(store.repair(&other), Err(StoreError::Foreign(_))));
+    source.complete(&store);
+    source.0.check(&store);
+}
+
+#[test]
+fn a_wrong_snapshot_changes_nothing_and_a_right_one_keeps_the_own_blocks() {
+    let (source, keys) = (Source::new(), MemoryKeys::new());
+    let open = source.opener(&keys);
+    let (store, right) = (open(), &source.1);
+    commit_rest(&store, &plan(&source.0)[..1]).unwrap();
+    let (at, chunk) = right
+        .iter()
+        .enumerate()
+        .filter_map(|(at, it)| match it {
+            SnapshotPart::Chunk(chunk) => Some((at, chunk)),
+            SnapshotPart::EndOfShard => None,
+        })
+        .max_by_key(|it| it.1.len())
+        .unwrap();
+    let cut = [SnapshotPart::Chunk(chunk.slice(..20))];
+    for (why, parts) in [
+        ("a cut chunk", [&right[..at], &cut, &right[at + 1..]].concat()),
+        ("a chunk twice", [&right[..=at], &right[at..]].concat()),
+        ("a missing chunk", [&right[..at], &right[at + 1..]].concat()),
+        ("an early end", right[..right.len() - 1].to_vec()),
+    ] {
+        assert!(matches!(source.install(&store, &parts), Err(StoreError::Foreign(_))), "{why}");
+        assert_eq!((store.tip().0.height, store.incomplete_because()), (Height(1), None), "{why}");
+    }
+    source.install(&store, right).unwrap();
+    assert_eq!(store.first_absent(), Some(Height(2)));
+    source.complete(&store);
+    source.0.check(&store);
+}
+
+#[test]
+fn a_snapshot_is_installed_or_not_after_a_crash_at_any_step() {
+    let (source, mut heights) = (Source::new(), Vec::new());
+    for steps in 0.. {
+        let keys = MemoryKeys::new();
+        let open = source.opener(&keys);
+        let store = open();
+        // A stopped store repeats no call.
+        store.stop();
+        keys.fail_after(steps, false);
+        if source.install(&store, &source.1).is_ok() {
+            break;
+        }
+        drop(store);
+        keys.restore();
+        let store = open();
+        heights.push(store.tip().0.height.0);
+        source.complete(&store);
+        source.0.check(&store);
+    }
+    heights.dedup();
+    assert_eq!(heights, [0, 3]);
+}
+
+#[test]
+fn blocks_that_are_pruned_before_they_are_fetched_leave_whole_answers_or_none() {
+    let source = Source::new();
+    for (fetched, to) in [(0, 1), (0, 2), (1, 2)] {
+        let keys = MemoryKeys::new();
+        let open = source.opener(&keys);
+        let store = open();
+        source.install(&store, &source.1).unwrap();
+        source.0.blocks[..fetched].iter().for_each(|block| store.repair(block).unwrap());
+        assert_eq!(store.prune(Height(to)).unwrap(), Height(to));
+        source.complete(&store);
+        drop(store);
+        source.0.check_pruned(&open(), to);
+    }
+}
