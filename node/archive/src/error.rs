@@ -35,6 +35,9 @@ pub enum Error {
     Store(#[from] StoreError),
     #[error("{path} cannot be written: {source}")]
     Unwritable { path: PathBuf, source: io::Error },
+    /// The state of a verification cannot be kept. That says nothing about the ledger.
+    #[error("the scratch directory is unusable: {0}")]
+    Scratch(Box<Error>),
 
     #[error("{0} exists and is not overwritten")]
     Exists(PathBuf),

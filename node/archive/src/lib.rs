@@ -30,6 +30,7 @@ pub mod backup;
 pub mod error;
 pub mod ledger;
 mod monitor;
+mod scratch;
 mod trusted;
 
 pub use self::{

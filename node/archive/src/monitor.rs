@@ -1,5 +1,7 @@
 //! Progress and interruption of long calls.
 
+use std::path::Path;
+
 use crate::Error;
 
 /// Watches a long call.
@@ -9,6 +11,10 @@ pub trait Monitor {
 
     /// Reports that no more blocks follow. A call that fails does not report this.
     fn finish(&self);
+
+    /// Reports that the state of a verification has become large. It moves to this directory, which an interrupted
+    /// call removes. Without one it stays in memory.
+    fn spills_to(&self, _directory: Option<&Path>) {}
 
     /// Whether the call should clean up and fail with [`Error::Interrupted`].
     fn is_interrupted(&self) -> bool;

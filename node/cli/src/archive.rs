@@ -1,8 +1,13 @@
 //! Connects `cairn-archive` to the terminal: progress bars, Ctrl-C, trust files and summaries.
 
+mod destination;
 mod failures;
 
-use std::{cell::RefCell, path::Path, sync::Arc};
+use std::{
+    cell::{OnceCell, RefCell},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use cairn_archive::{Monitor, Trusted};
 use cairn_base::exit::Failure;
@@ -12,6 +17,7 @@ use cairn_ledger::{
 };
 use serde_json::json;
 
+pub(super) use self::destination::destination;
 pub(super) use self::failures::{failure, failure_naming_chain, failure_of_deletion, sentence};
 use crate::{dates, interrupt::Interrupt, print::Printed, progress::Progress, trust};
 
@@ -20,24 +26,29 @@ pub(super) struct Terminal {
     doing: &'static str,
     new_bar: fn(&'static str, Option<u64>) -> Progress,
     bar: RefCell<Option<Progress>>,
-    interrupt: Interrupt,
+    interrupt: OnceCell<Interrupt>,
 }
 
 impl Terminal {
     /// For a call that reads an export or a backup.
     pub(super) fn reading(doing: &'static str, interrupt: Interrupt) -> Self {
-        Self { doing, new_bar: Progress::bytes, bar: RefCell::default(), interrupt }
+        Self {
+            doing,
+            new_bar: Progress::bytes,
+            bar: RefCell::default(),
+            interrupt: interrupt.into(),
+        }
     }
 
     /// For a call that writes one.
     pub(super) fn writing(doing: &'static str, interrupt: Interrupt) -> Self {
         let new_bar = |doing, total: Option<u64>| Progress::blocks(doing, total.unwrap_or(0));
-        Self { doing, new_bar, bar: RefCell::default(), interrupt }
+        Self { doing, new_bar, bar: RefCell::default(), interrupt: interrupt.into() }
     }
 
-    /// For a verification. It has nothing to clean up, so signals may end the process at once.
+    /// For a verification. Until it has scratch data to remove, signals end the process at once.
     pub(super) fn verifying() -> Self {
-        Self::reading("verifying", Interrupt::default())
+        Self { interrupt: OnceCell::new(), ..Self::reading("verifying", Interrupt::default()) }
     }
 }
 
@@ -51,8 +62,18 @@ impl Monitor for Terminal {
         self.bar.take();
     }
 
+    fn spills_to(&self, directory: Option<&Path>) {
+        if directory.is_some() {
+            self.interrupt.get_or_init(|| Interrupt::listen().unwrap_or_default());
+        } else {
+            note!(
+                "warning: no temporary directory on a disk is writable, so memory grows with the ledger: name one with --scratch"
+            );
+        }
+    }
+
     fn is_interrupted(&self) -> bool {
-        self.interrupt.check().is_err()
+        self.interrupt.get().is_some_and(|it| it.check().is_err())
     }
 }
 
@@ -78,6 +99,15 @@ impl Unproven {
         trusted.accepts_unproven = self.accept_unproven_erasures;
         trusted
     }
+}
+
+/// The flag of the commands that verify a ledger without storing it.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Scratch {
+    /// Directory for temporary files, about 300 bytes for each transaction [default: the first of $TMPDIR,
+    /// /var/tmp and /tmp that is on a disk]
+    #[arg(long = "scratch", env = "CAIRN_SCRATCH", value_name = "DIR")]
+    pub(crate) parent: Option<PathBuf>,
 }
 
 /// The summary of a verification.

@@ -22,7 +22,7 @@ use clap::{Args, Subcommand};
 use self::source::Source;
 use crate::{
     Context,
-    archive::{Terminal, failure},
+    archive::{Scratch, Terminal, destination, failure},
     print::{Printed, out},
 };
 
@@ -60,6 +60,8 @@ pub(super) enum Command {
         #[command(flatten)]
         source: Source,
         #[command(flatten)]
+        scratch: Scratch,
+        #[command(flatten)]
         report: ResultFile,
     },
     /// Create a validator's data directory from a backup
@@ -68,13 +70,17 @@ pub(super) enum Command {
         directory fetches later blocks from its peers.\n\n\
         Examples:\n  \
         cairn backup restore s3://backups/bikes --genesis genesis.json --data ./data\n  \
+        cairn backup restore s3://backups/bikes --genesis genesis.json --config cairn.toml\n  \
         cairn backup restore /mnt/backup/bikes --to-time 2026-12-20T18:00+01:00 --data ./data")]
     Restore {
         #[command(flatten)]
         source: Source,
-        /// The data directory to create; it must be missing or empty
-        #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
-        data: PathBuf,
+        /// The data directory to create; it must be missing or empty [default: that of --config]
+        #[arg(long, env = "CAIRN_DATA", value_name = "DIR", required_unless_present = "config")]
+        data: Option<PathBuf>,
+        /// Configuration file of the node, whose store is filled: embedded or TiKV [default: the embedded store]
+        #[arg(long, value_name = "FILE")]
+        config: Option<PathBuf>,
         /// Do nothing if the data directory was restored before, from the same chain
         #[arg(long)]
         unless_exists: bool,
@@ -131,11 +137,14 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
     match command {
         Command::Create(arguments) => create::run(arguments, context),
         Command::List { from } => list(from, context),
-        Command::Verify { source, report } => verify(source, report),
-        Command::Restore { source, data, unless_exists: true } if was_imported(data) => {
-            restore::keep(source, data)
+        Command::Verify { source, scratch, report } => verify(source, scratch, report),
+        Command::Restore { source, data, config, unless_exists } => {
+            let to = destination(config.as_deref(), data.as_deref())?;
+            if *unless_exists && was_imported(to.directory()) {
+                return restore::keep(source, to.directory());
+            }
+            restore::run(source, &*to)
         }
-        Command::Restore { source, data, unless_exists: _ } => restore::run(source, data),
         Command::Rehearse(arguments) => rehearse::run(arguments),
         Command::Copy(arguments) => copy::run(arguments, context),
         Command::Rebuild(arguments) => rebuild::run(arguments),
@@ -159,10 +168,11 @@ fn list(from: &Path, context: &Context) -> Result<Printed, Failure> {
     Err(Failure::general(format!("{place} is damaged")).advise(&remedy))
 }
 
-fn verify(source: &Source, file: &ResultFile) -> Result<Printed, Failure> {
+fn verify(source: &Source, scratch: &Scratch, file: &ResultFile) -> Result<Printed, Failure> {
     let backup = source.open()?;
     let watch = Stopwatch::start();
     let mut blocks = source.blocks(&backup)?;
+    blocks.scratch.clone_from(&scratch.parent);
     let verified = blocks.verify(&Terminal::verifying()).map_err(failure)?;
     let printed = source.summary("verified", &blocks, verified.audit(), watch.seconds());
     let mut manifest = verified.record();

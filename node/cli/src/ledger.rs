@@ -20,7 +20,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    archive::{Terminal, Unproven, failure, read_trusted, summary},
+    archive::{Scratch, Terminal, Unproven, destination, failure, read_trusted, summary},
     interrupt::Interrupt,
     print::Printed,
     trust, validator_config,
@@ -62,6 +62,7 @@ it. It does not sign, because it is unknown what its key has signed before: a ne
 
 Examples:
   cairn import ledger.cairn --genesis genesis.json --data ./data
+  cairn import ledger.cairn --genesis genesis.json --config cairn.toml
   zstd -dc ledger.zst | cairn import - --genesis genesis.json --data ./data")]
 pub(super) struct Import {
     /// The exported ledger, with FILE.certificates beside it, or a stream; - is stdin
@@ -69,9 +70,12 @@ pub(super) struct Import {
     /// Your trust file, or the genesis of the chain that you trust
     #[arg(long, visible_alias = "trust", value_name = "FILE")]
     genesis: PathBuf,
-    /// The data directory to create; it must be missing or empty
-    #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
-    data: PathBuf,
+    /// The data directory to create; it must be missing or empty [default: that of --config]
+    #[arg(long, env = "CAIRN_DATA", value_name = "DIR", required_unless_present = "config")]
+    data: Option<PathBuf>,
+    /// Configuration file of the node, whose store is filled: embedded or TiKV [default: the embedded store]
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
     // clap does not fill an optional struct that flattens another.
     /// Accept that data is missing whose erasure would lie after the last block
     #[arg(long)]
@@ -100,11 +104,11 @@ pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
 pub(super) fn import(arguments: &Import) -> Result<Printed, Failure> {
     let mut trusted = read_trusted(&arguments.genesis)?;
     trusted.accepts_unproven = arguments.accept_unproven_erasures;
+    let to = destination(arguments.config.as_deref(), arguments.data.as_deref())?;
     let mut source = open(&arguments.file, &trusted)?;
     let terminal = Terminal::reading("importing", Interrupt::listen()?);
     let watch = Stopwatch::start();
-    let audit =
-        ledger::import(&mut source, &trusted, &arguments.data, &terminal).map_err(failure)?;
+    let audit = ledger::import(&mut source, &trusted, &*to, &terminal).map_err(failure)?;
     Ok(summary("imported", &audit, &trusted, watch.seconds()))
 }
 
@@ -113,11 +117,14 @@ pub(super) fn verify(
     path: &Path,
     trust_file: &Path,
     unproven: &Unproven,
+    scratch: &Scratch,
 ) -> Result<Printed, Failure> {
     let trusted = unproven.apply(Trusted::strictly(trust::read(trust_file)?.0));
     let mut source = open(path, &trusted)?;
     let watch = Stopwatch::start();
-    let audit = ledger::verify(&mut source, &trusted, &Terminal::verifying()).map_err(failure)?;
+    let audit =
+        ledger::verify(&mut source, &trusted, scratch.parent.as_deref(), &Terminal::verifying())
+            .map_err(failure)?;
     Ok(summary("verified", &audit, &trusted, watch.seconds()))
 }
 

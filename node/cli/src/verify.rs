@@ -74,6 +74,8 @@ pub(super) enum Command {
         genesis: PathBuf,
         #[command(flatten)]
         unproven: crate::archive::Unproven,
+        #[command(flatten)]
+        scratch: crate::archive::Scratch,
     },
 }
 
@@ -82,7 +84,9 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Receipt { files, genesis } => receipts(files, genesis, context.output),
         Command::File(arguments) => file::run(arguments, context),
         Command::Read(arguments) => read::run(arguments),
-        Command::Ledger { file, genesis, unproven } => ledger::verify(file, genesis, unproven),
+        Command::Ledger { file, genesis, unproven, scratch } => {
+            ledger::verify(file, genesis, unproven, scratch)
+        }
     }
 }
 

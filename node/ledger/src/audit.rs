@@ -5,18 +5,18 @@
 //! signed header. Of an [erased](crate::erasure) transaction it checks the mark, the inputs and the amounts, but
 //! neither id nor signatures nor schema.
 
-use std::{
-    collections::{HashMap, HashSet},
-    convert::Infallible,
-    sync::Arc,
-};
+mod prepared;
 
+use std::{collections::HashMap, convert::Infallible, sync::Arc};
+
+pub use self::prepared::PreparedBlock;
 use crate::{
     block::{self, Block, BlockReference, HeaderFault, Place, Tip},
+    cores::{Cores, OneCore},
     election::Electorate,
     encoding::DecodeError,
     erasure::{Claims, FalseMark, Mark},
-    execution::{Candidate, committed, execute_at, replayed},
+    execution::{Candidate, Decisions, committed, decide_at},
     federation::FederationTip,
     genesis::Genesis,
     ids::{OutputReference, TransactionId},
@@ -25,6 +25,7 @@ use crate::{
     rules::{OutputState, Reads, View},
     state::{Changes, StateHash},
     transaction::Parsed,
+    validator_set::ValidatorSet,
     vote::CertificateError,
 };
 
@@ -82,16 +83,16 @@ pub struct ErasedTotals {
     pub abandoned: u64,
 }
 
-/// Verifies blocks in height order. Keeps the whole state in memory.
+/// Verifies blocks in height order. [`Audit::check`] keeps the state in memory; with [`Audit::check_on`] the caller
+/// keeps it.
 #[derive(Debug)]
 pub struct Audit {
-    genesis: Arc<Genesis>,
     federation: FederationTip,
     electorate: Electorate,
     tip: Tip,
     state: StateHash,
-    committed: HashSet<TransactionId>,
-    outputs: HashMap<OutputReference, OutputState>,
+    /// The rows of the blocks that [`Audit::check`] has verified.
+    rows: View,
     totals: Totals,
     erased: ErasedTotals,
     claims: Claims,
@@ -104,11 +105,9 @@ impl Audit {
         Self {
             electorate: Electorate::of(&genesis),
             federation: FederationTip::founded(&genesis),
-            genesis,
             tip,
             state: StateHash::default(),
-            committed: HashSet::new(),
-            outputs: HashMap::new(),
+            rows: View::default(),
             totals: Totals::default(),
             erased: ErasedTotals::default(),
             claims: Claims::default(),
@@ -149,40 +148,99 @@ impl Audit {
         self.federation.rules()
     }
 
+    /// The validators that certify the next block.
+    pub fn voters(&self) -> &Arc<ValidatorSet> {
+        self.federation.set()
+    }
+
     /// Verifies the next block, given in its binary form. Returns the block and its state changes.
     ///
     /// # Errors
     /// The first check that fails. The audit cannot continue after an error.
+    ///
+    /// # Panics
+    /// When [`Audit::check_on`] has verified an earlier transaction.
     pub fn check(&mut self, bytes: &[u8]) -> Result<(Block, Changes), AuditError> {
-        let block = Block::decode(bytes, self.genesis.validators().len())?;
-        let header = &block.header;
+        assert_eq!(self.rows.transactions.len() as u64, self.totals.committed, "the state is here");
+        let prepared = PreparedBlock::new(&OneCore, bytes, self.voters())?;
+        let rows = std::mem::take(&mut self.rows);
+        let Ok(checked) =
+            self.check_on(&OneCore, prepared, |reads| Ok::<_, Infallible>(select(&rows, reads)));
+        self.rows = rows;
+        let (block, changes) = checked?;
+        self.rows.transactions.extend(changes.committed.iter().map(|(id, _)| (*id, true)));
+        for (at, row) in &changes.created {
+            self.rows.outputs.insert(*at, OutputState::Unspent(row.clone()));
+        }
+        for (at, spender) in changes.spent.iter().chain(&changes.entries) {
+            self.rows.outputs.insert(*at, OutputState::Spent(*spender));
+        }
+        Ok((block, changes))
+    }
+
+    /// The same on the caller's state. `read` returns its rows, with the changes of all earlier blocks.
+    ///
+    /// # Errors
+    /// The outer error is that of `read`, and says nothing about the block. The audit continues after neither.
+    pub fn check_on<E>(
+        &mut self,
+        cores: &impl Cores,
+        prepared: PreparedBlock,
+        mut read: impl FnMut(&Reads) -> Result<View, E>,
+    ) -> Result<Result<(Block, Changes), AuditError>, E> {
+        if let Err(error) = self.check_certified(&prepared) {
+            return Ok(Err(error));
+        }
+        let mut unspent = Shares::new();
+        let read = |reads: &Reads| {
+            let view = read(reads)?;
+            for (at, state) in &view.outputs {
+                if let OutputState::Unspent(row) = state {
+                    unspent.insert(*at, (row.asset, row.amount));
+                }
+            }
+            Ok(view)
+        };
+        let time_ms = prepared.block.header.time_ms;
+        let decisions = decide_at(read, &self.electorate, time_ms, &prepared.candidates)?;
+        Ok(self.check_executed(cores, prepared, &decisions, &unspent))
+    }
+
+    fn check_certified(&mut self, prepared: &PreparedBlock) -> Result<(), AuditError> {
+        let header = &prepared.block.header;
         let height = header.height.0;
-        let fault = |fault| AuditError::Fault { height, fault };
         // The voters compared the header's time with their clocks when they voted. Here only its
         // order counts, so the header's own time stands in for the clock.
-        block::follows(&self.tip, header, header.time_ms).map_err(fault)?;
-        block
-            .certificate
-            .verify_header(header, self.federation.set())
+        block::follows(&self.tip, header, header.time_ms)
+            .map_err(|fault| AuditError::Fault { height, fault })?;
+        prepared
+            .check_certificate(self.voters())
             .map_err(|error| AuditError::Certificate { height, error })?;
+        Ok(self.claims.note(&prepared.block)?)
+    }
 
-        self.claims.note(&block)?;
-        let candidates = replayed(&block, |_| None);
-        let read = |reads: &Reads| Ok::<_, Infallible>(self.view(reads.clone()));
-        let Ok(execution) =
-            execute_at(read, &self.state, &self.electorate, header.time_ms, &candidates);
+    fn check_executed(
+        &mut self,
+        cores: &impl Cores,
+        PreparedBlock { block, candidates, .. }: PreparedBlock,
+        decisions: &Decisions,
+        unspent: &Shares,
+    ) -> Result<(Block, Changes), AuditError> {
+        let (header, outcomes) = (&block.header, &decisions.outcomes);
+        let fault = |fault| AuditError::Fault { height: header.height.0, fault };
         // The header's root commits to the outcomes, so this compares the recorded outcomes too.
-        block::matches(header, &candidates, &execution).map_err(fault)?;
-        if !self.conserves(committed(&candidates, &execution.outcomes), &execution.changes) {
+        block::matches_on(cores, header, (&candidates, outcomes)).map_err(fault)?;
+        let changes = decisions.changes(cores, &candidates, self.state.clone());
+        if !Self::conserves(unspent, committed(&candidates, outcomes), &changes) {
             return Err(fault(HeaderFault::Outcome("supply")));
         }
-        let committed = committed(&candidates, &execution.outcomes);
+        let committed = committed(&candidates, outcomes);
         let federation = self.federation.follow(header, committed);
         let federation = federation.ok_or(fault(HeaderFault::Outcome("federation")))?;
 
         self.totals.blocks += 1;
-        self.totals.committed += execution.changes.committed.len() as u64;
-        self.totals.refused += (candidates.len() - execution.changes.committed.len()) as u64;
+        self.totals.committed += changes.committed.len() as u64;
+        self.totals.refused += (candidates.len() - changes.committed.len()) as u64;
         for candidate in &candidates {
             match candidate {
                 Candidate::Admitted(it) if it.is_erased => self.erased.committed += 1,
@@ -192,14 +250,6 @@ impl Audit {
                 }
                 Candidate::Refused { .. } => {}
             }
-        }
-        let changes = execution.changes;
-        self.committed.extend(changes.committed.iter().map(|(id, _)| *id));
-        for (at, row) in &changes.created {
-            self.outputs.insert(*at, OutputState::Unspent(row.clone()));
-        }
-        for (at, spender) in changes.spent.iter().chain(&changes.entries) {
-            self.outputs.insert(*at, OutputState::Spent(*spender));
         }
         self.state = changes.state.clone();
         self.tip = Tip::after(header, self.state.root());
@@ -211,7 +261,7 @@ impl Audit {
     /// Whether the unspent shares of each asset change by what a block issues, less what it retires. So they
     /// are always the issued amount less the retired one.
     fn conserves<'a>(
-        &self,
+        unspent: &Shares,
         committed: impl Iterator<Item = &'a Parsed>,
         changes: &Changes,
     ) -> bool {
@@ -222,29 +272,31 @@ impl Audit {
             if transaction.operation().makes_asset() {
                 outputs.iter().for_each(|output| add(asset, -i128::from(output.amount)));
             }
-            if let Some(at) = transaction.retired() {
+            if let Some(at) = transaction.withdrawn() {
                 add(asset, outputs[at.index as usize].amount.into());
             }
         }
         let mut made: HashMap<_, _> = changes.created.iter().map(|(at, row)| (at, row)).collect();
         for (at, _) in changes.spent.iter().filter(|(at, _)| made.remove(at).is_none()) {
-            let Some(OutputState::Unspent(row)) = self.outputs.get(at) else { return false };
-            add(row.asset, -i128::from(row.amount));
+            let Some((asset, amount)) = unspent.get(at) else { return false };
+            add(*asset, -i128::from(*amount));
         }
         made.values().for_each(|row| add(row.asset, row.amount.into()));
         excess.values().all(|amount| *amount == 0)
     }
+}
 
-    fn view(&self, reads: Reads) -> View {
-        let Reads { transactions, outputs } = reads;
-        let state = |at| self.outputs.get(&at).cloned().unwrap_or(OutputState::Unknown);
-        View {
-            transactions: transactions
-                .into_iter()
-                .map(|id| (id, self.committed.contains(&id)))
-                .collect(),
-            outputs: outputs.into_iter().map(|at| (at, state(at))).collect(),
-        }
+/// The asset and the amount of each unspent output that a block reads.
+type Shares = HashMap<OutputReference, (TransactionId, u64)>;
+
+fn select(rows: &View, Reads { transactions, outputs }: &Reads) -> View {
+    let state = |at| rows.outputs.get(at).cloned().unwrap_or(OutputState::Unknown);
+    View {
+        transactions: transactions
+            .iter()
+            .map(|id| (*id, rows.transactions.contains_key(id)))
+            .collect(),
+        outputs: outputs.iter().map(|at| (*at, state(at))).collect(),
     }
 }
 
@@ -281,21 +333,21 @@ mod tests {
 
     fn blocks_of<const N: usize>(bodies: [Body; N]) -> (Arc<Genesis>, Vec<Vec<u8>>) {
         let (genesis, keys) = founders(4);
-        let mut audit = Audit::new(Arc::new(genesis));
+        let genesis = Arc::new(genesis);
+        let mut audit = Audit::new(Arc::clone(&genesis));
         let mut blocks = Vec::new();
         for (body, at) in bodies.into_iter().zip(1..) {
             let candidates = candidates(&body, |_| None);
-            let view = audit.view(reads_of(&candidates, &audit.electorate));
+            let view = select(&audit.rows, &reads_of(&candidates, &audit.electorate));
             let execution = execute(view, &audit.state, &audit.electorate, &candidates);
             let header = seal(&audit.tip, Position(at), &candidates, &execution, 0, at * 1000);
-            let certificate =
-                certify(&audit.genesis, &keys, &[0, 1, 2], header.height, header.id());
+            let certificate = certify(&genesis, &keys, &[0, 1, 2], header.height, header.id());
             let block = Block { header, body, outcomes: execution.outcomes, certificate };
             let bytes = block.encode(4);
             audit.check(&bytes).unwrap();
             blocks.push(bytes);
         }
-        (audit.genesis, blocks)
+        (genesis, blocks)
     }
 
     #[test]
@@ -346,6 +398,25 @@ mod tests {
                 changed[byte] ^= 1;
                 assert!(audit.check(&changed).is_err(), "block {at}, byte {byte}");
             }
+        }
+    }
+
+    #[test]
+    fn a_certificate_counts_only_for_the_voters_of_its_height() {
+        let (genesis, blocks) = ledger();
+        let mut others = genesis.validators().to_vec();
+        others[0].power = 100;
+        let others = Arc::new(genesis.set().with(others).unwrap());
+        for (signers, is_valid) in [(&[0][..], false), (&[1, 2, 3], true)] {
+            let mut block = Block::decode(&blocks[0], 4).unwrap();
+            block.certificate =
+                certify(&genesis, &founders(4).1, signers, block.header.height, block.header.id());
+            assert_eq!(block.certificate.verify_header(&block.header, &others).is_ok(), !is_valid);
+            let prepared = PreparedBlock::new(&OneCore, &block.encode(4), &others).unwrap();
+            assert_eq!(
+                Audit::new(Arc::clone(&genesis)).check_certified(&prepared).is_ok(),
+                is_valid
+            );
         }
     }
 

@@ -11,7 +11,7 @@ use cairn_ledger::{
 };
 
 use super::Blocks;
-use crate::{Error, Monitor, error::CallerError, ledger::walk};
+use crate::{Error, Monitor, error::CallerError, ledger::visit};
 
 /// The result of a copy.
 #[derive(Debug)]
@@ -88,7 +88,8 @@ impl Blocks<'_> {
         mut send: impl FnMut(Height, &[&[u8]]) -> Result<(), CallerError>,
     ) -> Result<Copied, Error> {
         let (mut elections, mut uncopyable) = (0, Uncopyable::default());
-        let audit = walk(&mut self.reader, &self.trusted, monitor, |block, _| {
+        let scratch = self.scratch.as_deref();
+        let audit = visit(&mut self.reader, (&self.trusted, scratch), monitor, |block| {
             let mut transactions = Vec::new();
             for (bytes, outcome) in block.body.iter().zip(&block.outcomes) {
                 match operation_of(bytes) {

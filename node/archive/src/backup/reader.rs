@@ -58,6 +58,8 @@ impl Read for BackupReader {
             if count > 0 || to.is_empty() {
                 return Ok(count);
             }
+            // Frees this file before the next one is unpacked.
+            self.part = Cursor::default();
             match self.part()? {
                 Some(part) => self.part = Cursor::new(part),
                 None => return Ok(0),

@@ -1,6 +1,6 @@
 //! Opens a backup, and selects the blocks to read.
 
-use std::{path::Path, sync::Arc};
+use std::{path::PathBuf, sync::Arc};
 
 use cairn_ledger::{audit::Audit, genesis::Genesis};
 
@@ -17,7 +17,7 @@ use super::{
 use crate::{
     Error, Monitor, Trusted,
     error::{BackupFault, Defect, FileFault},
-    ledger::{LedgerReader, import},
+    ledger::{Destination, LedgerReader, import},
     trusted::Erasures,
 };
 
@@ -44,6 +44,8 @@ pub struct Blocks<'a> {
     pub(super) reader: LedgerReader,
     pub(super) trusted: Trusted,
     height: u64,
+    /// Where a verification or a copy keeps its state, as in [`crate::ledger::verify`].
+    pub scratch: Option<PathBuf>,
 }
 
 impl Backup {
@@ -95,7 +97,7 @@ impl Backup {
         if manifest.erased_to.is_some_and(|done| done.min(height) < manifest.height) {
             trusted.ahead = self.erasures(trusted.genesis())?;
         }
-        Ok(Blocks { backup: self, reader: self.reader(height), trusted, height })
+        Ok(Blocks { backup: self, reader: self.reader(height), trusted, height, scratch: None })
     }
 
     /// The erasures in all intact files, whose certificates are checked.
@@ -141,9 +143,9 @@ impl Blocks<'_> {
         self.reader = self.backup.reader(self.height);
     }
 
-    /// Verifies the blocks, and creates a data directory from them. A failed restore leaves no files.
-    pub fn restore(&mut self, data: &Path, monitor: &dyn Monitor) -> Result<Audit, Error> {
-        import(&mut self.reader, &self.trusted, data, monitor).map_err(|error| self.diagnose(error))
+    /// Verifies the blocks, and creates a data directory from them. It fails as [`import`] does.
+    pub fn restore(&mut self, to: &dyn Destination, monitor: &dyn Monitor) -> Result<Audit, Error> {
+        import(&mut self.reader, &self.trusted, to, monitor).map_err(|error| self.diagnose(error))
     }
 
     /// The chain that the blocks must be.

@@ -7,7 +7,7 @@ use super::{
     damage::stored_genesis,
     manifest::{Manifest, manifest_damaged},
 };
-use crate::{Error, Monitor, error::ManifestDefect, ledger::walk};
+use crate::{Error, Monitor, error::ManifestDefect, ledger::visit};
 
 /// A verification that has succeeded.
 pub struct Verified<'a> {
@@ -21,7 +21,8 @@ impl<'a> Blocks<'a> {
         let backup = self.backup;
         let (place, manifest) = (backup.place(), backup.manifest());
         let (mut last, mut changes) = (None, Vec::new());
-        let audit = walk(&mut self.reader, &self.trusted, monitor, |block, _| {
+        let scratch = self.scratch.as_deref();
+        let audit = visit(&mut self.reader, (&self.trusted, scratch), monitor, |block| {
             let header = &block.header;
             if header.height.0 <= manifest.certified {
                 changes.extend(header.changes_federation().then_some(header.height.0));

@@ -1,170 +1,157 @@
-//! Creates a data directory from an exported ledger, atomically.
+//! Creates a data directory from an exported ledger, atomically. The audit reads its state from the new store.
 
-use std::{
-    collections::HashSet,
-    fs::{self, File},
-    io,
-    path::{Path, PathBuf},
-    sync::Arc,
+use std::{collections::HashSet, path::Path, sync::Arc, thread, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::{
+    audit::Audit,
+    block::Block,
+    erasure::{ErasureSet, Mark},
+    genesis::Genesis,
+    ids::Height,
+    rules::{Reads, View},
+    state::Changes,
 };
+use cairn_store::{DamagedBlocks, Store, StoreError, embedded::Embedded};
 
-use cairn_base::files::sync_directory_of;
-use cairn_ledger::{audit::Audit, erasure::ErasureSet, ids::Height};
-use cairn_store::{DamagedBlocks, Maintenance, Store, StoreWriter, embedded::Embedded};
+use super::{
+    Replica,
+    draft::{DraftDirectory, IMPORTED},
+    records::LedgerReader,
+    walk,
+};
+use crate::{Error, Monitor, Trusted, monitor::check_interrupt};
 
-use super::{records::LedgerReader, walk};
-use crate::{Error, Monitor, Trusted, error::DirectoryFault};
-
-/// Verifies a ledger, and creates a data directory from it. The directory must be missing or empty. A failed
-/// import leaves no files.
-pub fn import(
-    source: &mut LedgerReader,
-    trusted: &Trusted,
-    directory: &Path,
-    monitor: &dyn Monitor,
-) -> Result<Audit, Error> {
-    let (draft, genesis) = (DraftDirectory::new(directory)?, trusted.genesis());
-    let store = Embedded::open(&draft.path, Arc::clone(genesis), DamagedBlocks::Refuse)?;
-    let (mut erasures, mut marks) = (ErasureSet::default(), HashSet::new());
-    let audit = walk(source, trusted, monitor, |block, changes| {
-        erasures.add(block.erasures());
-        marks.extend(block.marks().map(|(_, mark)| mark));
-        Ok(store.commit(&Arc::new(block), &changes)?)
-    });
-    let audit = audit.map_err(|error| Error::NotImported(Box::new(error)))?;
-    store.require(audit.rules())?;
-    let last = audit.tip().height;
-    // The ledger may have been written between an erasure and the removal of its data.
-    if !erasures.all().is_empty() {
-        let heights: Vec<_> = (1..=last.0).map(Height).collect();
-        store.erase(&heights, &mut |block| _ = erasures.apply(block))?;
-    }
-    store.stop();
-    drop(store);
-    // A validator that makes its keys itself finds its chain by this file.
-    let pinned = draft.path.join("genesis.json");
-    fs::write(&pinned, genesis.to_json()).map_err(|error| Error::unwritable(&pinned, error))?;
-    let later = marks.iter().filter(|it| it.height > last);
-    let later: String = later.map(|it| format!("{} {last}", it.erasure) + "\n").collect();
-    if !later.is_empty() {
-        let path = draft.path.join(LATER_ERASURES);
-        let written = fs::write(&path, later).and_then(|()| File::open(&path)?.sync_all());
-        written.map_err(|error| Error::unwritable(&path, error))?;
-    }
-    let mark = draft.path.join(IMPORTED);
-    fs::write(&mark, "").map_err(|error| Error::unwritable(&mark, error))?;
-    draft.publish(directory)?;
-    Ok(audit)
-}
-
-/// Whether a data directory was made by an import or a restore that ended.
-pub fn was_imported(directory: &Path) -> bool {
-    directory.join(LAST).exists() && directory.join(IMPORTED).exists()
-}
-
-/// A data directory that is being written; removed when dropped, unless it was published.
-///
-/// It is beside the directory, or inside if that exists: a volume cannot be replaced by another directory.
-struct DraftDirectory {
-    path: PathBuf,
-    /// A locked file that marks the directory as a draft in use.
-    mark: File,
-}
-
-/// The file that marks a data directory as imported.
-const IMPORTED: &str = "imported";
 /// The ids of the erasures after the last block, whose marks the validator must not take for damage.
 /// The height of that block follows each id.
 const LATER_ERASURES: &str = "later-erasures";
-/// The name of the marker file.
-const MARK: &str = "importing";
-/// Its name while the files of a complete draft are moved up.
-const MOVING: &str = "moving";
-/// A draft inside of the directory.
-const INSIDE: &str = ".importing";
-/// The file with which a directory holds a ledger. It is moved last.
-const LAST: &str = "store.json";
-/// What file systems have at the root of a volume.
-const LOST: &str = "lost+found";
+/// How long a call to a store that does not answer is repeated, and the pause between two attempts.
+const OUTAGE_MAX: Duration = Duration::from_secs(200);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
-impl DraftDirectory {
-    fn new(directory: &Path) -> Result<Self, Error> {
-        let inside = directory.join(INSIDE);
-        if inside.join(MOVING).exists() {
-            move_up(&inside, directory).map_err(|error| Error::unwritable(directory, error))?;
+/// Where an import stores a ledger.
+pub trait Destination {
+    /// The data directory to create. It must be missing or empty.
+    fn directory(&self) -> &Path;
+
+    /// Opens a new store, whose files move from `draft` to the data directory afterwards.
+    fn open(&self, draft: &Path, genesis: &Arc<Genesis>) -> Result<Arc<dyn Store>, Error>;
+
+    /// Deletes the data that the store of a failed import has outside of `draft`.
+    fn discard(&self, _draft: &Path, _genesis: &Arc<Genesis>) -> Result<(), Error> {
+        Ok(())
+    }
+}
+
+/// The embedded store in this data directory.
+#[derive(Debug)]
+pub struct EmbeddedDestination<'a>(pub &'a Path);
+
+impl Destination for EmbeddedDestination<'_> {
+    fn directory(&self) -> &Path {
+        self.0
+    }
+
+    fn open(&self, draft: &Path, genesis: &Arc<Genesis>) -> Result<Arc<dyn Store>, Error> {
+        Ok(Arc::new(Embedded::open(draft, Arc::clone(genesis), DamagedBlocks::Refuse)?))
+    }
+}
+
+/// Verifies a ledger, and creates a data directory from it. A failed import leaves no data. If it is killed or
+/// its store does not answer, the next import removes the rest.
+pub fn import(
+    source: &mut LedgerReader,
+    trusted: &Trusted,
+    to: &dyn Destination,
+    monitor: &dyn Monitor,
+) -> Result<Audit, Error> {
+    let discard = |draft: &Path| to.discard(draft, trusted.genesis());
+    let draft = DraftDirectory::new(to.directory(), discard)?;
+    let filled = to.open(&draft.path, trusted.genesis()).and_then(|store| {
+        let new =
+            NewStore { store, monitor, erasures: ErasureSet::default(), marks: HashSet::new() };
+        new.fill(source, trusted, &draft)
+    });
+    match filled {
+        Ok(audit) => draft.publish(to.directory()).map(|()| audit),
+        Err(error) => {
+            // Only the draft's files name its keys in TiKV, so it stays as long as they do.
+            let is_unreachable = matches!(error, Error::Store(StoreError::Unreachable(_)));
+            if !is_unreachable && discard(&draft.path).is_ok() {
+                draft.remove();
+            }
+            Err(Error::NotImported(Box::new(error)))
         }
-        let path = match fs::read_dir(directory) {
-            Ok(entries) => {
-                let mut names = entries.flatten().map(|entry| entry.file_name());
-                if names.any(|name| name != INSIDE && name != LOST) {
-                    return Err(DirectoryFault::NotEmpty(directory.to_owned()).into());
+    }
+}
+
+struct NewStore<'a> {
+    store: Arc<dyn Store>,
+    monitor: &'a dyn Monitor,
+    erasures: ErasureSet,
+    marks: HashSet<Mark>,
+}
+
+impl NewStore<'_> {
+    fn fill(
+        mut self,
+        source: &mut LedgerReader,
+        trusted: &Trusted,
+        draft: &DraftDirectory,
+    ) -> Result<Audit, Error> {
+        let audit = walk(source, trusted, self.monitor, &mut self)?;
+        let last = audit.tip().height;
+        self.store.require(audit.rules())?;
+        self.apply_erasures(last)?;
+        self.store.stop();
+        // A validator that makes its keys itself finds its chain by this file.
+        draft.write("genesis.json", &trusted.genesis().to_json())?;
+        let later = self.marks.iter().filter(|it| it.height > last);
+        let later: String = later.map(|it| format!("{} {last}", it.erasure) + "\n").collect();
+        if !later.is_empty() {
+            draft.write(LATER_ERASURES, &later)?;
+        }
+        draft.write(IMPORTED, "").map(|()| audit)
+    }
+
+    /// The ledger may have been written between an erasure and the removal of its data.
+    fn apply_erasures(&self, last: Height) -> Result<(), Error> {
+        if self.erasures.all().is_empty() {
+            return Ok(());
+        }
+        let mut heights = Vec::new();
+        for height in (1..=last.0).map(Height) {
+            let block = self.retry(|| self.store.block_to_index(height))?;
+            if block.is_some_and(|it| self.erasures.apply(&mut Arc::unwrap_or_clone(it))) {
+                heights.push(height);
+            }
+        }
+        self.retry(|| self.store.erase(&heights, &mut |block| _ = self.erasures.apply(block)))
+    }
+
+    fn retry<T>(&self, call: impl Fn() -> Result<T, StoreError>) -> Result<T, Error> {
+        let watch = Stopwatch::start();
+        loop {
+            check_interrupt(self.monitor)?;
+            match call() {
+                Err(StoreError::Unreachable(_)) if watch.elapsed() < OUTAGE_MAX => {
+                    thread::sleep(RETRY_PAUSE)
                 }
-                inside
+                result => return Ok(result?),
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let mut path = directory.as_os_str().to_owned();
-                path.push(INSIDE);
-                PathBuf::from(path)
-            }
-            Err(source) => {
-                return Err(
-                    DirectoryFault::Unreadable { path: directory.to_owned(), source }.into()
-                );
-            }
-        };
-        let mark = path.join(MARK);
-        if path.exists() {
-            // Removes the draft of an import that was killed, and nothing else.
-            let left = File::open(&mark).map_err(|_| DirectoryFault::ForeignDraft(path.clone()))?;
-            left.try_lock().map_err(|_| DirectoryFault::Busy(path.clone()))?;
-            fs::remove_dir_all(&path).map_err(|error| Error::unwritable(&path, error))?;
         }
-        let make = || {
-            fs::create_dir_all(&path)?;
-            let file = File::create_new(&mark)?;
-            file.try_lock().map_err(io::Error::from)?;
-            Ok(file)
-        };
-        let mark = make().map_err(|error| Error::unwritable(&path, error))?;
-        Ok(Self { path, mark })
-    }
-
-    fn publish(self, directory: &Path) -> Result<(), Error> {
-        let fail = |error: io::Error| Error::unwritable(directory, error);
-        let mark = self.path.join(MARK);
-        if self.path.starts_with(directory) {
-            fs::rename(mark, self.path.join(MOVING)).map_err(fail)?;
-            return move_up(&self.path, directory).map_err(fail);
-        }
-        fs::remove_file(mark).map_err(fail)?;
-        self.mark.sync_all().map_err(fail)?;
-        File::open(&self.path).and_then(|path| path.sync_all()).map_err(fail)?;
-        fs::rename(&self.path, directory).map_err(fail)?;
-        sync_directory_of(directory).map_err(fail)
     }
 }
 
-/// Moves the files of a complete draft to the directory around it. After a crash, the next import or
-/// restore continues.
-fn move_up(draft: &Path, directory: &Path) -> io::Result<()> {
-    File::open(draft)?.sync_all()?;
-    let entries = fs::read_dir(draft)?.collect::<io::Result<Vec<_>>>()?;
-    let names =
-        entries.iter().map(|entry| entry.file_name()).filter(|it| it != LAST && it != MOVING);
-    for name in names {
-        fs::rename(draft.join(&name), directory.join(&name))?;
+impl Replica for NewStore<'_> {
+    fn view(&self, reads: &Reads) -> Result<View, Error> {
+        self.retry(|| self.store.view(reads))
     }
-    File::open(directory)?.sync_all()?;
-    if draft.join(LAST).exists() {
-        fs::rename(draft.join(LAST), directory.join(LAST))?;
-    }
-    File::open(directory)?.sync_all()?;
-    fs::remove_dir_all(draft)
-}
 
-impl Drop for DraftDirectory {
-    fn drop(&mut self) {
-        // Fails after a successful rename, which moved the directory.
-        let _ = fs::remove_dir_all(&self.path);
+    fn commit(&mut self, block: Block, changes: &Changes) -> Result<(), Error> {
+        self.erasures.add(block.erasures());
+        self.marks.extend(block.marks().map(|(_, mark)| mark));
+        let block = Arc::new(block);
+        self.retry(|| self.store.commit(&block, changes))
     }
 }

@@ -9,10 +9,12 @@ use std::{
 
 use cairn_ledger::ids::Height;
 
-use super::{Export, LedgerReader, certificates_of, verify};
+use super::{
+    EmbeddedDestination, Export, LedgerReader, ScratchState, Visitor, certificates_of, verify, walk,
+};
 use crate::{Error, Trusted, Unattended, error::DirectoryFault};
 use cairn_history::History;
-use cairn_store::testing::{Federation, create, key, transfer};
+use cairn_store::testing::{Federation, TermsScenario, create, key, transfer};
 use cairn_store::{DamagedBlocks, Store, StoreReader, embedded::Embedded, memory::MemoryStore};
 
 /// A temporary directory for a test, removed when dropped.
@@ -63,14 +65,14 @@ fn blocks<'a>(store: &'a dyn Store, federation: &'a Federation) -> Export<'a> {
 fn check(path: &Path, federation: &Federation) -> Result<u64, Error> {
     let mut source = LedgerReader::open(path, &federation.genesis)?;
     let trusted = Trusted::of(Arc::clone(&federation.genesis));
-    let audit = verify(&mut source, &trusted, &Unattended)?;
+    let audit = verify(&mut source, &trusted, None, &Unattended)?;
     Ok(audit.tip().height.0)
 }
 
 fn import(path: &Path, federation: &Federation, data: &Path) -> Result<u64, Error> {
     let mut source = LedgerReader::open(path, &federation.genesis)?;
     let trusted = Trusted::of(Arc::clone(&federation.genesis));
-    let audit = super::import(&mut source, &trusted, data, &Unattended)?;
+    let audit = super::import(&mut source, &trusted, &EmbeddedDestination(data), &Unattended)?;
     Ok(audit.tip().height.0)
 }
 
@@ -102,6 +104,40 @@ fn an_exported_ledger_is_imported_byte_for_byte() {
 }
 
 #[test]
+fn a_state_on_disk_gives_the_outcomes_of_one_in_memory() {
+    let (scratch, federation) = (Scratch::new("spilled"), Federation::newest(1));
+    let (store, alice) = (MemoryStore::new(&federation.genesis), key(1));
+    let terms = TermsScenario::new(federation.genesis.chain(), vec![federation.member(0)]);
+    // The first block has several shares. A duplicate and a double spend follow it.
+    let assets: Vec<_> =
+        (0..300).map(|it| create(&alice, &it.to_string(), &[(&[alice.public()], 1)])).collect();
+    federation.commit(&store, &Vec::from_iter(assets.iter().map(|it| it.bytes.clone())));
+    for to in [2, 2, 3] {
+        let spent =
+            transfer(assets[0].id, &[(&alice, assets[0].output(0))], &[(&[key(to).public()], 1)]);
+        federation.commit(&store, &[spent.bytes]);
+    }
+    for step in [terms.setup(), terms.refusals(), terms.continuation()].concat() {
+        federation.commit(&store, &Vec::from_iter(step.into_iter().map(|(it, _)| it.bytes)));
+    }
+    let out = scratch.0.join("ledger");
+    blocks(&store, &federation).to_files(&out, &Unattended).unwrap();
+
+    let mut state = ScratchState::new(Some(&scratch.0)).unwrap();
+    state.recent_bytes_max = 0;
+    let mut visitor = Visitor { state, monitor: &Unattended, each: |_| Ok(()) };
+    let mut source = LedgerReader::open(&out, &federation.genesis).unwrap();
+    let audit =
+        walk(&mut source, &Trusted::of(federation.genesis), &Unattended, &mut visitor).unwrap();
+    assert_eq!(*audit.tip(), store.tip().0);
+    assert!(audit.totals().refused > 2);
+    assert!(scratch.0.join(&scratch.names()[0]).join("rows").exists());
+    drop(visitor);
+    assert_eq!(scratch.names(), ["ledger", "ledger.certificates"]);
+    assert!(matches!(ScratchState::new(Some(&out)), Err(Error::Scratch(_))));
+}
+
+#[test]
 fn existing_files_and_directories_are_not_overwritten() {
     let scratch = Scratch::new("there");
     let (federation, store) = chain();
@@ -128,11 +164,11 @@ fn existing_files_and_directories_are_not_overwritten() {
     // The path of the draft is in use by something else.
     let draft = scratch.0.join("data.importing");
     fs::create_dir(&draft).unwrap();
+    fs::write(draft.join("half"), "").unwrap();
     let error = import(&out, &federation, &data).unwrap_err();
     assert!(matches!(error, Error::Directory(DirectoryFault::ForeignDraft(_))), "{error}");
     // The draft of an import that was killed is replaced.
     fs::write(draft.join("importing"), "").unwrap();
-    fs::write(draft.join("half"), "").unwrap();
     assert_eq!(import(&out, &federation, &data).unwrap(), 3);
     assert_eq!(scratch.names(), ["data", "ledger", "ledger.certificates"]);
     assert!(!data.join("importing").exists() && !data.join("half").exists());

@@ -44,6 +44,7 @@ pub(crate) fn sentence(error: &Error) -> String {
         Error::Interrupted { resumes_at: Some(block) } => {
             format!("{error}; the same command continues at block {block}")
         }
+        Error::Scratch(_) => format!("{error}; name another one with --scratch"),
         Error::Exists(_) => format!("{error}: choose another name"),
         Error::StoreIncomplete => format!("{error}; start it, and wait until it is ready"),
         Error::StorePruned(_) => {
@@ -103,7 +104,9 @@ fn exit_code(error: Error) -> ExitCode {
         Error::Unwritable { source, .. } => ExitCode::Failed.or_full(&source),
         Error::StoredCertificate { .. } | Error::StoredMark(_) => ExitCode::Corrupt,
         Error::Directory(_) => ExitCode::DataDirectory,
-        Error::NotImported(cause) | Error::Diagnosed { cause, .. } => exit_code(*cause),
+        Error::NotImported(cause) | Error::Scratch(cause) | Error::Diagnosed { cause, .. } => {
+            exit_code(*cause)
+        }
         _ => ExitCode::Failed,
     }
 }

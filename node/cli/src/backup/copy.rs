@@ -9,7 +9,7 @@ use serde_json::json;
 use super::source::Source;
 use crate::{
     Context,
-    archive::{Terminal, failure},
+    archive::{Scratch, Terminal, failure},
     bulk::{Bulk, Counts, Item},
     client::{Client, text},
     dates,
@@ -27,6 +27,8 @@ pub(crate) struct Arguments {
     #[arg(long)]
     partial: bool,
     #[command(flatten)]
+    scratch: Scratch,
+    #[command(flatten)]
     connection: Connection,
 }
 
@@ -34,6 +36,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let client = Client::new(&arguments.connection, context)?;
     let backup = arguments.source.open()?;
     let mut blocks = arguments.source.blocks(&backup)?;
+    blocks.scratch.clone_from(&arguments.scratch.parent);
     let genesis = Arc::clone(blocks.trusted().genesis());
     let status = client.get("/api/v2/status")?.json()?;
     let chain = text(&status["chain_id"]);

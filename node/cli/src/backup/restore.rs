@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cairn_archive::backup::GENESIS;
+use cairn_archive::{backup::GENESIS, ledger::Destination};
 use cairn_base::{
     clock::Stopwatch,
     exit::{ExitCode, Failure},
@@ -16,12 +16,12 @@ use crate::{
     print::Printed,
 };
 
-pub(super) fn run(source: &Source, data: &Path) -> Result<Printed, Failure> {
+pub(super) fn run(source: &Source, to: &dyn Destination) -> Result<Printed, Failure> {
     let watch = Stopwatch::start();
     let backup = source.open()?;
     let mut blocks = source.blocks(&backup)?;
     let terminal = Terminal::reading("restoring", Interrupt::listen()?);
-    let audit = blocks.restore(data, &terminal).map_err(failure)?;
+    let audit = blocks.restore(to, &terminal).map_err(failure)?;
     Ok(source.summary("restored", &blocks, &audit, watch.seconds()))
 }
 

@@ -1,0 +1,136 @@
+//! A certified chain that is made without validators, one block at a time: CREATEs, then TRANSFERs of those
+//! assets in turns.
+
+use std::{collections::HashMap, sync::Arc};
+
+use cairn_ledger::{
+    block::{Block, Tip, seal_with},
+    encoding::Writer,
+    execution::{candidates, execute, reads_of},
+    federation::FederationTip,
+    genesis::{Genesis, Validator},
+    ids::{OutputReference, TransactionId},
+    protocol::Protocol,
+    rules::{OutputRow, OutputState, Reads, View},
+    signature::SigningKey,
+    state::StateHash,
+    vote::{Certificate, VoteKind, vote_sign_bytes},
+};
+
+use crate::corpus::{self, Holding, Label, Signed};
+
+/// They make a block almost as large as it may be, which costs a reader the most memory.
+const BLOCK_TRANSACTIONS: usize = 4000;
+
+pub(super) struct GeneratedChain {
+    genesis: Genesis,
+    keys: Vec<SigningKey>,
+    tip: Tip,
+    state: StateHash,
+    unspent: HashMap<OutputReference, OutputRow>,
+    /// The next to be transferred is the first.
+    holdings: Vec<Holding>,
+    creates_left: usize,
+    transfers_left: usize,
+}
+
+impl GeneratedChain {
+    pub(super) fn new(
+        validators: u16,
+        transactions: usize,
+        outputs: usize,
+    ) -> anyhow::Result<Self> {
+        let key = |at: u16| SigningKey::from_seed([at as u8; 32]);
+        let validator = |at| Validator {
+            name: format!("validator-{at:03}"),
+            consensus_key: key(at).public(),
+            member_key: key(at + 128).public(),
+            power: 1,
+        };
+        let founders = (0..validators).map(validator).collect();
+        let genesis =
+            Genesis::of_protocol(Protocol::NEWEST.number(), "bench".to_owned(), [0; 16], founders)?;
+        Ok(Self {
+            keys: (0..validators).map(key).collect(),
+            tip: Tip::genesis(genesis.chain()),
+            genesis,
+            state: StateHash::default(),
+            unspent: HashMap::new(),
+            holdings: Vec::new(),
+            creates_left: outputs,
+            transfers_left: transactions - outputs,
+        })
+    }
+
+    /// Answers as an admin port does, but has each block only once.
+    pub(super) fn serve(&mut self, path: &str) -> (Vec<u8>, u64) {
+        let mut body = Writer::default();
+        if path == "/genesis" {
+            body.raw(self.genesis.to_json().as_bytes());
+        } else if self.has_more() && path == format!("/blocks?from={}", self.tip.height.next()) {
+            let (chain, certificate) = self.next_block().encode_apart(self.keys.len());
+            body.bytes(&chain).bytes(&certificate);
+        }
+        (body.finish(), self.tip.height.0 + u64::from(self.has_more()))
+    }
+
+    fn has_more(&self) -> bool {
+        self.creates_left + self.transfers_left > 0
+    }
+
+    fn next_transactions(&mut self) -> Vec<Signed> {
+        if self.creates_left > 0 {
+            let made =
+                corpus::creates(&Label::next(), self.creates_left.min(BLOCK_TRANSACTIONS), 0);
+            self.creates_left -= made.len();
+            self.holdings.extend(made.iter().enumerate().map(Holding::of_create));
+            return made;
+        }
+        let count = self.transfers_left.min(BLOCK_TRANSACTIONS).min(self.holdings.len());
+        self.transfers_left -= count;
+        let made = corpus::on_all_cores("signing TRANSFERs", count, |at| {
+            let mut holding = self.holdings[at].clone();
+            (holding.move_on("", 0), holding)
+        });
+        let (made, moved): (_, Vec<_>) = made.into_iter().unzip();
+        self.holdings.drain(..count);
+        self.holdings.extend(moved);
+        made
+    }
+
+    fn next_block(&mut self) -> Block {
+        let body: Vec<Arc<[u8]>> =
+            self.next_transactions().into_iter().map(|it| it.bytes.into()).collect();
+        let (federation, all) =
+            (FederationTip::founded(&self.genesis), candidates(&body, |_| None));
+        let (electorate, height) = (federation.electorate(), self.tip.height.next());
+        let execution =
+            execute(self.view(reads_of(&all, &electorate)), &self.state, &electorate, &all);
+        let (_, link) = federation.after(height, []);
+        let header = seal_with(link, (&self.tip, self.tip.order.next()), (&all, &execution), 0, 0);
+        self.unspent.extend(execution.changes.created);
+        for (at, _) in &execution.changes.spent {
+            self.unspent.remove(at);
+        }
+        self.state = execution.changes.state;
+        self.tip = Tip::after(&header, self.state.root());
+        let vote =
+            vote_sign_bytes(&header.chain, VoteKind::Precommit, height, 0, Some(header.id()));
+        let signatures = (0..).zip(self.keys.iter().map(|key| key.sign(&vote))).collect();
+        let certificate = Certificate { height, round: 0, block: header.id(), signatures };
+        Block { header, body, outcomes: execution.outcomes, certificate }
+    }
+
+    /// It needs no history, because no transaction of this chain repeats another or spends an output twice.
+    fn view(&self, reads: Reads) -> View {
+        let is_known = |transaction: TransactionId| {
+            self.unspent.contains_key(&OutputReference { transaction, index: 0 })
+        };
+        let state =
+            |at| self.unspent.get(&at).cloned().map_or(OutputState::Unknown, OutputState::Unspent);
+        View {
+            transactions: reads.transactions.into_iter().map(|id| (id, is_known(id))).collect(),
+            outputs: reads.outputs.into_iter().map(|at| (at, state(at))).collect(),
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! The checks of a block that need no earlier block. They are most of the work of an audit.
+
+use std::sync::Arc;
+
+use crate::{
+    block::Block,
+    cores::Cores,
+    encoding::DecodeError,
+    execution::{Candidate, candidates, with_erased},
+    validator_set::ValidatorSet,
+    vote::CertificateError,
+};
+
+/// A block whose hashes and signatures are checked. Blocks can be prepared in any order, and at the same time.
+#[derive(Debug)]
+pub struct PreparedBlock {
+    pub(super) block: Block,
+    pub(super) candidates: Vec<Candidate>,
+    certified_by: Option<Arc<ValidatorSet>>,
+}
+
+impl PreparedBlock {
+    /// Reads a block. `voters` are those of any block of its chain: if others vote on this one, the audit checks
+    /// the certificate again.
+    ///
+    /// # Errors
+    /// When the bytes are no block.
+    pub fn new(
+        cores: &impl Cores,
+        bytes: &[u8],
+        voters: &Arc<ValidatorSet>,
+    ) -> Result<Self, DecodeError> {
+        let block = Block::decode(bytes, voters.founders())?;
+        let is_certified = block.certificate.verify_header(&block.header, voters).is_ok();
+        let shares = cores.map(&block.body, |_, share| candidates(share, |_| None));
+        let candidates = with_erased(&block, shares.into_iter().flatten().collect());
+        Ok(Self { block, candidates, certified_by: is_certified.then(|| Arc::clone(voters)) })
+    }
+
+    pub(super) fn check_certificate(
+        &self,
+        voters: &Arc<ValidatorSet>,
+    ) -> Result<(), CertificateError> {
+        if self.certified_by.as_ref() == Some(voters) {
+            return Ok(());
+        }
+        self.block.certificate.verify_header(&self.block.header, voters)
+    }
+}
