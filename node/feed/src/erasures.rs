@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use cairn_api_types::Report;
+use cairn_api_types::{Page, Step};
 use cairn_ledger::{
     block::Header,
     erasure::{CommittedErasure, Erasable, ErasureSet, Mark, erased_form, mark_of},
@@ -86,10 +86,11 @@ impl Ledger {
         Err(SinkError::Retry(faults.join("; ")))
     }
 
-    /// An erased transaction, from its certified block: its id does not prove it.
-    pub async fn erased_transaction(&self, id: TransactionId) -> Option<Parsed> {
+    /// The CREATE of an asset or the first arrival of a voucher, from its certified block. The id proves neither
+    /// an erased CREATE nor an arrival.
+    pub async fn first_transaction(&self, id: TransactionId) -> Option<Parsed> {
         for at in self.sources_from(0) {
-            if let Some(found) = erased_transaction(&self.sources[at], id).await {
+            if let Some(found) = first_transaction(&self.sources[at], id).await {
                 return Some(found);
             }
         }
@@ -97,12 +98,17 @@ impl Ledger {
     }
 }
 
-async fn erased_transaction(source: &Source, id: TransactionId) -> Option<Parsed> {
-    let (_, body) =
-        source.transport.send(request(&format!("/api/v2/transactions/{id}"), None)).await.ok()?;
-    let height = serde_json::from_slice::<Report>(&body).ok()?.height?;
+async fn first_transaction(source: &Source, id: TransactionId) -> Option<Parsed> {
+    let (_, body) = source
+        .transport
+        .send(request(&format!("/api/v2/assets/{id}/history?limit=1"), None))
+        .await
+        .ok()?;
+    let height = serde_json::from_slice::<Page<Step>>(&body).ok()?.items.first()?.decided.height;
+    let is_first =
+        |it: &Parsed| it.id() == id || it.asset() == id && it.payout().is_some_and(|it| it.first);
     source.block_at(height).await.ok()??.transactions.into_iter().find_map(|it| match it {
-        Transaction::Committed(parsed) if parsed.id() == id => Some(parsed),
+        Transaction::Committed(parsed) if is_first(&parsed) => Some(parsed),
         _ => None,
     })
 }
@@ -134,7 +140,7 @@ impl MarkChecker {
                     || Fault::in_block(header.height, "it lacks data that no erasure covers");
                 let erasable = transaction.erasable(header).ok_or_else(fault)?;
                 let is_late_copy =
-                    matches!(erasable, Erasable::Refused(_)) && mark.height < header.height;
+                    matches!(erasable, Erasable::Refused { .. }) && mark.height < header.height;
                 if !self.known.contains_key(&mark) && !asked.contains(&mark.height) {
                     match source.block_at(mark.height).await {
                         Err(Fault::Pruned(_)) if is_late_copy => {

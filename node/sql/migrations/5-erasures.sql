@@ -7,7 +7,8 @@ UPDATE transactions SET erasable = false WHERE kind NOT IN ('create', 'issue', '
 ALTER TABLE refusals
     ADD erasable_as text COLLATE "C",
     ADD repeats     text COLLATE "C",
-    ADD erased      boolean NOT NULL DEFAULT false;
+    ADD erased      boolean NOT NULL DEFAULT false,
+    ADD claimed_asset text COLLATE "C";
 UPDATE refusals SET erasable_as = coalesce(transaction_id, encode(sha256(original), 'hex'));
 CREATE INDEX refusals_erasable_as ON refusals (erasable_as);
 CREATE INDEX refusals_repeats ON refusals (repeats);
@@ -61,7 +62,10 @@ BEGIN
     UPDATE statements SET data = NULL WHERE id = ANY (covered);
     DELETE FROM files WHERE transaction_id = ANY (covered);
     UPDATE refusals SET erased = true, message = '', original = NULL
-    WHERE NOT erased AND (erasable_as = ANY (named) OR repeats = ANY (named));
+    WHERE NOT erased AND (erasable_as = ANY (named) OR repeats = ANY (named)) AND EXISTS (
+        SELECT FROM erasure_targets g JOIN erasures e ON e.id = g.erasure_id
+        WHERE g.transaction_id = ANY (ARRAY[erasable_as, repeats])
+            AND (e.ground = 'election' OR g.asset_id = coalesce(claimed_asset, g.transaction_id)) OFFSET 0);
     IF to_regproc('outbox_erase') IS NOT NULL THEN
         PERFORM outbox_erase();
     END IF;
@@ -74,6 +78,7 @@ COMMENT ON COLUMN transactions.opened IS 'Whether its data or metadata has a sea
 COMMENT ON COLUMN refusals.erasable_as IS 'The id by which an erasure names it; NULL in blocks of protocol 1.';
 COMMENT ON COLUMN refusals.repeats IS 'The committed transaction with the same body or idempotency key, whose erasure covers it too.';
 COMMENT ON COLUMN refusals.erased IS 'Whether its bytes and message were erased.';
+COMMENT ON COLUMN refusals.claimed_asset IS 'The asset that the bytes claim to transfer or to issue more of.';
 COMMENT ON TABLE erasures IS 'The committed erasures.';
 COMMENT ON COLUMN erasures.id IS 'The id of its transaction.';
 COMMENT ON COLUMN erasures.height IS 'The height of its block.';

@@ -40,20 +40,25 @@ pub(super) struct DeadLetter {
     /// For a refused transaction, the targets of an erasure that cover it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     erasable_as: Vec<TransactionId>,
+    /// The asset that a refused transaction claims.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    claimed_asset: Option<TransactionId>,
     pub(super) event: Box<RawValue>,
 }
 
 impl DeadLetter {
     pub(super) fn new(event: &Event, reason: &str) -> Self {
+        let (erasable_as, claimed_asset) = match &event.erasable {
+            Some(Erasable::Refused { names, asset }) => (names.clone(), *asset),
+            _ => (Vec::new(), None),
+        };
         Self {
             id: event.id.clone(),
             rejected_at: rfc3339(clock::unix_ms()).unwrap_or_default(),
             reason: reason.to_owned(),
             position: event.cursor,
-            erasable_as: match &event.erasable {
-                Some(Erasable::Refused(names)) => names.clone(),
-                _ => Vec::new(),
-            },
+            erasable_as,
+            claimed_asset,
             event: RawValue::from_string(event.to_json()).expect("an event is JSON"),
         }
     }
@@ -69,7 +74,10 @@ impl DeadLetter {
             (serde_json::to_value(event).ok()?, serde_json::to_value(data).ok()?);
         let id = |name: &str| TransactionId::deserialize(&data[name]).ok();
         let erasable = match data["reason"].is_object() {
-            true => Erasable::Refused(self.erasable_as.iter().copied().chain(id("id")).collect()),
+            true => Erasable::Refused {
+                names: self.erasable_as.iter().copied().chain(id("id")).collect(),
+                asset: self.claimed_asset,
+            },
             false => Erasable::Committed {
                 id: id("id")?,
                 asset: id("asset_id")?,

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use super::{FederationLink, write_outcome};
 use crate::{
     encoding::Writer,
-    erasure::{form::Form, refused_id},
+    erasure::{claimed, form::Form},
     execution::Outcome,
     ids::Hash,
     json::{self, Strictness},
@@ -80,7 +80,7 @@ pub(crate) type DataSpans = [Range<usize>; 2];
 /// The SHA-256 of each of the [`Parts`], and a hash of what an erasure keeps of the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PartHashes {
-    rest: [u8; 32],
+    pub(crate) rest: [u8; 32],
     pub(crate) data: Hash,
     pub(crate) kept: Option<Hash>,
 }
@@ -100,13 +100,15 @@ impl PartHashes {
         })
     }
 
-    /// The same in a block with this link. From protocol 3 on a refused copy keeps its id, so that nobody can
-    /// pass it off as the target of an erasure.
+    /// The same in a block with this link. From protocol 3 on a refused copy keeps its id and its asset, so that
+    /// nobody can pass it off as the target of an erasure.
     pub(crate) fn in_block(link: &FederationLink, transaction: &[u8], outcome: &Outcome) -> Self {
         let mut hashes = Self::of(transaction, outcome);
         if *outcome != Outcome::Committed && link.lineage.is_some() {
-            hashes.kept =
-                refused_id(transaction, outcome).map(|id| Hash(blake3::hash(&id.0).into()));
+            hashes.kept = claimed(transaction, outcome).map(|(id, asset)| {
+                let asset = asset.as_ref().map_or(&[][..], |it| &it.0);
+                Hash(blake3::Hasher::new().update(&id.0).update(asset).finalize().into())
+            });
         }
         hashes
     }

@@ -90,6 +90,8 @@ impl Request<'_> {
                 owned += u128::from(row.amount);
             }
         }
-        owned == u128::from(registry.created_shares(view, target.asset))
+        // Only its home knows how many shares an asset has.
+        !registry.is_voucher(view, target.asset)
+            && owned == u128::from(registry.created_shares(view, target.asset))
     }
 }

@@ -1,13 +1,15 @@
 //! Whether an erasure covers a transaction of a block. The answer is the same for its erased form.
 
-use super::{Erasure, form::Form};
+use super::{Erasure, Ground, form::Form};
 use crate::{
     block::{Block, Header, PartHashes},
     execution::Outcome,
     ids::TransactionId,
+    json::{self, Strictness, Value},
+    limits::STORED_TRANSACTION_BYTES_MAX,
     recovery::is_recovery,
     refusal::{Refusal, Rule},
-    transaction::{Operation, Parsed, claimed_id, parse_stored},
+    transaction::{Operation, Parsed, RESERVED, parse_stored},
     upgrade::Upgrade,
 };
 
@@ -59,8 +61,13 @@ pub enum Erasable {
         /// The time of its block, in milliseconds since 1970.
         time_ms: u64,
     },
-    /// A refused copy with its [`refused_names`].
-    Refused(Vec<TransactionId>),
+    /// A refused copy.
+    Refused {
+        /// Its [`refused_names`].
+        names: Vec<TransactionId>,
+        /// The asset that it claims to transfer or to issue more of.
+        asset: Option<TransactionId>,
+    },
 }
 
 impl Erasable {
@@ -71,7 +78,10 @@ impl Erasable {
     pub fn of(header: &Header, bytes: &[u8], outcome: &Outcome) -> Result<Self, Uncovered> {
         check_block(header)?;
         match outcome {
-            Outcome::Refused(_) => Ok(Self::Refused(refused_names(bytes, outcome))),
+            Outcome::Refused(_) => {
+                let asset = claimed(bytes, outcome).and_then(|(_, asset)| asset);
+                Ok(Self::Refused { names: refused_names(bytes, outcome), asset })
+            }
             Outcome::Committed => {
                 let (parsed, time_ms) = (erasable(bytes)?, header.time_ms);
                 Ok(Self::Committed { id: parsed.id(), asset: parsed.asset(), time_ms })
@@ -107,8 +117,13 @@ impl Erasure {
     pub fn covers(&self, transaction: &Erasable) -> Result<(), Uncovered> {
         let target = |id: &TransactionId| self.targets.iter().find(|it| it.transaction == *id);
         match transaction {
-            Erasable::Refused(names) => {
-                names.iter().find_map(target).map(drop).ok_or(Uncovered::NotNamed)
+            Erasable::Refused { names, asset } => {
+                let mut named = names.iter().filter_map(target).peekable();
+                named.peek().ok_or(Uncovered::NotNamed)?;
+                // A copy that claims no asset goes with the CREATE that it repeats.
+                let is_covered = self.ground == Ground::Election
+                    || named.any(|it| it.asset == asset.unwrap_or(it.transaction));
+                if is_covered { Ok(()) } else { Err(Uncovered::OtherAsset) }
             }
             Erasable::Committed { id, asset, time_ms } => match target(id) {
                 None => Err(Uncovered::NotNamed),
@@ -126,7 +141,27 @@ impl Erasure {
 
 /// The id that a refused copy claims, or claimed before it was erased.
 pub fn refused_id(bytes: &[u8], outcome: &Outcome) -> Option<TransactionId> {
-    Form::read(bytes, outcome).map_or_else(|| claimed_id(bytes), |form| form.refused_id())
+    claimed(bytes, outcome).map(|(id, _)| id)
+}
+
+/// That id, and the asset that the copy claims to transfer or to issue more of.
+pub(crate) fn claimed(
+    bytes: &[u8],
+    outcome: &Outcome,
+) -> Option<(TransactionId, Option<TransactionId>)> {
+    if let Some(form) = Form::read(bytes, outcome) {
+        return Some((form.refused_id()?, form.erased.asset));
+    }
+    if bytes.len() > STORED_TRANSACTION_BYTES_MAX {
+        return None;
+    }
+    let copy = json::parse(bytes, Strictness::Lenient).ok()?;
+    let id_at =
+        |path: &[&str]| path.iter().copied().try_fold(&copy, Value::get)?.as_str()?.parse().ok();
+    Some((
+        id_at(&["id"])?,
+        id_at(&["asset", "id"]).or_else(|| id_at(&["metadata", RESERVED, "issue"])),
+    ))
 }
 
 /// The targets that cover a refused copy: its id, or without one the SHA-256 of its bytes; and the committed

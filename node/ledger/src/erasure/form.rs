@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Uncovered, coverage::erasable, refused_id};
+use super::{Uncovered, claimed, coverage::erasable};
 use crate::{
     block::{Block, PartHashes, with_metadata},
     execution::Outcome,
     ids::{Hash, Height, TransactionId},
+    link::kept_with_notices,
     refusal::RecordedRefusal,
 };
 
@@ -37,6 +38,9 @@ pub(crate) struct KeptHashes {
     pub(crate) member_hash: Option<Hash>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unique: Vec<Hash>,
+    /// The Merkle root over its notices.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) notices: Option<Hash>,
 }
 
 impl KeptHashes {
@@ -45,6 +49,11 @@ impl KeptHashes {
         if metadata == b"null" && *self == Self::default() {
             return None;
         }
+        let hash = self.hash_without_notices(metadata);
+        Some(self.notices.map_or(hash, |root| kept_with_notices(hash, root)))
+    }
+
+    pub(crate) fn hash_without_notices(&self, metadata: &[u8]) -> Hash {
         let mut hash = blake3::Hasher::new();
         for list in [self.body_hash.as_slice(), self.member_hash.as_slice(), &self.unique] {
             hash.update(&(list.len() as u32).to_be_bytes());
@@ -52,7 +61,7 @@ impl KeptHashes {
                 hash.update(&one.0);
             }
         }
-        Some(Hash(hash.update(metadata).finalize().into()))
+        Hash(hash.update(metadata).finalize().into())
     }
 }
 
@@ -63,6 +72,9 @@ pub(crate) struct ErasedMember {
     height: u64,
     time_ms: u64,
     pub(crate) data_hash: Hash,
+    /// The asset that a refused copy has claimed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) asset: Option<TransactionId>,
     #[serde(flatten)]
     pub(crate) kept: KeptHashes,
 }
@@ -86,6 +98,12 @@ impl Form {
         if let Outcome::Refused(why) = outcome
             && (form.text != refused_text(form.refused_id(), why)
                 || form.erased.kept != KeptHashes::default())
+        {
+            return None;
+        }
+        // Only the leaf of a refused copy with an id covers that member.
+        if form.erased.asset.is_some()
+            && (*outcome == Outcome::Committed || form.refused_id().is_none())
         {
             return None;
         }
@@ -123,19 +141,20 @@ pub fn mark_of(bytes: &[u8], outcome: &Outcome) -> Option<Mark> {
 /// # Errors
 /// When no erasure can cover it.
 pub fn erased_form(bytes: &[u8], outcome: &Outcome, mark: Mark) -> Result<Arc<[u8]>, Uncovered> {
-    let (text, kept) = match outcome {
+    let (text, asset, kept) = match outcome {
         Outcome::Refused(why) => {
-            (refused_text(refused_id(bytes, outcome), why), Default::default())
+            let (id, asset) = claimed(bytes, outcome).unzip();
+            (refused_text(id, why), asset.flatten(), Default::default())
         }
         Outcome::Committed => {
             let (parsed, earlier) = (erasable(bytes)?, Form::read(bytes, outcome));
             let (metadata, kept) = parsed.kept();
-            (earlier.map_or_else(|| with_metadata(bytes, metadata), |form| form.text), kept)
+            (earlier.map_or_else(|| with_metadata(bytes, metadata), |form| form.text), None, kept)
         }
     };
     let Mark { erasure, height: Height(height), time_ms } = mark;
     let data_hash = PartHashes::of(bytes, outcome).data;
-    let erased = ErasedMember { erasure, height, time_ms, data_hash, kept };
+    let erased = ErasedMember { erasure, height, time_ms, data_hash, asset, kept };
     Ok(Form { text, erased }.write().into())
 }
 

@@ -32,7 +32,7 @@ impl ErasureSet {
     pub fn covering(&self, transaction: &Erasable) -> impl Iterator<Item = Mark> {
         let names = match transaction {
             Erasable::Committed { id, .. } => std::slice::from_ref(id),
-            Erasable::Refused(names) => names,
+            Erasable::Refused { names, .. } => names,
         };
         let named = names.iter().filter_map(|it| self.by_target.get(it)).flatten();
         named

@@ -108,7 +108,7 @@ fn an_erased_ledger_has_the_same_changes_and_no_word_of_the_data() {
     let block = blocks(3, &story).remove(1);
     let target = |index| match Erasable::at(&block, index).unwrap() {
         Erasable::Committed { id, asset, .. } => Target::new(asset, id),
-        Erasable::Refused(names) => Target::new(names[0], *names.last().unwrap()),
+        Erasable::Refused { names, .. } => Target::new(names[0], *names.last().unwrap()),
     };
     // The first one is committed later in the block.
     let mut targets: Vec<_> = (1..19).map(target).collect();
@@ -168,7 +168,10 @@ fn the_leaf_proves_all_of_an_erased_form_but_its_mark() {
             .map(|at| [&bytes[..at], &[bytes[at] ^ 1], &bytes[at + 1..]].concat());
         let stripped =
             text.split_once(r#","body_hash""#).map(|it| format!("{}}}}}", it.0).into_bytes());
+        let hash = &text[mark.end..][..r#""data_hash":"""#.len() + 64];
+        let with_asset = format!(r#"{hash},"asset":"{}""#, LONGEST.erasure);
         let added = [
+            (hash, with_asset.as_str()),
             (r#""data":null"#, r#""data":{"a":1}"#),
             (r#""metadata":null"#, r#""metadata":{"a":1}"#),
             (r#""height""#, r#""a":1,"height""#),
@@ -210,6 +213,33 @@ fn the_audit_finds_a_mark_that_no_erasure_covers() {
     }
     let copy = Outcome::Refused(crate::refusal::Refusal::BodyDuplicate(mark.erasure).record());
     assert_eq!(refused_names(b"", &copy)[1], mark.erasure);
+}
+
+#[test]
+fn the_right_to_erase_one_asset_covers_no_refused_copy_of_another() {
+    let made = named(json!(null));
+    let (asset, other) = (id(&made), LONGEST.erasure);
+    let issue = create(&[2], json!(null), json!({"issue": asset}));
+    let body = vec![made.clone(), give(2, &made, r#"{"to":"Ada"}"#), issue];
+    let whole = blocks(3, &[body.clone(), body.clone()]).remove(1);
+    let mut erased = whole.clone();
+    erase_all(&mut erased, LONGEST);
+    assert_eq!((whole.header.committed, whole.leaves()), (0, erased.leaves()));
+    for (ground, named, covers) in [
+        (Ground::Issuer, asset, Ok(())),
+        (Ground::Issuer, other, Err(Uncovered::OtherAsset)),
+        (Ground::Election, other, Ok(())),
+    ] {
+        let targets = body.iter().map(|it| Target::new(named, id(it))).collect();
+        let erasure = Erasure::split(ground, targets, None).remove(0);
+        for (block, index) in (0..3).flat_map(|index| [(&whole, index), (&erased, index)]) {
+            assert_eq!(
+                erasure.covers(&Erasable::at(block, index).unwrap()),
+                covers,
+                "{ground} {index}"
+            );
+        }
+    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use cairn_ledger::{
     audit::Audit,
-    erasure::{Claims, Erasable, Mark},
+    erasure::{Claims, Erasable, Ground, Mark},
     ids::Height,
 };
 
@@ -73,15 +73,21 @@ impl Model {
             let names = [Some(&signed.id), self.bodies.get(body).filter(|_| is_copy)];
             for committed in &self.erasures {
                 let erasure = &committed.erasure;
-                let Some(target) =
-                    erasure.targets.iter().find(|it| names.contains(&Some(&it.transaction)))
-                else {
-                    continue;
-                };
-                let is_covered = *outcome != Outcome::Committed
-                    || draft.terms.declares.is_none()
+                let named: Vec<_> = erasure
+                    .targets
+                    .iter()
+                    .filter(|it| names.contains(&Some(&it.transaction)))
+                    .collect();
+                let Some(target) = named.first() else { continue };
+                let is_covered = if *outcome == Outcome::Committed {
+                    draft.terms.declares.is_none()
                         && target.asset == self.outputs[&signed.output(0)].asset
-                        && erasure.before_ms.is_none_or(|it| whole.header.time_ms < it);
+                        && erasure.before_ms.is_none_or(|it| whole.header.time_ms < it)
+                } else {
+                    let asset = draft.spends.map(|(asset, _)| asset).or(draft.terms.issue);
+                    erasure.ground == Ground::Election
+                        || named.iter().any(|it| it.asset == asset.unwrap_or(it.transaction))
+                };
                 let covers = Erasable::at(whole, index).and_then(|it| erasure.covers(&it));
                 assert_eq!(covers.is_ok(), is_covered, "whether an erasure covers {}", signed.id);
                 if is_covered {
