@@ -2,7 +2,7 @@
 //! executor and journal. It loses, reorders, duplicates and forges messages, tears writes and crashes
 //! validators. In seeds from 1,000,000 on, the validators and the protocol change meanwhile. From
 //! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.
-//! From 3,000,000 on, clients use terms.
+//! From 3,000,000 on, clients use terms. From 4,000,000 on, shares move between two ledgers.
 //!
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
 //! `CAIRN_SIM_SEEDS=1000` sets their number. With `--features planted-bugs` rules are broken on
@@ -31,6 +31,8 @@ mod invariants;
 mod links;
 #[path = "sim/log.rs"]
 mod log;
+#[path = "sim/moves.rs"]
+mod moves;
 #[path = "sim/network.rs"]
 mod network;
 #[path = "sim/node.rs"]
@@ -119,7 +121,10 @@ fn asked(name: &str) -> Option<u64> {
 #[test]
 fn every_seed_is_safe_and_finally_live() {
     if let Some(seed) = asked("CAIRN_SIM_SEED") {
-        println!("{:?}", world::run(seed, Planted::Nothing));
+        match seed {
+            moves::MOVES.. => println!("{:?}", moves::run(seed)),
+            _ => println!("{:?}", world::run(seed, Planted::Nothing)),
+        }
         return;
     }
     run_seeds(0, 200, &|seed| _ = world::run(seed, Planted::Nothing));

@@ -245,6 +245,9 @@ codes! {
         ClassSealed = "CLASS_SEALED", 400,
             "A field is not sealed for the readers that the class demands",
             "Seal the field that the message names";
+        ClassShard = "CLASS_SHARD", 400,
+            "Another shard declares classes and policies, or creates these shares",
+            "Send it to the chain that the message names";
         ClassUnique = "CLASS_UNIQUE", 409,
             "Another asset of the class has this value in a unique field",
             "Use the asset that the message names";
@@ -365,6 +368,51 @@ codes! {
         Language = "LANGUAGE", 400,
             "The value of a field `language` is not a language of MongoDB's text search, in a chain of protocol 1",
             "Rename the field, for example to `lang`";
+        LinkBalance = "LINK_BALANCE", 409,
+            "More shares would come home than are on the other ledger",
+            "Settle the moves to that ledger first";
+        LinkCap = "LINK_CAP", 409,
+            "More shares would be away from their home than the cap of the link allows",
+            "Move fewer shares, or let the members raise the cap";
+        LinkMismatch = "LINK_MISMATCH", 400,
+            "The link has a name or a role that it cannot have",
+            "Correct what the message names";
+        LinkNotOpen = "LINK_NOT_OPEN", 409,
+            "The link is frozen or closed",
+            "Wait until the members have opened a frozen link";
+        LinkNumber = "LINK_NUMBER", 409,
+            "The transaction is for another version of the link",
+            "Read the link again";
+        LinkProof = "LINK_PROOF", 409,
+            "A proof is not by the validators that the link has now",
+            "Advance the link, or have the notices stated again";
+        LinkQuorum = "LINK_QUORUM", 409,
+            "A link lacks the votes of more than two thirds of the power",
+            "Let further members vote";
+        LinkUnknown = "LINK_UNKNOWN", 400,
+            "This ledger has no link to the other chain",
+            "Let the members elect a link";
+        LinkVoter = "LINK_VOTER", 400,
+            "The signer of a vote for a link is no member, or has voted for it",
+            "Sign with a member key that has not voted";
+        MoveAsset = "MOVE_ASSET", 400,
+            "The asset cannot pass this link, or has another class",
+            "Move a voucher to its home first; move an asset with rules on metadata only between shards";
+        MoveDeadline = "MOVE_DEADLINE", 400,
+            "The deadline of a move has passed, is too far ahead, or has not come for a refund",
+            "Lock with a deadline within 24 hours, or wait for the refund";
+        MoveDone = "MOVE_DONE", 409,
+            "The move has arrived, or was settled or refunded",
+            "Nothing: the message names the transaction";
+        MoveTally = "MOVE_TALLY", 409,
+            "A tally is missing, or another transaction has taken its number",
+            "Read the tallies again, and sign anew";
+        MoveUnproven = "MOVE_UNPROVEN", 409,
+            "This ledger has no proof of the lock or the expiry",
+            "Send the delivery first";
+        NoticeFalse = "NOTICE_FALSE", 409,
+            "A notice is not true on this ledger",
+            "Read the state of the move again";
         NotTransferable = "NOT_TRANSFERABLE", 400,
             "The asset is a statement or a declaration",
             "Revoke the statement, or declare the next version";
@@ -387,7 +435,7 @@ codes! {
             "The block that refused the transaction was decided by validators without support for elections",
             "Send the election again";
         OutputRetired = "OUTPUT_RETIRED", 409,
-            "An input refers to shares that were retired",
+            "An input refers to shares that were retired, or moved to another ledger",
             "Spend another output";
         OwnerMismatch = "OWNER_MISMATCH", 400,
             "`owners_before` or `public_keys` are not the keys of the condition",

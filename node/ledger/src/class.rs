@@ -12,7 +12,7 @@ pub use schema::Schema;
 use crate::{
     erasure::Ground,
     field::Field,
-    ids::PublicKey,
+    ids::{ChainId, PublicKey},
     json::{self, Strictness, Value},
     limits::{
         CLASS_KEYS_MAX, CONDITION_KEYS_MAX, NAME_BYTES_MAX, SEALED_FIELDS_MAX, UNIQUE_FIELDS_MAX,
@@ -40,6 +40,8 @@ pub struct Class {
     pub metadata_schema: Option<Schema>,
     /// The fields of `asset.data` in each of which no two assets have the same value, sorted.
     pub unique: Vec<String>,
+    /// With unique fields: the only chain that creates its assets; by default the one that has declared it.
+    pub home: Option<ChainId>,
     /// Whether more of an asset can be issued.
     pub reissuable: bool,
     /// Whether every transaction with data needs salt.
@@ -71,6 +73,7 @@ impl Class {
             "data_schema",
             "metadata_schema",
             "unique",
+            "home",
             "reissuable",
             "salted",
             "sealed",
@@ -90,8 +93,9 @@ impl Class {
             data_schema: data.optional("data_schema", Schema::read)?,
             metadata_schema: data.optional("metadata_schema", Schema::read)?,
             unique: data.optional("unique", read_unique)?.unwrap_or_default(),
-            reissuable: data.optional("reissuable", |it| it.boolean())?.unwrap_or(false),
-            salted: data.optional("salted", |it| it.boolean())?.unwrap_or(false),
+            home: data.optional("home", |it| it.hash())?,
+            reissuable: data.flag("reissuable")?,
+            salted: data.flag("salted")?,
             sealed: sealed.unwrap_or_default(),
             erasure: data.optional("erasure", ErasureRule::read)?.unwrap_or_default(),
         };
@@ -99,6 +103,9 @@ impl Class {
             && !class.unique.iter().all(|name| schema.allows_member(name))
         {
             return Err(data.required("unique")?.must_be("fields that `data_schema` allows"));
+        }
+        if class.home.is_some() && class.unique.is_empty() {
+            return Err(data.required("home")?.must_be("left out without unique fields"));
         }
         let mut sealed = class.sealed.iter().filter_map(|it| it.names_in("asset.data")?.next());
         if sealed.any(|name| class.unique.iter().any(|it| it == name)) {
@@ -123,6 +130,12 @@ impl Class {
         let envelopes = self.sealed.iter().filter_map(|it| it.envelope(root, value).transpose());
         let envelopes = envelopes.collect::<Result<Vec<_>, _>>()?;
         schema.map_or(Ok(()), |schema| schema.check_except(value, root, &envelopes))
+    }
+
+    /// Whether it has rules for every transaction of an asset. Such an asset only moves between shards.
+    pub fn restricts_transfers(&self) -> bool {
+        let seals = self.sealed.iter().any(|it| it.field.starts_with("metadata"));
+        seals || self.salted || self.metadata_schema.is_some()
     }
 
     /// What the CREATE of an asset says about this version.

@@ -62,7 +62,12 @@ pub fn candidates(
 /// A committed one is executed without its data. A refused one keeps its recorded outcome, and so do the refused
 /// members of groups in that block, because it may have been one of them.
 pub fn replayed(block: &Block, known: impl Fn(&[u8]) -> Option<Arc<Admitted>>) -> Vec<Candidate> {
-    let (mut all, mut lacks_refused) = (candidates(&block.body, known), false);
+    with_erased(block, candidates(&block.body, known))
+}
+
+/// Turns the [`candidates`] of a certified block into those of [`replayed`].
+pub(crate) fn with_erased(block: &Block, mut all: Vec<Candidate>) -> Vec<Candidate> {
+    let mut lacks_refused = false;
     let certified = |at: usize| {
         let (bytes, outcome) = (Arc::clone(&block.body[at]), &block.outcomes[at]);
         match outcome {
@@ -180,7 +185,8 @@ fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> 
             Candidate::Admitted(transaction) => {
                 let result = checker.check(&block.view, transaction);
                 let result = result.and_then(|()| block.note_observer_change(transaction));
-                if let (Ok(()), Some(Declaration::Policy(_))) = (&result, transaction.declaration())
+                if let (Ok(()), Some(Declaration::Policy(_) | Declaration::Delivery(_))) =
+                    (&result, transaction.declaration())
                 {
                     checker.registry.forget_policy();
                 }
@@ -277,15 +283,15 @@ impl BlockExecution {
                 own_outputs.insert(at);
             }
         }
-        if let Some(at) = retired(transaction) {
+        if let Some(at) = withdrawn(transaction) {
             view.outputs.insert(at, OutputState::Spent(id));
             decisions.transient.insert(at);
         }
     }
 }
 
-fn retired(transaction: &Parsed) -> Option<OutputReference> {
-    transaction.retired().filter(|_| !planted!(RetiredStays))
+fn withdrawn(transaction: &Parsed) -> Option<OutputReference> {
+    transaction.withdrawn().filter(|_| !planted!(RetiredStays))
 }
 
 /// The row that the state stores for an output.

@@ -183,8 +183,8 @@ impl Federation {
     /// The hash that headers contain: SHA-256 over the domain tag and the hashes of both parts. So
     /// the validators can be proven without the rest.
     pub fn hash(&self) -> Hash {
-        let hash = Sha256::new().chain_update(TAG).chain_update(Sha256::digest(self.encode_set()));
-        Hash(hash.chain_update(Sha256::digest(self.encode_rest())).finalize().into())
+        let hash = |part: Vec<u8>| Hash(Sha256::digest(part).into());
+        hash_of_parts(hash(self.encode_set()), hash(self.encode_rest()))
     }
 
     /// The first part: domain tag, number of validators, and for each its name, consensus key, member
@@ -376,6 +376,11 @@ impl Federation {
         }
         self.retired.push(key);
     }
+}
+
+/// [`Federation::hash`] from the hashes of its parts.
+pub fn hash_of_parts(set: Hash, rest: Hash) -> Hash {
+    Hash(Sha256::new().chain_update(TAG).chain_update(set.0).chain_update(rest.0).finalize().into())
 }
 
 fn count(length: usize) -> u32 {

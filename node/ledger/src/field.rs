@@ -3,6 +3,7 @@
 use std::{fmt, ops::RangeInclusive, str::FromStr};
 
 use crate::{
+    encoding::DecodeError,
     ids::PublicKey,
     json::{Value, truncated},
     refusal::{Refusal, SchemaFault},
@@ -86,18 +87,22 @@ impl<'f> Field<'f> {
         self.get(name).map(read).transpose()
     }
 
+    pub(crate) fn elements(&self, most: usize) -> Result<impl Iterator<Item = Field<'_>>, Refusal> {
+        let Some(elements) = self.value.as_array().filter(|it| it.len() <= most) else {
+            return Err(self.must_be(format_args!("an array of at most {most} elements")));
+        };
+        let all = elements.iter().enumerate();
+        Ok(all.map(|(index, value)| Field { value, path: Path::Element(&self.path, index) }))
+    }
+
     /// Reads an array of different elements.
     pub(crate) fn list<T: PartialEq>(
         &self,
         most: usize,
         read: impl Fn(Field<'_>) -> Result<T, Refusal>,
     ) -> Result<Vec<T>, Refusal> {
-        let Some(elements) = self.value.as_array().filter(|it| it.len() <= most) else {
-            return Err(self.must_be(format_args!("an array of at most {most} elements")));
-        };
-        let mut list = Vec::with_capacity(elements.len());
-        for (index, value) in elements.iter().enumerate() {
-            let field = Field { value, path: Path::Element(&self.path, index) };
+        let mut list = Vec::new();
+        for field in self.elements(most)? {
             let element = read(field)?;
             if list.contains(&element) {
                 return Err(field.must_be("different from the elements before it"));
@@ -118,6 +123,45 @@ impl<'f> Field<'f> {
             return Ok(number);
         }
         Err(self.must_be(format_args!("an integer from {} to {}", range.start(), range.end())))
+    }
+
+    /// Reads an integer that is written as a string, like an amount.
+    pub(crate) fn digits<T>(&self, range: RangeInclusive<T>) -> Result<T, Refusal>
+    where
+        T: FromStr + PartialOrd + fmt::Display,
+    {
+        let text = self.value.as_str().filter(|it| *it == "0" || !it.starts_with(['0', '+']));
+        let number = text.and_then(|it| it.parse().ok()).filter(|it| range.contains(it));
+        let (least, most) = (range.start(), range.end());
+        number
+            .ok_or_else(|| self.must_be(format_args!("a string of digits, from {least} to {most}")))
+    }
+
+    pub(crate) fn time(&self) -> Result<u64, Refusal> {
+        /// The end of the year 9999.
+        const LAST: u64 = 253_402_300_799_999;
+        let expected = "a time in milliseconds since 1970, as an integer";
+        self.integer(0..=LAST).map_err(|_| self.must_be(expected))
+    }
+
+    pub(crate) fn output_index(&self, outputs: usize) -> Result<u32, Refusal> {
+        let index = self.integer(0..=u32::MAX).ok().filter(|it| (*it as usize) < outputs);
+        index.ok_or_else(|| self.must_be("the index of an output, from 0"))
+    }
+
+    pub(crate) fn binary<T>(
+        &self,
+        decode: fn(&[u8]) -> Result<T, DecodeError>,
+    ) -> Result<T, Refusal> {
+        let bytes = self.value.as_str().and_then(crate::link::from_text);
+        let bytes = bytes.ok_or_else(|| self.must_be("base64url without padding"))?;
+        decode(&bytes)
+            .map_err(|why| self.fault(SchemaFault::Value, format_args!("is invalid: {why}")))
+    }
+
+    /// Reads a member that is false if it is left out.
+    pub(crate) fn flag(&self, name: &str) -> Result<bool, Refusal> {
+        self.get(name).map_or(Ok(false), |it| it.boolean())
     }
 
     pub(crate) fn boolean(&self) -> Result<bool, Refusal> {

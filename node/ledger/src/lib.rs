@@ -34,6 +34,7 @@
 //!     verifies it. [`trust`]: the recoveries and the checkpoint that a person has confirmed.
 //! 14. [`erasure`]: how data leaves a block that still verifies.
 //! 15. [`audit`]: verifies a whole ledger, from the first block to the last.
+//! 16. [`link`]: how shares move to another ledger.
 
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
 #![warn(clippy::wildcard_enum_match_arm)]
@@ -52,29 +53,20 @@ macro_rules! planted {
 pub mod audit;
 pub mod block;
 pub mod class;
-pub mod condition;
-pub mod cores;
-pub mod delegation;
 pub mod election;
-pub mod encoding;
 pub mod erasure;
 pub mod execution;
 pub mod federation;
 mod field;
 pub mod genesis;
 pub mod idempotency;
-pub mod ids;
-pub mod limits;
-pub mod merkle;
+pub mod link;
 pub mod policy;
-pub mod protocol;
-pub mod quorum;
 pub mod receipt;
 pub mod recovery;
 pub mod refusal;
 pub mod registry;
 pub mod rules;
-pub mod signature;
 pub mod state;
 pub mod terms;
 pub mod transaction;
@@ -84,3 +76,6 @@ pub mod validator_set;
 pub mod vote;
 
 pub use cairn_json as json;
+pub use cairn_primitives::{
+    condition, cores, delegation, encoding, ids, limits, merkle, protocol, quorum, signature,
+};

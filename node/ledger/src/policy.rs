@@ -30,7 +30,8 @@ pub struct Policy {
 }
 
 impl Policy {
-    pub(crate) fn parse(text: &[u8]) -> Result<Self, Refusal> {
+    /// Reads the JSON of a declaration's `asset.data`.
+    pub fn parse(text: &[u8]) -> Result<Self, Refusal> {
         Self::read(&json::parse(text, Strictness::Strict).map_err(Refusal::Json)?)
     }
 

@@ -347,6 +347,22 @@ const CODES: &[(u16, &str)] = &[
     (85, "ERASURE_TARGET"),
     (86, "ERASURE_VOTER"),
     (87, "ERASURE_QUORUM"),
+    (88, "LINK_UNKNOWN"),
+    (89, "LINK_NOT_OPEN"),
+    (90, "LINK_NUMBER"),
+    (91, "LINK_MISMATCH"),
+    (92, "LINK_VOTER"),
+    (93, "LINK_QUORUM"),
+    (94, "LINK_PROOF"),
+    (95, "LINK_CAP"),
+    (96, "LINK_BALANCE"),
+    (97, "MOVE_TALLY"),
+    (98, "MOVE_DEADLINE"),
+    (99, "MOVE_ASSET"),
+    (100, "MOVE_UNPROVEN"),
+    (101, "MOVE_DONE"),
+    (102, "NOTICE_FALSE"),
+    (103, "CLASS_SHARD"),
 ];
 
 fn code_of(number: u16) -> &'static str {

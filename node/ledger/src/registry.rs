@@ -11,6 +11,7 @@
 //! | an asset | the key of its class's version, or that it is a statement or a declaration |
 //! | an asset of a class | the shares that its CREATE has made, unless it is one; for a statement the key of its version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
+//! | a link, a move, a tally, a voucher | see [`crate::link`] |
 
 use std::{collections::HashMap, rc::Rc};
 
@@ -18,6 +19,7 @@ use crate::{
     class::Class,
     ids::{Hash, OutputReference, PublicKey, TransactionId},
     limits::DECLARATION_BYTES_MAX,
+    link::{Link, Slot},
     policy::Policy,
     rules::{OutputState, Reads, View},
 };
@@ -25,9 +27,10 @@ use crate::{
 /// A key with its value.
 pub type Entry = (OutputReference, TransactionId);
 
-/// The indexes of keys. Those of escrows and texts are the first of a range.
+/// The indexes of keys. Those of escrows, texts and slots are the first of a range.
 const ESCROW: u32 = 1 << 31;
 const TEXT: u32 = 3 << 30;
+pub(crate) const SLOTS: u32 = u32::MAX - 31;
 const DETAIL: u32 = u32::MAX - 3;
 const LENGTH: u32 = u32::MAX - 2;
 const KIND: u32 = u32::MAX - 1;
@@ -43,7 +46,7 @@ pub fn is_key(at: &OutputReference) -> bool {
 }
 
 /// Ids of transactions are SHA3 hashes, so none equals such a key.
-fn hashed(parts: &[&[u8]]) -> OutputReference {
+pub(crate) fn hashed(parts: &[&[u8]]) -> OutputReference {
     let mut hash = blake3::Hasher::new();
     for part in parts {
         hash.update(&(part.len() as u32).to_be_bytes());
@@ -148,6 +151,7 @@ pub struct Registry<'r> {
     read: &'r mut dyn FnMut(&Reads) -> View,
     loaded: HashMap<OutputReference, OutputState>,
     classes: HashMap<OutputReference, Rc<Class>>,
+    links: HashMap<OutputReference, Rc<Link>>,
     policy: Option<Rc<Policy>>,
 }
 
@@ -165,8 +169,8 @@ impl Registry<'_> {
             Some(_) => View::default(),
             None => read(reads).map_err(|error| failure = Some(error)).unwrap_or_default(),
         };
-        let (loaded, classes) = Default::default();
-        let result = work(&mut Registry { read: &mut read, loaded, classes, policy: None });
+        let (loaded, classes, links) = Default::default();
+        let result = work(&mut Registry { read: &mut read, loaded, classes, links, policy: None });
         failure.map_or(Ok(result), Err)
     }
 
@@ -200,6 +204,15 @@ impl Registry<'_> {
         self.loaded.get(&at)
     }
 
+    /// Reads entries together, which are needed one by one later.
+    pub fn prefetch(&mut self, view: &View, keys: impl IntoIterator<Item = OutputReference>) {
+        let is_new = |key: &_| !view.outputs.contains_key(key) && !self.loaded.contains_key(key);
+        let keys: Vec<_> = keys.into_iter().filter(is_new).collect();
+        if !keys.is_empty() {
+            self.load(keys);
+        }
+    }
+
     fn load(&mut self, outputs: Vec<OutputReference>) {
         self.loaded.extend((self.read)(&Reads { transactions: Vec::new(), outputs }).outputs);
     }
@@ -224,9 +237,21 @@ impl Registry<'_> {
         if let Some(class) = self.classes.get(&key) {
             return Some(Rc::clone(class));
         }
+        // The rules ask next where classes come from, which then costs no further read.
+        let length = OutputReference { index: LENGTH, ..key };
+        self.prefetch(view, [length, Slot::ClassSource.of([0; 32])]);
         let class = Rc::new(Class::parse(&self.text(view, key)?).ok()?);
         self.classes.insert(key, Rc::clone(&class));
         Some(class)
+    }
+
+    /// The version of a link with a [`Link::key`].
+    pub fn link_at(&mut self, view: &View, key: OutputReference) -> Option<Rc<Link>> {
+        if !self.links.contains_key(&key) {
+            let link = Link::parse(&self.text(view, key)?).ok()?;
+            self.links.insert(key, Rc::new(link));
+        }
+        self.links.get(&key).cloned()
     }
 
     /// The current version of a class; 0 if there is no such class.
@@ -235,8 +260,16 @@ impl Registry<'_> {
     }
 
     /// The last of the numbers from 1 on that have an entry, in logarithmic time.
-    fn last(&mut self, view: &View, key: impl Fn(u32) -> OutputReference) -> u32 {
-        let (mut present, mut absent) = (0, 1_u32);
+    pub(crate) fn last(&mut self, view: &View, key: impl Fn(u32) -> OutputReference) -> u32 {
+        self.last_of_many(view, |number| key(number.try_into().unwrap_or(u32::MAX))) as u32
+    }
+
+    pub(crate) fn last_of_many(
+        &mut self,
+        view: &View,
+        key: impl Fn(u64) -> OutputReference,
+    ) -> u64 {
+        let (mut present, mut absent) = (0, 1_u64);
         while self.get(view, key(absent)).is_some() {
             (present, absent) = (absent, absent.saturating_mul(2));
         }
@@ -303,6 +336,7 @@ impl Registry<'_> {
     /// Forgets what it has read from a view whose entries were only assumed.
     pub fn forget(&mut self, view: &View) {
         self.classes.retain(|key, _| !view.outputs.contains_key(key));
+        self.links.retain(|key, _| !view.outputs.contains_key(key));
         self.forget_policy();
     }
 

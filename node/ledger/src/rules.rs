@@ -3,6 +3,9 @@
 mod creation;
 mod erasures;
 mod groups;
+mod links;
+mod moves;
+mod notices;
 mod transfer;
 
 use std::collections::HashMap;
@@ -74,6 +77,7 @@ pub fn reads(transaction: &Parsed, electorate: &Electorate, reads: &mut Reads) {
     }
     if let Some(reserved) = transaction.reserved() {
         reads.outputs.extend(reserved.exclusive_keys());
+        moves::reads(transaction, reads);
         if let Some(Subject::Asset(asset)) = reserved.terms.about {
             reads.transactions.push(asset);
         }

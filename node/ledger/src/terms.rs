@@ -6,8 +6,13 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ids::{ChainId, Hash, PublicKey, TransactionId},
+    class,
+    field::Field,
+    ids::{ChainId, Hash, OutputReference, PublicKey, TransactionId},
     json::{self, Spelling, Strictness, Value},
+    link::{MoveTerm, Payout},
+    refusal::Refusal,
+    registry,
     transaction::{RESERVED, build::BuildError},
 };
 
@@ -49,6 +54,15 @@ pub struct Terms {
     /// The attached files.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<File>,
+    /// The output of a TRANSFER that moves to another ledger. The transaction itself is its spender.
+    #[serde(rename = "move", skip_serializing_if = "Option::is_none")]
+    pub lock: Option<Box<MoveTerm>>,
+    /// The move whose receiver a CREATE pays, instead of creating an asset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub arrival: Option<Box<Payout>>,
+    /// The move whose shares a CREATE gives back, instead of creating an asset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refund: Option<Box<Payout>>,
 }
 
 /// The position of a transaction in its group.
@@ -73,6 +87,22 @@ pub struct ClassReference {
     /// store can replay the transaction without the class.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unique: Vec<String>,
+}
+
+impl ClassReference {
+    /// The key of the version in the registry.
+    pub fn key(&self) -> OutputReference {
+        registry::class_key(&self.name, self.version)
+    }
+
+    pub(crate) fn read(field: Field<'_>) -> Result<Self, Refusal> {
+        field.only(&["name", "version", "unique"])?;
+        Ok(Self {
+            name: class::read_name(field.required("name")?)?,
+            version: class::read_version(field.required("version")?)?,
+            unique: field.optional("unique", class::read_unique)?.unwrap_or_default(),
+        })
+    }
 }
 
 /// An output whose condition needs two keys, and that one of them can spend alone: the receiver before the
@@ -113,6 +143,16 @@ pub enum Declares {
     Erasure,
     /// The vote of a member for erasures.
     ErasureVote,
+    /// The vote of a member for a [`crate::link::Link`].
+    LinkVote,
+    /// That a version of a link has the votes, and is in force.
+    Link,
+    /// A [`crate::link::LinkProof`], and the version of the link after it.
+    LinkProof,
+    /// That some [`crate::link::Notice`]s are true.
+    Notices,
+    /// A [`crate::link::Delivery`].
+    Delivery,
 }
 
 /// A file that is kept outside the ledger.
@@ -127,8 +167,19 @@ pub struct File {
 }
 
 impl Terms {
-    pub(crate) fn declaring(kind: Declares, chain: ChainId) -> Self {
+    /// The terms of a declaration.
+    pub fn declaring(kind: Declares, chain: ChainId) -> Self {
         Self { chain: Some(chain), declares: Some(kind), ..Self::default() }
+    }
+
+    /// Its arrival or its refund.
+    pub fn payout(&self) -> Option<&Payout> {
+        self.arrival.as_deref().or(self.refund.as_deref())
+    }
+
+    /// The asset of which an issue, an arrival or a refund has shares, by its id on this chain.
+    pub fn paid_asset(&self) -> Option<TransactionId> {
+        self.issue.or_else(|| Some(self.payout()?.record.asset_on(self.chain?)))
     }
 
     /// Whether the output is something to own. That of a statement or a declaration is not.

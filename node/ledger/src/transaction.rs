@@ -16,12 +16,13 @@ mod reserved;
 mod scan;
 mod schema;
 mod spelling;
-mod sponge;
 mod stored;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
+
+use cairn_primitives::sponge;
 
 use crate::{
     block::{DataSpans, PartHashes, data_spans},
@@ -32,6 +33,7 @@ use crate::{
     ids::{Hash, OutputReference, PublicKey, TransactionId},
     json::{self, Spelling, Strictness, Value},
     limits::{STORED_TRANSACTION_BYTES_MAX, TRANSACTION_BYTES_MAX},
+    link::{Count, Move, Notice, Payout},
     refusal::Refusal,
     registry::Entry,
     signature::{self, Claim},
@@ -136,7 +138,7 @@ impl Parsed {
         }
     }
     fn set_reserved(&mut self, reserved: Reserved) {
-        self.asset = reserved.terms.issue.unwrap_or(self.asset);
+        self.asset = reserved.terms.paid_asset().unwrap_or(self.asset);
         self.reserved = Some(Box::new(reserved));
     }
     /// The bytes as received: JSON text of at most [`crate::limits::TRANSACTION_BYTES_MAX`].
@@ -152,7 +154,7 @@ impl Parsed {
         self.operation
     }
     /// The id of the asset. CREATE and elections create an asset with their own id, except a CREATE that
-    /// issues more of another.
+    /// issues more of another, an arrival and a refund.
     pub fn asset(&self) -> TransactionId {
         self.asset
     }
@@ -218,6 +220,35 @@ impl Parsed {
     pub fn retired(&self) -> Option<OutputReference> {
         Some(OutputReference { transaction: self.id, index: self.terms()?.retire? })
     }
+    /// The output that it moves to another ledger, and so spends itself.
+    pub fn locked(&self) -> Option<OutputReference> {
+        Some(OutputReference { transaction: self.id, index: self.terms()?.lock.as_ref()?.output })
+    }
+    /// The output that it retires or locks.
+    pub fn withdrawn(&self) -> Option<OutputReference> {
+        self.retired().or_else(|| self.locked())
+    }
+    /// Its arrival or its refund.
+    pub fn payout(&self) -> Option<&Payout> {
+        self.terms()?.payout()
+    }
+    /// The move of a lock, an arrival or a refund.
+    pub fn moved(&self) -> Option<&Move> {
+        let locked = self.locked().and_then(|_| self.notices().first()?.record());
+        locked.or_else(|| Some(&self.payout()?.record))
+    }
+    /// The facts that it states to other ledgers.
+    pub fn notices(&self) -> &[Notice] {
+        self.reserved().map_or(&[], |reserved| &reserved.notices)
+    }
+    /// The keys of the tallies of other transactions that its own continue.
+    pub fn previous_tallies(&self) -> Vec<OutputReference> {
+        let keys = self.counts().iter().filter_map(Count::previous);
+        keys.filter(|key| self.entries().iter().all(|(own, _)| own != key)).collect()
+    }
+    pub(crate) fn counts(&self) -> &[Count] {
+        self.reserved().map_or(&[], |reserved| &reserved.counts)
+    }
     /// What it adds to the [`crate::registry`].
     pub fn entries(&self) -> &[Entry] {
         self.reserved().map_or(&[], |reserved| &reserved.entries)
@@ -248,7 +279,7 @@ impl Parsed {
     pub fn unsigned_input(&self) -> Option<usize> {
         self.unsigned_input
     }
-    fn part_hashes(&self) -> PartHashes {
+    pub(crate) fn part_hashes(&self) -> PartHashes {
         let spans = self.data_spans.clone().unwrap_or_else(|| data_spans(&self.bytes));
         PartHashes::at(&self.bytes, &spans, self.kept_hash())
     }
@@ -425,7 +456,7 @@ fn check_id(value: &Value<'_>, computed: TransactionId) -> Result<(), Refusal> {
 }
 
 /// Verifies the signatures of many transactions in one batch. The results are in the order of
-/// `parsed`.
+/// `parsed`. The certificates of other ledgers in a declaration count as signatures of its input.
 ///
 /// A transaction with an invalid signature is returned as `Err`, so that the caller can still check
 /// it against the state: BigchainDB reports some of those refusals first.
@@ -455,7 +486,8 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
             let bad = own.zip(&transaction.claims).fold(None, |first, (holds, claim)| {
                 if holds { first } else { first.or(Some(claim.input)) }
             });
-            let bad = bad.or(transaction.is_erased.then_some(0));
+            let is_forged = || transaction.declaration().is_some_and(Declaration::is_forged);
+            let bad = bad.or_else(|| (transaction.is_erased || is_forged()).then_some(0));
             if bad.is_none() {
                 let parts = transaction.part_hashes();
                 Ok(Admitted(transaction, parts))

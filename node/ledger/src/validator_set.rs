@@ -3,12 +3,15 @@
 use std::collections::HashSet;
 
 use crate::{
-    encoding::Writer,
+    encoding::{DecodeError, Reader, Writer},
     genesis::Validator,
     ids::{ChainId, PublicKey},
     limits::{NAME_BYTES_MAX, VALIDATORS_MAX, VOTING_POWER_TOTAL_MAX},
     signature::is_sound,
 };
+
+/// Domain tag of the binary form.
+const TAG: &[u8] = b"cairn/validators/1";
 
 /// Validators of a chain, sorted by name. The position in this order is a validator's index.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,9 +63,24 @@ impl ValidatorSet {
     /// The binary form: domain tag, number of validators, and for each its name, consensus key, member
     /// key and power.
     pub fn encode(&self) -> Vec<u8> {
-        let mut writer = Writer::tagged(b"cairn/validators/1");
+        let mut writer = Writer::tagged(TAG);
         write(&mut writer, &self.validators);
         writer.finish()
+    }
+    /// Reads the binary form of another ledger's validators, which count as its founders.
+    pub fn read(reader: &mut Reader<'_>, chain: ChainId) -> Result<Self, DecodeError> {
+        let (is_tagged, mut validators) = (reader.raw(TAG.len())? == TAG, Vec::new());
+        for _ in 0..reader.count(VALIDATORS_MAX)? {
+            validators.push(Validator {
+                name: String::from_utf8_lossy(reader.bytes(NAME_BYTES_MAX)?).into_owned(),
+                consensus_key: PublicKey(reader.array()?),
+                member_key: PublicKey(reader.array()?),
+                power: reader.u64()?,
+            });
+        }
+        let is_canonical = is_tagged && validators.is_sorted_by_key(|it| &it.name);
+        let set = Self::new(chain, validators.len(), validators).ok();
+        set.filter(|_| is_canonical).ok_or_else(|| reader.malformed())
     }
     /// The total voting power.
     pub fn total_power(&self) -> u64 {

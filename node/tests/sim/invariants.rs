@@ -216,7 +216,7 @@ impl Invariants {
             );
             for (index, output) in (0..).zip(transaction.outputs()) {
                 let at = OutputReference { transaction: id, index };
-                if transaction.retired() != Some(at) {
+                if transaction.withdrawn() != Some(at) {
                     self.unspent.insert(at, (transaction.asset(), output.amount));
                 }
             }

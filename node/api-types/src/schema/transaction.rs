@@ -132,6 +132,82 @@ struct Terms {
     about: Subject,
     #[schema(required = false)]
     files: Vec<AttachedFile>,
+    #[schema(required = false, rename = "move")]
+    lock: MoveTerm,
+    #[schema(required = false)]
+    arrival: PayoutTerm,
+    #[schema(required = false)]
+    refund: PayoutTerm,
+}
+
+/// An output of a TRANSFER that moves to the chain `to`. Its condition names the receiver.
+#[derive(ToSchema)]
+struct MoveTerm {
+    to: Hash,
+    output: u32,
+    until: u64,
+    refund: OwnerTerm,
+    /// For a voucher: the id of its asset on the chain `to`.
+    #[schema(required = false)]
+    home_asset: Id,
+    #[schema(required = false)]
+    class: ClassTerm,
+    #[schema(required = false)]
+    tally: TallyTerm,
+}
+
+/// The move whose shares a CREATE gives to the receiver, or gives back.
+#[derive(ToSchema)]
+struct PayoutTerm {
+    #[schema(rename = "move")]
+    record: RecordTerm,
+    #[schema(required = false)]
+    delivery: Id,
+    #[schema(required = false)]
+    tally: TallyTerm,
+    #[schema(required = false)]
+    first: bool,
+    #[schema(required = false)]
+    keeps_class: bool,
+}
+
+/// The record of a move. `asset` is the id on the chain `home`.
+#[derive(ToSchema)]
+struct RecordTerm {
+    from: Hash,
+    to: Hash,
+    home: Hash,
+    lock: Id,
+    asset: Id,
+    #[schema(required = false)]
+    class: ClassTerm,
+    amount: String,
+    receiver: OwnerTerm,
+    refund: OwnerTerm,
+    until: u64,
+    #[schema(required = false)]
+    counted: bool,
+}
+
+/// One key, or a threshold of other owners.
+#[derive(ToSchema)]
+#[serde(untagged)]
+enum OwnerTerm {
+    Key(PublicKey),
+    Threshold {
+        threshold: u32,
+        #[schema(no_recursion)]
+        of: Vec<OwnerTerm>,
+    },
+}
+
+/// The next total of the shares that have passed a link.
+#[derive(ToSchema)]
+struct TallyTerm {
+    number: u64,
+    total: String,
+    #[schema(required = false)]
+    reserved: bool,
 }
 
 /// The ledger commits one transaction for each payer and key.
@@ -163,6 +239,11 @@ enum DeclaresTerm {
     Observer,
     Erasure,
     ErasureVote,
+    LinkVote,
+    Link,
+    LinkProof,
+    Notices,
+    Delivery,
 }
 
 /// The position in a group, whose members are committed all or none.

@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use super::{Candidate, Execution, Outcome, retired, row_of};
+use super::{Candidate, Execution, Outcome, row_of, withdrawn};
 use crate::{
     cores::{Cores, OneCore},
     ids::OutputReference,
@@ -45,7 +45,7 @@ impl Decisions {
             let id = transaction.id();
             changes.committed.push((id, index));
             let spends = transaction.inputs().iter().filter_map(|input| input.spends);
-            changes.spent.extend(spends.chain(retired(transaction)).map(|at| (at, id)));
+            changes.spent.extend(spends.chain(withdrawn(transaction)).map(|at| (at, id)));
             changes.entries.extend(transaction.entries());
             changes.created.extend((0..).zip(transaction.outputs()).map(|(index, output)| {
                 (OutputReference { transaction: id, index }, row_of(transaction.asset(), output))

@@ -52,6 +52,18 @@ pub enum Plant {
     ErasureWithoutQuorum,
     /// The replay of an erased transaction does not take its unique values.
     ErasedUniqueForgotten,
+    /// A move that has arrived can be declared expired.
+    ExpiryAfterArrival,
+    /// Any move that has not arrived can be declared expired, also before its deadline.
+    RefundOnAnyRefusal,
+    /// The source refunds a move when its own time has reached the deadline.
+    RefundByOwnClock,
+    /// A move arrives after its deadline.
+    ArrivalAfterDeadline,
+    /// A link accepts blocks of the other ledger's former validators.
+    FormerValidatorsCount,
+    /// A notice counts whichever Merkle path it has.
+    PathIgnored,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.

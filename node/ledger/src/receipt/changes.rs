@@ -78,6 +78,11 @@ impl SetChange {
         self.step.header.height
     }
 
+    /// The hash of the part of the next record that follows the validators.
+    pub fn rest(&self) -> Hash {
+        self.step.rest
+    }
+
     /// The proof of the validators after this block, as the `changes` of a receipt: those of the changes
     /// `before` it that a verifier needs, then the block itself. The block need not change anything.
     pub fn proof(&self, before: &[Self]) -> serde_json::Value {

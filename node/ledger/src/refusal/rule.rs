@@ -34,7 +34,7 @@ pub enum Rule {
     ClassMaker = 62,
     /// The class does not allow a further issue of the asset.
     SupplyFixed = 63,
-    /// An input refers to shares that were retired.
+    /// An input refers to shares that were retired, or moved to another ledger.
     OutputRetired = 64,
     /// The asset is a statement or a declaration.
     NotTransferable = 65,
@@ -82,6 +82,38 @@ pub enum Rule {
     ErasureVoter = 86,
     /// An erasure lacks the votes of more than two thirds of the power.
     ErasureQuorum = 87,
+    /// This ledger has no link to the other chain.
+    LinkUnknown = 88,
+    /// The link is frozen or closed.
+    LinkNotOpen = 89,
+    /// The transaction is for another version of the link.
+    LinkNumber = 90,
+    /// The link has a name or a role that it cannot have.
+    LinkMismatch = 91,
+    /// The signer of a vote for a link is no member, or has voted for it.
+    LinkVoter = 92,
+    /// A link lacks the votes of more than two thirds of the power.
+    LinkQuorum = 93,
+    /// A proof is not by the validators that the link has now.
+    LinkProof = 94,
+    /// More shares would be away from their home than the cap of the link allows.
+    LinkCap = 95,
+    /// More shares would come home than are on the other ledger.
+    LinkBalance = 96,
+    /// A tally is missing, or another transaction has taken its number.
+    MoveTally = 97,
+    /// The deadline of a move has passed, is too far ahead, or has not come for a refund.
+    MoveDeadline = 98,
+    /// The asset cannot pass this link, or has another class.
+    MoveAsset = 99,
+    /// This ledger has no proof of the lock or the expiry.
+    MoveUnproven = 100,
+    /// The move has arrived, or was settled or refunded.
+    MoveDone = 101,
+    /// A notice is not true on this ledger.
+    NoticeFalse = 102,
+    /// Another shard declares classes and policies, or creates these shares.
+    ClassShard = 103,
 }
 
 impl Rule {

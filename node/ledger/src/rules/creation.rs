@@ -59,10 +59,25 @@ impl Checker<'_, '_> {
             Some(Declaration::ErasureVote(parts)) => {
                 return self.check_erasure_vote(view, transaction, parts);
             }
+            Some(Declaration::LinkVote(it)) => return self.check_link_vote(view, transaction, it),
+            Some(Declaration::Link(it, index)) => return self.check_elected_link(view, it, *index),
+            Some(Declaration::LinkProof(it, by)) => return self.check_link_proof(view, it, by),
+            Some(Declaration::Notices) => return self.check_notices(view, transaction.notices()),
+            Some(Declaration::Delivery(it)) => return self.check_delivery(view, transaction, it),
             None => {}
         }
+        match transaction.terms() {
+            Some(Terms { arrival: Some(it), .. }) => self.check_arrival(view, transaction, it),
+            Some(Terms { refund: Some(it), .. }) => self.check_refund(view, transaction, it),
+            Some(_) | None => self.check_new_shares(view, transaction),
+        }
+    }
+
+    /// Checks an asset, a further issue or a statement.
+    fn check_new_shares(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)
             && !view.is_committed(&asset)
+            && !self.registry.is_voucher(view, asset)
         {
             let why = "is not committed on this chain";
             return Err(Rule::SubjectUnknown.at("metadata.$cairn.about.asset", why));
@@ -75,6 +90,7 @@ impl Checker<'_, '_> {
                 let why = format_args!("has no issuer of the class `{}`", class.name);
                 return Err(Rule::ClassIssuer.at(SIGNERS, why));
             }
+            self.check_shard_of(view, &class, keys[0])?;
             return match reserved.terms.issue {
                 Some(asset) => self.check_issue(view, transaction, &class, asset),
                 None => self.check_asset(view, transaction, &class, reserved),
@@ -162,6 +178,10 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         const FIELD: &str = "metadata.$cairn.issue";
         let name = &current.name;
+        if let Some((home, _)) = self.registry.voucher(view, asset) {
+            let why = format_args!("is a voucher: only its home, the chain {home}, issues more");
+            return Err(Rule::ClassShard.at(FIELD, why));
+        }
         let own = match self.registry.kind(view, asset) {
             Kind::OfClass(own) if own.name == *name => own,
             Kind::OfClass(_) | Kind::Plain | Kind::Statement | Kind::Declaration => {
@@ -183,6 +203,7 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         new: &Class,
     ) -> Result<(), Refusal> {
+        self.check_first_shard(view)?;
         let name = &new.name;
         let current = self.registry.version(view, name);
         if new.version == 1 {
@@ -213,10 +234,15 @@ impl Checker<'_, '_> {
         if new.unique != old.unique {
             return Err(other_unique_fields("asset.data.unique", &old));
         }
+        let chain = self.electorate.chain();
+        if new.home.or(chain) != old.home.or(chain) {
+            return Err(Rule::ClassMismatch.at("asset.data.home", "must stay as in version 1"));
+        }
         Ok(())
     }
 
     fn check_number(&mut self, view: &View, policy: &Policy) -> Result<(), Refusal> {
+        self.check_first_shard(view)?;
         let next = self.registry.policy(view).number + 1;
         if policy.number != next {
             let why = format_args!("must be {next}, the number of the next policy");

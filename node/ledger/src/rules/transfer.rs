@@ -53,7 +53,8 @@ impl Checker<'_, '_> {
             }
         }
         if self.electorate.rules().has_terms() {
-            self.check_kind(view, transaction)
+            self.check_kind(view, transaction)?;
+            transaction.moved().map_or(Ok(()), |record| self.check_lock(view, transaction, record))
         } else {
             Ok(())
         }
@@ -117,8 +118,10 @@ fn unspent(view: &View, spent: OutputReference) -> Result<&OutputRow, Refusal> {
     match view.output(&spent) {
         OutputState::Unspent(row) => Ok(row),
         OutputState::Spent(by) if *by == spent.transaction => {
-            let why =
-                format_args!("has output {} of transaction {by}, which is retired", spent.index);
+            let why = format_args!(
+                "has output {} of transaction {by}, which is retired or moved",
+                spent.index
+            );
             Err(Rule::OutputRetired.at("inputs", why))
         }
         OutputState::Spent(by) if !registry::is_key(&spent) => {

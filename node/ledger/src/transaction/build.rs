@@ -170,15 +170,12 @@ pub fn vote_of(member: &dyn Sign, election: &super::Parsed) -> Option<Vec<u8>> {
 }
 
 /// Builds and signs a CREATE whose only output belongs to the member that states `data`.
-pub(crate) fn statement(
-    data: &str,
-    metadata: &str,
-    member: &dyn Sign,
-) -> Result<Vec<u8>, BuildError> {
+pub fn statement(data: &str, metadata: &str, member: &dyn Sign) -> Result<Vec<u8>, BuildError> {
     create_asset(Operation::Create, data, metadata, &[Share::to(member.public(), 1)], &[member])
 }
 
-pub(crate) fn create_asset(
+/// Builds a CREATE or an election, and signs it with all of `issuers`.
+pub fn create_asset(
     operation: Operation,
     data: &str,
     metadata: &str,

@@ -1,6 +1,7 @@
 //! `metadata.$cairn`: what a transaction asks of the rules beyond BigchainDB's format. BigchainDB and
 //! protocols 1 and 2 refuse the name, so no ledger ignores it. These are the checks that need no state.
 
+mod links;
 mod syntax;
 
 use super::{
@@ -16,6 +17,8 @@ use crate::{
     ids::{Hash, OutputReference, TransactionId},
     json::{self, Strictness, Value},
     limits::DECLARATION_BYTES_MAX,
+    link::{Count, Delivery, Link, LinkProof, Notice},
+    merkle,
     policy::Policy,
     refusal::{Refusal, Rule, SchemaFault},
     registry::{self, Entry, Lock},
@@ -41,6 +44,8 @@ pub(crate) struct Reserved {
     /// The canonical `asset.data`, if a class or the registry needs it.
     pub(crate) data: Vec<u8>,
     pub(crate) entries: Vec<Entry>,
+    pub(super) notices: Vec<Notice>,
+    pub(super) counts: Vec<Count>,
     /// The metadata of its erased form.
     pub(super) kept_metadata: Vec<u8>,
 }
@@ -60,6 +65,24 @@ pub enum Declaration {
     Erasure(Erasure),
     /// The vote of the signer for the erasures with these [`Erasure::parts`].
     ErasureVote(Vec<Hash>),
+    /// The vote of the signer for a version of a link.
+    LinkVote(Box<Link>),
+    /// An elected version of a link. A new link has its place among all, from 1.
+    Link(Box<Link>, Option<u32>),
+    /// The version of a link that follows from a proof.
+    LinkProof(Box<Link>, Box<LinkProof>),
+    /// Its [notices](Parsed::notices) are true.
+    Notices,
+    /// Notices of another ledger.
+    Delivery(Box<Delivery>),
+}
+
+/// Whether [`DECLARATION_BYTES_MAX`] applies.
+fn is_short(kind: Declares) -> bool {
+    !matches!(
+        kind,
+        Declares::Erasure | Declares::LinkProof | Declares::Notices | Declares::Delivery
+    )
 }
 
 /// The reserved member of a transaction's metadata.
@@ -111,10 +134,13 @@ impl Reserved {
     ) -> Result<Self, Refusal> {
         let data = value.get("asset").and_then(|asset| asset.get("data")).unwrap_or(&Value::Null);
         let mut read = Self::of_terms(reserved, transaction, data)?;
+        if read.terms.payout().is_some() {
+            links::check_no_data(value, data)?;
+        }
         let has_own_hash = read.terms.until.is_some() && transaction.operation != Operation::Create;
         read.body_hash = has_own_hash.then(|| signing.body_hash());
         read.member_hash = read.terms.group.map(|_| group::member_hash(value));
-        if read.terms.class.is_some() || read.terms.declares.is_some() {
+        if read.terms.class.is_some() || read.terms.declares.is_some_and(is_short) {
             read.data.reserve(1024);
             json::write_canonical(data, &mut read.data);
         }
@@ -154,6 +180,7 @@ impl Reserved {
         let field = Field::root(reserved, "metadata.$cairn");
         let terms = syntax::terms(field, transaction)?;
         check_combination(field, &terms, transaction, data)?;
+        links::check_payout(field, &terms, transaction)?;
         let idempotency_key =
             field.optional("idempotency", |it| syntax::idempotency_key(it, transaction))?;
         let class = terms.class.as_ref();
@@ -165,13 +192,15 @@ impl Reserved {
 
     pub(super) fn kept_hashes(&self) -> KeptHashes {
         let unique = self.unique_keys.iter().map(|key| Hash(key.transaction.0)).collect();
-        KeptHashes { body_hash: self.body_hash, member_hash: self.member_hash, unique }
+        let leaves: Vec<_> = self.notices.iter().map(Notice::leaf).collect();
+        let notices = (!leaves.is_empty()).then(|| merkle::root(&leaves));
+        KeptHashes { body_hash: self.body_hash, member_hash: self.member_hash, unique, notices }
     }
 
     /// Adds the body hash of a CREATE, which is the message that it signs. A copy with rearranged signatures has
-    /// another id, and no input that stops it.
+    /// another id, and no input that stops it. An arrival or a refund is stopped by its move.
     pub(super) fn add_created_body(&mut self, id: TransactionId, message: [u8; 32]) {
-        if self.terms != Terms::default() {
+        if self.terms != Terms::default() && self.terms.payout().is_none() {
             self.add_body(id, Hash(message));
         }
     }
@@ -202,11 +231,12 @@ impl Reserved {
 
     fn add_declaration(&mut self, data: &Value<'_>, transaction: &Parsed) -> Result<(), Refusal> {
         let (Some(kind), id) = (self.terms.declares, transaction.id) else { return Ok(()) };
-        if self.data.len() > DECLARATION_BYTES_MAX && kind != Declares::Erasure {
+        if self.data.len() > DECLARATION_BYTES_MAX {
             let size = self.data.len();
             let limit = format_args!("at most {DECLARATION_BYTES_MAX} bytes long, and has {size}");
             return Err(Field::root(data, "asset.data").must_be(limit));
         }
+        let field = Field::root(data, "asset.data");
         // Classes and policies are read from the text that the registry keeps, so that it is always valid.
         let declaration = match kind {
             Declares::Class => {
@@ -215,6 +245,7 @@ impl Reserved {
                 check_keys(class.sealed.iter().flat_map(|it| &it.readers))?;
                 let key = registry::class_key(&class.name, class.version);
                 self.entries = registry::text_entries(key, id, &self.data);
+                self.notices.push(Notice::Class(self.data.clone()));
                 Declaration::Class(Box::new(class))
             }
             Declares::PolicyVote => {
@@ -229,6 +260,7 @@ impl Reserved {
                 let policy = Policy::parse(&self.data)?;
                 let key = registry::policy_key(policy.number);
                 self.entries = registry::text_entries(key, id, &self.data);
+                self.notices.push(Notice::Policy(self.data.clone()));
                 Declaration::Policy(policy)
             }
             Declares::Observer => Declaration::Observer(ObserverChange::read(data)?),
@@ -238,12 +270,22 @@ impl Reserved {
                 self.entries.extend(voter.map(|it| (registry::erasure_vote_key(&parts, it), id)));
                 Declaration::ErasureVote(parts)
             }
+            Declares::LinkVote => {
+                let (link, voter) = (Link::read(field)?, transaction.signers(0).next());
+                self.entries.extend(voter.map(|it| (link.vote_key(it), id)));
+                Declaration::LinkVote(Box::new(link))
+            }
+            Declares::Link => self.add_link(field, id)?,
+            Declares::LinkProof => self.add_link_proof(field, id)?,
+            Declares::Notices => self.add_notices(field)?,
+            Declares::Delivery => self.add_delivery(field, id)?,
         };
         self.declaration = Some(Box::new(declaration));
         Ok(())
     }
 
     fn add_entries(&mut self, transaction: &Parsed) {
+        self.add_move(transaction);
         let (id, mut entries) = (transaction.id, std::mem::take(&mut self.entries));
         entries.extend(self.exclusive_keys().map(|key| (key, id)));
         entries.extend(self.kind().map(|kind| (registry::kind_key(id), kind)));
@@ -286,7 +328,8 @@ fn check_combination(
     data: &Value<'_>,
 ) -> Result<(), Refusal> {
     /// Each member with those that it needs, and those that it excludes.
-    const COMBINATIONS: [(&str, &[&str], &[&str]); 6] = [
+    const COMBINATIONS: [(&str, &[&str], &[&str]); 7] = [
+        ("move", &["chain"], &["group", "retire"]),
         ("class", &["chain"], &[]),
         ("group", &["chain", "until"], &[]),
         ("parents", &["group"], &[]),
@@ -309,6 +352,9 @@ fn check_combination(
     outputs.sort_unstable();
     if outputs.windows(2).any(|pair| pair[0] == pair[1]) {
         return invalid("names an output twice in `escrow` and `retire`");
+    }
+    if terms.lock.as_ref().is_some_and(|lock| outputs.contains(&lock.output)) {
+        return invalid("names an output in both `escrow` and `move`");
     }
     let has_unique = terms.class.as_ref().is_some_and(|class| !class.unique.is_empty());
     if terms.issue.is_some() && (has_unique || !data.is_null()) {

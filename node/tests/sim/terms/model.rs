@@ -322,7 +322,7 @@ impl Model {
             Some(Declares::Erasure) => self
                 .events
                 .extend(draft.data["ground"].as_str().and_then(Ground::named).map(Ground::name)),
-            Some(Declares::Observer) | None => {}
+            Some(_) | None => {}
         }
         let asset = draft.spends.map(|it| it.0).or(terms.issue).unwrap_or(signed.id);
         self.assets.entry(asset).or_insert_with(|| draft.clone());

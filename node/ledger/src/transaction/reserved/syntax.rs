@@ -1,12 +1,12 @@
 //! Reads each member of `metadata.$cairn`, without regard to the others.
 
 use crate::{
-    class,
     condition::Condition,
     field::{Field, INTEGER_MAX},
     idempotency::IdempotencyKey,
     ids::Hash,
     limits::{FILE_NAME_BYTES_MAX, FILES_MAX, GROUP_MEMBERS_MAX, OUTPUTS_MAX},
+    link::{MoveTerm, Payout},
     refusal::{Refusal, SchemaFault},
     terms::{ClassReference, Declares, Escrow, File, GroupMember, Subject, Terms},
     transaction::{Operation, Output, Parsed},
@@ -17,9 +17,9 @@ pub(super) fn terms(reserved: Field<'_>, transaction: &Parsed) -> Result<Terms, 
     let names: &[&str] = match transaction.operation {
         Operation::Create => &[
             "chain", "until", "idempotency", "group", "escrow", "files", "class", "issue", "parents",
-            "about", "declares", "salt",
+            "about", "declares", "salt", "arrival", "refund",
         ],
-        Operation::Transfer => &["chain", "until", "idempotency", "group", "escrow", "files", "retire", "salt"],
+        Operation::Transfer => &["chain", "until", "idempotency", "group", "escrow", "files", "retire", "salt", "move"],
         Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
             &["chain", "until", "idempotency"]
         }
@@ -35,15 +35,21 @@ pub(super) fn terms(reserved: Field<'_>, transaction: &Parsed) -> Result<Terms, 
         reserved.optional("escrow", |it| it.list(OUTPUTS_MAX, |it| escrow(it, transaction)))?;
     Ok(Terms {
         chain: reserved.optional("chain", |it| it.hash())?,
-        until: reserved.optional("until", time)?,
+        until: reserved.optional("until", |it| it.time())?,
         group: reserved.optional("group", group)?,
-        class: reserved.optional("class", class)?,
+        class: reserved.optional("class", ClassReference::read)?,
         issue: reserved.optional("issue", |it| it.hash())?,
-        retire: reserved.optional("retire", |it| output_index(it, outputs))?,
+        retire: reserved.optional("retire", |it| it.output_index(outputs.len()))?,
         parents: parents.unwrap_or_default(),
         escrow: escrow.unwrap_or_default(),
         about: reserved.optional("about", subject)?,
         declares: reserved.optional("declares", declares)?,
+        lock: reserved.optional("move", |it| MoveTerm::read(it, transaction).map(Box::new))?,
+        arrival: reserved.optional("arrival", |it| {
+            Payout::read(it, &["move", "delivery", "tally", "first", "keeps_class"])
+        })?,
+        refund: reserved
+            .optional("refund", |it| Payout::read(it, &["move", "delivery", "tally"]))?,
         files: reserved.optional("files", |it| it.list(FILES_MAX, file))?.unwrap_or_default(),
     })
 }
@@ -62,18 +68,6 @@ pub(super) fn idempotency_key(
     Ok(IdempotencyKey { payer, hash })
 }
 
-fn time(field: Field<'_>) -> Result<u64, Refusal> {
-    /// The end of the year 9999.
-    const LAST: u64 = 253_402_300_799_999;
-    let expected = "a time in milliseconds since 1970, as an integer";
-    field.integer(0..=LAST).map_err(|_| field.must_be(expected))
-}
-
-fn output_index(field: Field<'_>, outputs: &[Output]) -> Result<u32, Refusal> {
-    let index = field.integer(0..=u32::MAX).ok().filter(|it| (*it as usize) < outputs.len());
-    index.ok_or_else(|| field.must_be("the index of an output, from 0"))
-}
-
 fn group(field: Field<'_>) -> Result<GroupMember, Refusal> {
     field.only(&["hash", "index", "size"])?;
     let size = field.required("size")?.integer(2..=GROUP_MEMBERS_MAX)?;
@@ -81,19 +75,10 @@ fn group(field: Field<'_>) -> Result<GroupMember, Refusal> {
     Ok(GroupMember { hash: field.required("hash")?.hash()?, index, size })
 }
 
-fn class(field: Field<'_>) -> Result<ClassReference, Refusal> {
-    field.only(&["name", "version", "unique"])?;
-    Ok(ClassReference {
-        name: class::read_name(field.required("name")?)?,
-        version: class::read_version(field.required("version")?)?,
-        unique: field.optional("unique", class::read_unique)?.unwrap_or_default(),
-    })
-}
-
 fn escrow(field: Field<'_>, transaction: &Parsed) -> Result<Escrow, Refusal> {
     let outputs = transaction.outputs();
     field.only(&["output", "receiver", "until"])?;
-    let output = output_index(field.required("output")?, outputs)?;
+    let output = field.required("output")?.output_index(outputs.len())?;
     let Output { condition, public_keys, .. } = &outputs[output as usize];
     if public_keys.len() != 2
         || condition.fingerprint() != Condition::all_of(public_keys).fingerprint()
@@ -109,7 +94,7 @@ fn escrow(field: Field<'_>, transaction: &Parsed) -> Result<Escrow, Refusal> {
     if !transaction.claims.iter().any(|it| it.key != receiver && public_keys.contains(&it.key)) {
         return Err(field.fault(SchemaFault::Value, "needs a signature by the sender's key"));
     }
-    Ok(Escrow { output, receiver, until: time(field.required("until")?)? })
+    Ok(Escrow { output, receiver, until: field.required("until")?.time()? })
 }
 
 fn subject(field: Field<'_>) -> Result<Subject, Refusal> {
@@ -129,8 +114,13 @@ fn declares(field: Field<'_>) -> Result<Declares, Refusal> {
         Some("observer") => Ok(Declares::Observer),
         Some("erasure") => Ok(Declares::Erasure),
         Some("erasure_vote") => Ok(Declares::ErasureVote),
+        Some("link_vote") => Ok(Declares::LinkVote),
+        Some("link") => Ok(Declares::Link),
+        Some("link_proof") => Ok(Declares::LinkProof),
+        Some("notices") => Ok(Declares::Notices),
+        Some("delivery") => Ok(Declares::Delivery),
         _ => {
-            Err(field.must_be("one of class, policy_vote, policy, observer, erasure, erasure_vote"))
+            Err(field.must_be("one of class, policy_vote, policy, observer, erasure, erasure_vote, link_vote, link, link_proof, notices, delivery"))
         }
     }
 }

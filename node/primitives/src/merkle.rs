@@ -1,6 +1,6 @@
 //! The Merkle tree of RFC 6962 over SHA-256, computed from leaf hashes.
 //!
-//! [`crate::block::leaf`] computes the leaf hashes, with the RFC's leaf prefix, so that a leaf
+//! The ledger computes the leaf hashes, with the RFC's leaf prefix, so that a leaf
 //! cannot be mistaken for an inner node. The number of leaves alone determines the shape of the
 //! tree: it splits at the largest power of two below that number. No leaf is duplicated or padded.
 
@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use crate::ids::Hash;
 
 /// Prefix of the hashed bytes of a leaf (RFC 6962 §2.1).
-pub(crate) const LEAF_PREFIX: u8 = 0;
+pub const LEAF_PREFIX: u8 = 0;
 /// Prefix of the hashed bytes of an inner node (RFC 6962 §2.1).
 const NODE_PREFIX: u8 = 1;
 
@@ -39,15 +39,43 @@ pub fn path(leaves: &[Hash], index: usize) -> Vec<Hash> {
         "leaf {index} does not exist: the tree has {} leaves",
         leaves.len()
     );
-    let mut path = Vec::new();
-    let (mut level, mut at) = (leaves.to_vec(), index);
-    while level.len() > 1 {
-        // An unpaired last node has no sibling on this level and adds nothing to the path.
-        path.extend(level.get(at ^ 1));
-        level = parent_level(&level);
-        at /= 2;
+    Tree::of(leaves.to_vec()).path(index)
+}
+
+/// The root to which a path leads from the leaf at `index`, of `count` leaves. `None` if it does not fit that place.
+pub fn climb(leaf: Hash, index: u32, count: u32, path: &[Hash]) -> Option<Hash> {
+    let (mut hash, mut siblings) = (leaf, path.iter());
+    let (mut at, mut last) = (index, count.checked_sub(1).filter(|last| index <= *last)?);
+    while last > 0 {
+        if at % 2 == 1 {
+            hash = hash_children(siblings.next()?, &hash);
+        } else if at < last {
+            hash = hash_children(&hash, siblings.next()?);
+        }
+        (at, last) = (at / 2, last / 2);
     }
-    path
+    siblings.next().is_none().then_some(hash)
+}
+
+/// The levels of a tree, for the paths of many leaves.
+#[derive(Clone, Debug)]
+pub struct Tree(Vec<Vec<Hash>>);
+
+impl Tree {
+    /// The tree over leaf hashes.
+    pub fn of(leaves: Vec<Hash>) -> Self {
+        Self(
+            std::iter::successors(Some(leaves), |it| (it.len() > 2).then(|| parent_level(it)))
+                .collect(),
+        )
+    }
+
+    /// The [`path`] of a leaf.
+    pub fn path(&self, index: usize) -> Vec<Hash> {
+        // An unpaired last node has no sibling on its level and adds nothing to the path.
+        let levels = self.0.iter().enumerate();
+        levels.filter_map(|(height, level)| level.get((index >> height) ^ 1).copied()).collect()
+    }
 }
 
 fn parent_level(level: &[Hash]) -> Vec<Hash> {
@@ -127,6 +155,12 @@ mod tests {
         for count in 1..=70 {
             let leaves = leaves(count);
             assert_eq!(root(&leaves), by_definition(&leaves), "{count} leaves");
+            for (at, leaf) in (0..).zip(&leaves) {
+                let path = path(&leaves, at as usize);
+                assert_eq!(climb(*leaf, at, count, &path), Some(root(&leaves)));
+                assert_eq!(climb(*leaf, at + count, count, &path), None);
+                assert_eq!(climb(*leaf, at, count, &[path, vec![*leaf]].concat()), None);
+            }
         }
     }
 

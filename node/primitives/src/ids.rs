@@ -106,7 +106,7 @@ pub fn base58(bytes: &[u8; 32]) -> String {
 pub struct PublicKey(pub [u8; 32]);
 
 /// Minimum length of a public key in a transaction, in base58 characters (BigchainDB 2.x).
-pub(crate) const KEY_CHARACTERS_MIN: usize = 43;
+pub const KEY_CHARACTERS_MIN: usize = 43;
 
 impl PublicKey {
     /// Whether transactions can contain this key. BigchainDB's schema rejects keys of fewer than 43

@@ -8,14 +8,14 @@ const RATE: usize = 136;
 
 /// A hash computation in progress.
 #[derive(Clone, Default)]
-pub(super) struct Sponge {
+pub struct Sponge {
     state: State1600,
     /// Number of bytes in the current block, which is not full yet.
     filled: usize,
 }
 
 /// Continues each hash with a text, given in pieces.
-pub(super) fn absorb<'s, 't, T: Iterator<Item = &'t [u8]>>(
+pub fn absorb<'s, 't, T: Iterator<Item = &'t [u8]>>(
     texts: impl Iterator<Item = (&'s mut Sponge, T)>,
 ) {
     let text = |(sponge, pieces)| PendingText { sponge, pieces, rest: &[] };
@@ -23,7 +23,7 @@ pub(super) fn absorb<'s, 't, T: Iterator<Item = &'t [u8]>>(
 }
 
 /// Completes each hash.
-pub(super) fn digests(sponges: &mut [Sponge]) -> impl Iterator<Item = [u8; 32]> {
+pub fn digests(sponges: &mut [Sponge]) -> impl Iterator<Item = [u8; 32]> {
     Keccak::new().with_backend(Finish(sponges));
     sponges.iter().map(|sponge| {
         let mut digest = [0; 32];

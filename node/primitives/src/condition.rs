@@ -17,6 +17,7 @@ use crate::{
     limits::{CONDITION_DEPTH_MAX, CONDITION_KEYS_MAX},
 };
 
+pub use der::{from_base64url, to_base64url};
 pub use fulfillment::{Fulfillment, FulfillmentError};
 
 /// The `cost` of an ed25519 condition.
@@ -226,7 +227,7 @@ impl Fingerprint {
 }
 
 /// Whether `uri` is the [`Fingerprint::uri`] of the condition that `key` signs.
-pub(crate) fn is_uri_of_key(uri: &str, key: &PublicKey) -> bool {
+pub fn is_uri_of_key(uri: &str, key: &PublicKey) -> bool {
     uri.strip_prefix("ni:///sha-256;")
         .and_then(|rest| rest.strip_suffix("?fpt=ed25519-sha-256&cost=131072"))
         .and_then(|hash| der::from_base64url(hash.as_bytes(), true))

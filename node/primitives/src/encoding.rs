@@ -17,6 +17,7 @@ pub struct Writer(Vec<u8>);
 
 impl Writer {
     /// An empty buffer with this capacity, in bytes.
+    #[inline]
     pub fn with_capacity(bytes: usize) -> Self {
         Self(Vec::with_capacity(bytes))
     }
@@ -29,23 +30,28 @@ impl Writer {
         Self(bytes)
     }
     /// Appends one byte.
+    #[inline]
     pub fn u8(&mut self, value: u8) -> &mut Self {
         self.0.push(value);
         self
     }
     /// Appends two bytes, big-endian.
+    #[inline]
     pub fn u16(&mut self, value: u16) -> &mut Self {
         self.raw(&value.to_be_bytes())
     }
     /// Appends four bytes, big-endian.
+    #[inline]
     pub fn u32(&mut self, value: u32) -> &mut Self {
         self.raw(&value.to_be_bytes())
     }
     /// Appends eight bytes, big-endian.
+    #[inline]
     pub fn u64(&mut self, value: u64) -> &mut Self {
         self.raw(&value.to_be_bytes())
     }
     /// Appends bytes without a length prefix: the layout fixes their length.
+    #[inline]
     pub fn raw(&mut self, bytes: &[u8]) -> &mut Self {
         self.0.extend_from_slice(bytes);
         self
@@ -59,6 +65,7 @@ impl Writer {
         self.raw(bytes)
     }
     /// The bytes written.
+    #[inline]
     pub fn finish(self) -> Vec<u8> {
         self.0
     }
@@ -90,6 +97,7 @@ impl<'a> Reader<'a> {
         DecodeError { what: self.what, at: self.at }
     }
     /// Takes `length` bytes.
+    #[inline]
     pub fn raw(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
         let end = self.at.checked_add(length).ok_or_else(|| self.malformed())?;
         let taken = self.bytes.get(self.at..end).ok_or_else(|| self.malformed())?;
@@ -113,18 +121,27 @@ impl<'a> Reader<'a> {
         Ok(array)
     }
     /// Takes one byte.
+    #[inline]
     pub fn u8(&mut self) -> Result<u8, DecodeError> {
         Ok(self.array::<1>()?[0])
     }
+    /// Takes one byte, which is 0 or 1.
+    pub fn flag(&mut self) -> Result<bool, DecodeError> {
+        let byte = self.u8()?;
+        if byte > 1 { Err(self.malformed()) } else { Ok(byte == 1) }
+    }
     /// Takes two bytes, big-endian.
+    #[inline]
     pub fn u16(&mut self) -> Result<u16, DecodeError> {
         Ok(u16::from_be_bytes(self.array()?))
     }
     /// Takes four bytes, big-endian.
+    #[inline]
     pub fn u32(&mut self) -> Result<u32, DecodeError> {
         Ok(u32::from_be_bytes(self.array()?))
     }
     /// Takes eight bytes, big-endian.
+    #[inline]
     pub fn u64(&mut self) -> Result<u64, DecodeError> {
         Ok(u64::from_be_bytes(self.array()?))
     }
@@ -146,6 +163,7 @@ impl<'a> Reader<'a> {
         self.at == self.bytes.len()
     }
     /// Ends reading; remaining bytes are an error.
+    #[inline]
     pub fn finish(self) -> Result<(), DecodeError> {
         if self.is_done() { Ok(()) } else { Err(self.malformed()) }
     }

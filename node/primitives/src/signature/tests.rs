@@ -85,7 +85,7 @@ fn zip215_accepts_all_196_pairs_of_small_order_points() {
 /// result by ZIP-215.
 #[test]
 fn the_known_edge_cases_are_decided_by_zip215() {
-    let text = include_str!("../../tests/vectors/taming-eddsas.json");
+    let text = include_str!("../../../ledger/tests/vectors/taming-eddsas.json");
     let cases: Vec<serde_json::Value> = serde_json::from_str(text).unwrap();
     for (at, case) in cases.iter().enumerate() {
         let message = hex::decode(case["message"].as_str().unwrap()).unwrap();

@@ -136,7 +136,7 @@ impl Fulfillment {
     }
 
     /// The same for any kind of key.
-    pub(crate) fn signed_by(
+    pub fn signed_by(
         condition: &Condition,
         message: &[u8],
         keys: &[&(impl Sign + ?Sized)],

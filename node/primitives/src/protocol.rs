@@ -88,7 +88,7 @@ impl Protocol {
         self >= Self::V3
     }
 
-    /// `metadata.$cairn` can have [terms](crate::terms), and classes and a policy limit who creates.
+    /// `metadata.$cairn` can have terms, and classes and a policy limit who creates.
     pub fn has_terms(self) -> bool {
         self >= Self::V3
     }

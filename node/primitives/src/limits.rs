@@ -62,6 +62,21 @@ pub const FILES_MAX: usize = 16;
 /// Maximum length of the name of an attached file, in bytes, as in common file systems.
 pub const FILE_NAME_BYTES_MAX: usize = 255;
 
+/// Maximum number of links of a ledger, closed ones included. Every validator follows each.
+pub const LINKS_MAX: u32 = 1024;
+
+/// Maximum number of URLs of a link.
+pub const LINK_URLS_MAX: usize = 32;
+
+/// Maximum length of a URL of a link, in bytes. All of them fit into a declaration.
+pub const URL_BYTES_MAX: usize = 230;
+
+/// Maximum number of notices that one transaction states or delivers.
+pub const NOTICES_MAX: usize = 128;
+
+/// How far the deadline of a move may be ahead, in milliseconds. Shares that cannot arrive stay locked that long.
+pub const MOVE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
+
 /// Maximum number of transactions in a batch. A batch is the unit that is appended to the ordered
 /// log.
 pub const BATCH_TRANSACTIONS_MAX: usize = 1024;
@@ -95,6 +110,8 @@ pub const REFUSAL_BYTES_MAX: usize = 512;
 /// How far a header's time may be ahead of a validator's clock, in milliseconds.
 pub const CLOCK_DRIFT_MS_MAX: u64 = 10_000;
 
+// The registry keeps the whole text of a link.
+const _: () = assert!(LINK_URLS_MAX * (URL_BYTES_MAX + 3) + 512 <= DECLARATION_BYTES_MAX);
 // A batch has space for at least one transaction of the maximum size, with its length prefix.
 const _: () = assert!(TRANSACTION_BYTES_MAX + 64 <= BATCH_BYTES_MAX);
 // A block consists of whole batches, so it must have space for at least one.

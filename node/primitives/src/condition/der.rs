@@ -100,7 +100,7 @@ const DIGITS: [u8; 256] = {
 };
 
 /// Encodes base64url without padding (RFC 4648 §5).
-pub(super) fn to_base64url(bytes: &[u8]) -> String {
+pub fn to_base64url(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
     for chunk in bytes.chunks(3) {
         let word = (0..3)
@@ -115,7 +115,7 @@ pub(super) fn to_base64url(bytes: &[u8]) -> String {
 
 /// Decodes base64url without padding. With `exact` the unused bits at the end must be zero;
 /// otherwise the same bytes have several spellings, and each gives the transaction another id.
-pub(super) fn from_base64url(text: &[u8], exact: bool) -> Option<Vec<u8>> {
+pub fn from_base64url(text: &[u8], exact: bool) -> Option<Vec<u8>> {
     let (groups, rest) = text.as_chunks::<4>();
     let mut last = [ALPHABET[0]; 4];
     last[..rest.len()].copy_from_slice(rest);

@@ -1,0 +1,58 @@
+//! The declaration that brings notices of another ledger.
+
+use super::{Count, Direction, Evidence, Move, Notice, Tally};
+use crate::{field::Field, ids::ChainId, limits::NOTICES_MAX, refusal::Refusal};
+
+/// It settles the moves that have arrived, puts classes and policies in force, and records locks and expiries
+/// for the arrivals and refunds that name it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Delivery {
+    /// The number of the link's current version. What it records counts for no other version.
+    pub link: u32,
+    /// The notices.
+    pub evidence: Evidence,
+    /// A tally for each settled move whose lock had none, in their order.
+    pub settles: Vec<Tally>,
+}
+
+impl Delivery {
+    /// The other chain.
+    pub fn chain(&self) -> ChainId {
+        self.evidence.block.header.chain
+    }
+
+    /// The notices.
+    pub fn notices(&self) -> impl Iterator<Item = &Notice> {
+        self.evidence.notices.iter().map(|it| &it.notice)
+    }
+
+    /// The moves that it settles.
+    pub fn settled(&self) -> impl Iterator<Item = &Move> {
+        self.notices().filter(|it| matches!(it, Notice::Arrived(_))).filter_map(Notice::record)
+    }
+
+    pub(crate) fn counts(&self) -> impl Iterator<Item = Count> {
+        let both = self.settled().filter(|it| !it.counted).zip(&self.settles);
+        both.map(|(record, tally)| record.count(record.from, Direction::Out, *tally))
+    }
+
+    /// Reads the data of a delivery to `chain`.
+    pub(crate) fn read(data: Field<'_>, chain: Option<ChainId>) -> Result<Self, Refusal> {
+        data.only(&["link", "proof", "settles"])?;
+        let (proof, settles) = (data.required("proof")?, data.required("settles")?);
+        let delivery = Self {
+            link: data.required("link")?.integer(1..=u32::MAX)?,
+            evidence: proof.binary(Evidence::decode)?,
+            settles: settles.elements(NOTICES_MAX)?.map(Tally::read).collect::<Result<_, _>>()?,
+        };
+        if !(1..=NOTICES_MAX).contains(&delivery.evidence.notices.len())
+            || delivery.notices().filter_map(Notice::audience).any(|it| Some(it) != chain)
+        {
+            return Err(proof.must_be(format_args!("1 to {NOTICES_MAX} notices for this chain")));
+        }
+        if delivery.settled().filter(|it| !it.counted).count() != delivery.settles.len() {
+            return Err(settles.must_be("a tally for each arrived move whose lock had none"));
+        }
+        Ok(delivery)
+    }
+}

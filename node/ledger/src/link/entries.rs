@@ -1,0 +1,217 @@
+//! What the registry keeps of links, moves and vouchers.
+
+use std::rc::Rc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Delivery, Direction, Link, LinkState, Move, Notice, Payout, Tally};
+use crate::{
+    ids::{BlockId, ChainId, Hash, OutputReference, PublicKey, TransactionId},
+    registry::{self, Entry, Registry, hashed, padded},
+    rules::View,
+};
+
+/// The entries that have an id as their key.
+#[derive(Clone, Copy)]
+pub(crate) enum Slot {
+    /// Of a move: the transaction of each step.
+    Lock,
+    Arrival,
+    Settlement,
+    Refund,
+    /// Of a voucher: its home, its id there, and its first arrival.
+    HomeChain,
+    HomeAsset,
+    FirstArrival,
+    /// Of the key of a class or a policy: the delivery that has brought it.
+    Carried,
+    /// Of zeros: the chain from which classes come.
+    ClassSource,
+}
+
+impl Slot {
+    const STEPS: [Self; 4] = [Self::Lock, Self::Arrival, Self::Settlement, Self::Refund];
+
+    pub(crate) fn of(self, id: [u8; 32]) -> OutputReference {
+        OutputReference { transaction: TransactionId(id), index: registry::SLOTS + self as u32 }
+    }
+}
+
+/// The steps of a move that this chain has committed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MoveState {
+    /// On the source: the lock.
+    pub lock: Option<TransactionId>,
+    /// On the destination: the arrival.
+    pub arrival: Option<TransactionId>,
+    /// On the source: the delivery that has settled it.
+    pub settlement: Option<TransactionId>,
+    /// On the source: the refund.
+    pub refund: Option<TransactionId>,
+}
+
+impl MoveState {
+    /// Whether it is locked on this chain, and neither settled nor refunded.
+    pub fn is_open(&self) -> bool {
+        self.lock.is_some() && self.settlement.or(self.refund).is_none()
+    }
+}
+
+/// The key of a version of a link. See [`Link::key`] for a closed one.
+pub fn link_key(chain: ChainId, number: u32) -> OutputReference {
+    hashed(&[b"cairn/link/1", &chain.0, &number.to_be_bytes()])
+}
+
+/// The key whose value is the first arrival of a voucher.
+pub fn first_arrival_key(voucher: TransactionId) -> OutputReference {
+    Slot::FirstArrival.of(voucher.0)
+}
+
+/// The key has the id of the delivery, so deliveries of the same notice do not conflict. One chain gets either
+/// the lock of a move or its expiry. The value is the number of the link.
+pub(crate) fn proven_key(delivery: TransactionId, moved: Hash) -> OutputReference {
+    hashed(&[b"cairn/proven/1", &delivery.0, &moved.0])
+}
+
+/// The key of a block that has frozen a link. It cannot do so again after an election.
+pub(crate) fn frozen_by_key(block: BlockId) -> OutputReference {
+    hashed(&[b"cairn/frozen-by/1", &block.0])
+}
+
+fn name_key(name: &str) -> OutputReference {
+    hashed(&[b"cairn/link-name/1", name.as_bytes()])
+}
+
+fn index_key(index: u32) -> OutputReference {
+    hashed(&[b"cairn/link-index/1", &index.to_be_bytes()])
+}
+
+impl Link {
+    /// The key whose value is its declaration. A closed link has that of the number 0, so that the other ledger
+    /// cannot void the votes for it by changing its validators.
+    pub fn key(&self) -> OutputReference {
+        link_key(self.chain, if self.state == LinkState::Closed { 0 } else { self.number })
+    }
+
+    /// The key of a member's vote for it.
+    pub fn vote_key(&self, member: &PublicKey) -> OutputReference {
+        hashed(&[b"cairn/link-vote/1", self.to_json().as_bytes(), &member.0])
+    }
+
+    /// `index` is the place of a new link among all, from 1.
+    pub(crate) fn entries(&self, by: TransactionId, index: Option<u32>) -> Vec<Entry> {
+        let mut entries = registry::text_entries(self.key(), by, self.to_json().as_bytes());
+        if let Some(index) = index {
+            let source = self.classes.then(|| Slot::ClassSource.of([0; 32]));
+            let keys = [index_key(index), name_key(&self.name)].into_iter().chain(source);
+            entries.extend(keys.map(|key| (key, TransactionId(self.chain.0))));
+        }
+        entries
+    }
+}
+
+impl Delivery {
+    /// Its entries, without the tallies.
+    pub(crate) fn entries(&self, id: TransactionId) -> Vec<Entry> {
+        let (mut entries, link) = (Vec::new(), padded(&self.link.to_be_bytes()));
+        for notice in self.notices() {
+            match notice {
+                Notice::Locked(it) | Notice::Expired(it) => {
+                    entries.push((proven_key(id, it.id()), link));
+                }
+                Notice::Arrived(it) => entries.push((Slot::Settlement.of(it.id().0), id)),
+                Notice::Class(text) | Notice::Policy(text) => {
+                    let (key, _) = notice.keys().expect("decoding has checked the text");
+                    entries.extend(registry::text_entries(key, id, text));
+                    entries.push((Slot::Carried.of(key.transaction.0), id));
+                }
+            }
+        }
+        entries
+    }
+}
+
+impl Move {
+    /// The keys that a carrier reads for it on the one of its chains that is not `other`.
+    pub fn keys(&self, other: ChainId) -> impl Iterator<Item = OutputReference> + use<> {
+        let (id, chain) = (self.id(), if other == self.to { self.from } else { self.to });
+        let count = self.count(chain, Direction::In, Tally::default());
+        let of_asset = count.first_keys().chain([Slot::HomeChain.of(count.asset.0)]);
+        of_asset.chain(Slot::STEPS.map(|it| it.of(id.0)))
+    }
+}
+
+impl Payout {
+    /// The entries of a voucher's first arrival.
+    pub(crate) fn voucher_entries(&self, id: TransactionId) -> impl Iterator<Item = Entry> + use<> {
+        let (record, voucher) = (&self.record, self.record.asset_on(self.record.to));
+        let class = record.class.as_ref().filter(|_| self.keeps_class);
+        let kind = class.map(|it| (registry::kind_key(voucher), it.key().transaction));
+        let chain = (Slot::HomeChain.of(voucher.0), TransactionId(record.home.0));
+        let asset = (Slot::HomeAsset.of(voucher.0), record.asset);
+        [chain, asset, (first_arrival_key(voucher), id)].into_iter().chain(kind)
+    }
+}
+
+impl Registry<'_> {
+    /// The current version of the link to a chain.
+    pub fn link(&mut self, view: &View, chain: ChainId) -> Option<Rc<Link>> {
+        let mut key = link_key(chain, 0);
+        if self.get(view, key).is_none() {
+            key = link_key(chain, self.last(view, |number| link_key(chain, number)));
+        }
+        self.link_at(view, key)
+    }
+
+    /// The current version of the link with a name.
+    pub fn link_named(&mut self, view: &View, name: &str) -> Option<Rc<Link>> {
+        self.link_in(view, name_key(name))
+    }
+
+    /// The current versions of all links, the oldest link first.
+    pub fn links(&mut self, view: &View) -> Vec<Rc<Link>> {
+        (1..).map_while(|index| self.link_in(view, index_key(index))).collect()
+    }
+
+    /// The number of links, closed ones included.
+    pub fn link_count(&mut self, view: &View) -> u32 {
+        self.last(view, index_key)
+    }
+
+    /// The shard from which this one takes its classes and its policy.
+    pub fn class_source(&mut self, view: &View) -> Option<ChainId> {
+        self.get(view, Slot::ClassSource.of([0; 32])).map(|it| ChainId(it.0))
+    }
+
+    /// Whether the version of a class with this key exists, and is that of all shards. One that a later shard
+    /// declared before it was linked is not.
+    pub fn is_shared_class(&mut self, view: &View, key: OutputReference) -> bool {
+        let carried = self.class_source(view).map(|_| Slot::Carried.of(key.transaction.0));
+        self.get(view, carried.unwrap_or(key)).is_some()
+    }
+
+    /// What this chain knows of the move with an id.
+    pub fn move_state(&mut self, view: &View, id: Hash) -> MoveState {
+        let keys = Slot::STEPS.map(|it| it.of(id.0));
+        self.prefetch(view, keys);
+        let [lock, arrival, settlement, refund] = keys.map(|key| self.get(view, key));
+        MoveState { lock, arrival, settlement, refund }
+    }
+
+    /// The home of a voucher that has arrived, and the id of its asset there.
+    pub fn voucher(&mut self, view: &View, id: TransactionId) -> Option<(ChainId, TransactionId)> {
+        let chain = self.get(view, Slot::HomeChain.of(id.0))?;
+        Some((ChainId(chain.0), self.get(view, Slot::HomeAsset.of(id.0))?))
+    }
+
+    /// Whether a voucher with this id has arrived.
+    pub fn is_voucher(&mut self, view: &View, id: TransactionId) -> bool {
+        self.get(view, Slot::HomeChain.of(id.0)).is_some()
+    }
+
+    /// The link to the chain that is the value of an entry.
+    fn link_in(&mut self, view: &View, key: OutputReference) -> Option<Rc<Link>> {
+        let chain = self.get(view, key)?;
+        self.link(view, ChainId(chain.0))
+    }
+}

@@ -1,0 +1,103 @@
+//! The proofs by which anybody advances or freezes a link.
+
+use super::{Certified, Link, LinkState, lineage};
+use crate::{
+    encoding::{DecodeError, Reader, Writer},
+    federation::hash_of_parts,
+    ids::Hash,
+    recovery::is_recovery,
+};
+
+/// What has happened on the other ledger.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkProof {
+    /// Its validators have changed.
+    Change {
+        /// The last block of the former validators.
+        block: Certified,
+        /// The hash of the validators after it.
+        validators: Hash,
+        /// The hash of the second part of the federation's record after it.
+        rest: Hash,
+    },
+    /// Its members have signed a recovery.
+    Recovery(Certified),
+    /// Its validators have signed two blocks of one height.
+    Fork(Certified, Box<Certified>),
+}
+
+impl LinkProof {
+    /// The binary form.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        self.block().put(&mut writer);
+        match self {
+            Self::Change { validators, rest, .. } => {
+                _ = writer.u8(1).raw(&validators.0).raw(&rest.0)
+            }
+            Self::Recovery(_) => _ = writer.u8(2),
+            Self::Fork(_, other) => other.put_signed(writer.u8(3)),
+        }
+        writer.finish()
+    }
+
+    /// Reads the binary form.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("proof", bytes);
+        let block = Certified::take(&mut reader, None)?;
+        let proof = match reader.u8()? {
+            1 => {
+                let (validators, rest) = (Hash(reader.array()?), Hash(reader.array()?));
+                Self::Change { block, validators, rest }
+            }
+            2 => Self::Recovery(block),
+            3 => {
+                let other = Certified::take(&mut reader, Some(block.voters.clone()))?;
+                Self::Fork(block, Box::new(other))
+            }
+            _ => return Err(reader.malformed()),
+        };
+        reader.finish().map(|()| proof)
+    }
+
+    /// Whether its certificates are valid.
+    pub fn holds(&self) -> bool {
+        self.block().holds() && !matches!(self, Self::Fork(_, other) if !other.holds())
+    }
+
+    /// Its block; of a fork the first one.
+    pub fn block(&self) -> &Certified {
+        let (Self::Change { block, .. } | Self::Recovery(block) | Self::Fork(block, _)) = self;
+        block
+    }
+}
+
+impl Link {
+    /// The version after a proof that [holds](LinkProof::holds); `None` if the proof does not change this one.
+    pub fn after(&self, proof: &LinkProof) -> Option<Self> {
+        let header = &proof.block().header;
+        let mut next = Self { number: self.number.checked_add(1)?, ..self.clone() };
+        let counts = match proof {
+            LinkProof::Change { validators, rest, .. } => {
+                (next.validators, next.height) = (*validators, header.height);
+                self.accepts(header)
+                    && *validators != self.validators
+                    && header.federation.as_ref()?.next == hash_of_parts(*validators, *rest)
+            }
+            LinkProof::Recovery(block) => {
+                next.state = LinkState::Frozen;
+                // A recovery can lie below the link's height, or take back one that the link knows.
+                let is_new =
+                    lineage(header)?.recoveries == self.recoveries || header.height > self.height;
+                let signers = (header.chain, block.voters_hash());
+                is_recovery(header) && is_new && signers == (self.chain, self.validators)
+            }
+            LinkProof::Fork(_, other) => {
+                next.state = LinkState::Frozen;
+                let is_fork = header.height == other.header.height && *header != other.header;
+                is_fork && self.accepts(header) && self.accepts(&other.header)
+            }
+        };
+        (counts && self.is_open()).then_some(next)
+    }
+}

@@ -1,0 +1,62 @@
+//! The seeds with two linked ledgers. Their rules, blocks, certificates and honest carriers are the shipped ones.
+//! Each ledger decides its blocks at once: the other seeds test the voting.
+//!
+//! `world` has the clients, the faults and the invariants, and `liar` the carriers that lie. `cases` has fixed
+//! sequences on the same ledgers.
+
+#[path = "moves/cases.rs"]
+mod cases;
+#[path = "moves/ledger.rs"]
+mod ledger;
+#[path = "moves/liar.rs"]
+mod liar;
+#[path = "moves/world.rs"]
+mod world;
+
+use std::collections::BTreeMap;
+
+pub(crate) use world::run;
+
+/// The first of these seeds.
+pub(crate) const MOVES: u64 = 4_000_000;
+
+/// What the runs must contain.
+const EVENTS: &str = "lock arrival return settlement refund counted-refund voucher-refund
+    change recovery fork former-validators
+    FIELD_VALUE LINK_CAP LINK_NOT_OPEN LINK_NUMBER LINK_PROOF MOVE_DEADLINE MOVE_DONE MOVE_TALLY
+    MOVE_UNPROVEN NOTICE_FALSE SIG_INVALID TX_DUPLICATE";
+
+#[test]
+fn two_ledgers_conserve_shares_and_leave_none_locked() {
+    let counts = parking_lot::Mutex::new(BTreeMap::<_, u32>::new());
+    crate::run_seeds(MOVES, 24, &|seed| {
+        run(seed).into_iter().for_each(|event| *counts.lock().entry(event).or_default() += 1);
+    });
+    let counts = counts.into_inner();
+    println!("{counts:?}");
+    let missing: Vec<_> = EVENTS.split_whitespace().filter(|it| !counts.contains_key(it)).collect();
+    assert!(missing.is_empty(), "no run has {missing:?}");
+    assert_eq!(run(MOVES), run(MOVES), "one seed is one run");
+}
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn each_planted_bug_makes_shares_from_nothing() {
+    use cairn_ledger::federation::plants::{Plant, plant};
+    for bug in [
+        Plant::ExpiryAfterArrival,
+        Plant::RefundOnAnyRefusal,
+        Plant::RefundByOwnClock,
+        Plant::ArrivalAfterDeadline,
+        Plant::FormerValidatorsCount,
+        Plant::PathIgnored,
+    ] {
+        let found = crate::first_failure(2, MOVES..MOVES + 400, &|seed| {
+            plant(Some(bug));
+            run(seed);
+        });
+        let (seed, why) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
+        println!("{bug:?}: seed {seed}: {why}");
+        assert!(why.contains(world::CONSERVED), "{bug:?} fails otherwise: {why}");
+    }
+}
