@@ -55,24 +55,29 @@ def post(http: httpx.Client, url: str, transactions: Iterable[bytes]) -> list[di
     return list(answer.json())
 
 
-def assert_accounts_equal_the_api(client: Client, database: Database, at: int | None = None) -> None:
+def assert_accounts_equal_the_api(
+    client: Client, database: Database, at: int | None = None, schema: str = "cairn"
+) -> None:
     """Compare balances, holders and supply of every key and asset that the tables have, now or at a height."""
     suffix, query = ("", {}) if at is None else (f"_at({at})", {"as_of": at})
-    owners = [it for (it,) in database.rows("SELECT DISTINCT unnest(owners) FROM cairn.outputs")]
-    assets = [it for (it,) in database.rows(f"SELECT id FROM cairn.assets WHERE height <= {at or 'height'}")]
+    owners = [it for (it,) in database.rows(f"SELECT DISTINCT unnest(owners) FROM {schema}.outputs")]
+    assets = [
+        it for (it,) in database.rows(f"SELECT id FROM {schema}.assets WHERE height <= {at or 'height'}")
+    ]
     assert owners and assets
-    assert sorted(database.rows(f"SELECT * FROM cairn.balances{suffix}")) == sorted(
+    assert sorted(database.rows(f"SELECT * FROM {schema}.balances{suffix}")) == sorted(
         (owner, it["asset_id"], it["own"], it["joint"], it["escrow_in"], it["escrow_out"])
         for owner in owners
         for it in client.balances(owner, **query)
     )
     columns = "asset_id, owners, signatures, coalesce(escrow_receiver, ''), amount"
-    assert sorted(database.rows(f"SELECT {columns} FROM cairn.holders{suffix}")) == sorted(
+    assert sorted(database.rows(f"SELECT {columns} FROM {schema}.holders{suffix}")) == sorted(
         (asset, it["public_keys"], it["signatures"], it.get("escrow_receiver") or "", it["amount"])
         for asset in assets
         for it in client.holders(asset, **query)
     )
     supplies = (client.supply(asset, **query) for asset in assets)
-    assert sorted(database.rows(f"SELECT * FROM cairn.supply{suffix}")) == sorted(
-        (asset, it["issued"], it["retired"], it["circulating"]) for asset, it in zip(assets, supplies)
+    assert sorted(database.rows(f"SELECT * FROM {schema}.supply{suffix}")) == sorted(
+        (asset, it["issued"], it["retired"], it["circulating"], it["moved_out"], it["moved_in"])
+        for asset, it in zip(assets, supplies)
     )

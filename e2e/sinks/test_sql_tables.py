@@ -204,6 +204,13 @@ def test_the_check_finds_and_repairs_rows_of_every_table(
         "declarations": ("UPDATE {table} SET kind = 'Class' " + first, 0, 1, 0),
         "erasures": ("INSERT INTO {table} VALUES ('x', 1, now(), 'owner', ARRAY['y'])", 0, 0, 1),
         "erasure_targets": ("INSERT INTO {table} VALUES ('x', 'y', 1, 'z')", 0, 0, 1),
+        "link_versions": ("INSERT INTO {table} VALUES ('x', '', 1, 1, now(), '', '', 1, true)", 0, 0, 1),
+        "move_steps": (
+            "INSERT INTO {table} VALUES ('x', '', 1, now(), '', 0, '', '', '', 1, ARRAY['y'], now())",
+            *(0, 0, 1),
+        ),
+        "deliveries": ("INSERT INTO {table} VALUES ('x', 1, now(), 'y', now(), 1)", 0, 0, 1),
+        "carried_declarations": ("INSERT INTO {table} VALUES ('x', 0, 1, now(), 'y', 'z', '1')", 0, 0, 1),
         "elections": ("INSERT INTO {table} VALUES ('x', 1, now(), 'y', 'z')", 0, 0, 1),
         "validator_sets": ("UPDATE {table} SET power = power + 1", 0, 1, 0),
     }

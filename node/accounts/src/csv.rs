@@ -39,6 +39,11 @@ pub fn asset_name(create: &[u8]) -> String {
     }
 }
 
+/// The name of a voucher with this class. Its unique values are on its home ledger.
+pub fn voucher_name(class: Option<&str>) -> String {
+    class.map_or_else(|| "(voucher)".to_owned(), |name| format!("{name} (voucher)"))
+}
+
 /// One record with its line break. Text that a spreadsheet would take for a formula gets an apostrophe.
 pub fn line(cells: &[impl AsRef<str>]) -> String {
     cells.iter().map(|it| field(it.as_ref())).collect::<Vec<_>>().join(",") + "\r\n"

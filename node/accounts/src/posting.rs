@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_api_types::{
-    DecisionTime, Reference,
+    Action, AssetHome, DecisionTime, Reference,
     accounts::{Amounts, Movement, MovementKind},
 };
 use cairn_ledger::{
@@ -24,14 +24,18 @@ pub(crate) struct Posting {
     pub(crate) id: TransactionId,
     pub(crate) asset: TransactionId,
     pub(crate) group: Option<Hash>,
-    /// The signers of a CREATE.
+    /// The signers of a CREATE, unless it is an arrival or a refund.
     pub(crate) issuers: Vec<PublicKey>,
     /// The spent outputs, each with its signers.
     pub(crate) inputs: Vec<(Reference, Vec<PublicKey>)>,
-    /// The new outputs with their indexes, except a retired one.
+    /// The new outputs with their indexes, except a retired or locked one.
     pub(crate) outputs: Vec<(u32, Shares)>,
     pub(crate) escrows: Vec<Escrow>,
     pub(crate) retired: u64,
+    pub(crate) locked: u64,
+    pub(crate) action: Option<Action>,
+    /// Only the first arrival of a voucher has it.
+    pub(crate) home: Option<AssetHome>,
 }
 
 /// The part of one key in a transaction.
@@ -59,6 +63,8 @@ impl Posting {
             asset: transaction.asset(),
             group: transaction.group().map(|group| group.hash),
             escrows: terms.map(|terms| terms.escrow.clone()).unwrap_or_default(),
+            action: terms.and_then(Action::of),
+            home: terms.and_then(AssetHome::of),
             ..Self::default()
         };
         for (at, input) in transaction.inputs().iter().enumerate() {
@@ -69,12 +75,17 @@ impl Posting {
                         Reference { transaction_id: it.transaction, output_index: it.index };
                     posting.inputs.push((spent, signers.collect()));
                 }
+                None if transaction.payout().is_some() => {}
                 None => posting.issuers.extend(signers),
             }
         }
         for (index, output) in (0..).zip(transaction.outputs()) {
             if transaction.retired().is_some_and(|it| it.index == index) {
                 posting.retired = output.amount;
+                continue;
+            }
+            if transaction.locked().is_some_and(|it| it.index == index) {
+                posting.locked = output.amount;
                 continue;
             }
             let mut keys = output.condition.keys();
@@ -101,7 +112,7 @@ impl Posting {
         net
     }
 
-    /// The movement of each key whose balance changes. The caller sets `balance`.
+    /// The movement of each key whose balance changes. The caller sets `balance` and `home`.
     pub(crate) fn movements(
         &self,
         spent: &[Shares],
@@ -131,6 +142,7 @@ impl Posting {
             let movement = Movement {
                 transaction_id: self.id,
                 asset_id: self.asset,
+                home: None,
                 decided,
                 kind: self.kind(part),
                 net: part.net,
@@ -184,11 +196,14 @@ impl Posting {
     fn kind(&self, part: &Part) -> MovementKind {
         let held = part.net.own + part.net.joint;
         match part.escrow {
+            _ if self.action == Some(Action::Arrive) => MovementKind::MovedIn,
+            _ if self.action == Some(Action::Refund) => MovementKind::MoveRefunded,
             _ if self.inputs.is_empty() && held > 0 => MovementKind::Issued,
             Some(kind) => kind,
             None if held > 0 => MovementKind::Received,
             None if held == 0 => MovementKind::Moved,
             None if -held <= i128::from(self.retired) => MovementKind::Retired,
+            None if -held <= i128::from(self.locked) => MovementKind::MovedOut,
             None => MovementKind::Sent,
         }
     }

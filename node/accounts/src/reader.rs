@@ -58,6 +58,16 @@ impl AccountsAt {
         Ok(series.at::<(Amounts, u64)>(self.height)?.unwrap_or_default().0)
     }
 
+    /// The same as a row of a list.
+    pub fn balance_row(
+        &self,
+        owner: &PublicKey,
+        asset_id: TransactionId,
+    ) -> Result<Balance, StoreError> {
+        let home = self.supply(&asset_id)?.and_then(|it| it.home);
+        Ok(Balance { asset_id, home, amounts: self.balance(owner, &asset_id)? })
+    }
+
     /// The balances of a key that are not zero, the oldest first. The list begins with `from` 0.
     pub fn balances(
         &self,
@@ -66,8 +76,7 @@ impl AccountsAt {
         most: usize,
     ) -> Result<Listed<Balance>, StoreError> {
         let assets = Roster(&self.table, Family::Assets.key(owner)).at(self.height, from, most)?;
-        assets
-            .try_map(|asset_id| Ok(Balance { asset_id, amounts: self.balance(owner, &asset_id)? }))
+        assets.try_map(|asset_id| self.balance_row(owner, asset_id))
     }
 
     /// The holders of an asset, the oldest first. Their amounts add up to the circulating shares.
@@ -91,9 +100,20 @@ impl AccountsAt {
     /// The sums of an asset; `None` if no asset with shares has this id.
     pub fn supply(&self, asset: &TransactionId) -> Result<Option<Supply>, StoreError> {
         let totals = Series(&self.table, Family::Supply.key(asset)).at(self.height)?;
-        Ok(totals.map(|Totals { issued, retired, holders }| {
-            let (issued, retired) = (issued.unsigned_abs(), retired.unsigned_abs());
-            Supply { asset_id: *asset, issued, retired, circulating: issued - retired, holders }
+        Ok(totals.map(|Totals { issued, retired, moved_out, moved_in, home, holders }| {
+            let [issued, retired, moved_out, moved_in] =
+                [issued, retired, moved_out, moved_in].map(i128::unsigned_abs);
+            let circulating = issued + moved_in - retired - moved_out;
+            Supply {
+                asset_id: *asset,
+                home,
+                issued,
+                retired,
+                moved_out,
+                moved_in,
+                circulating,
+                holders,
+            }
         }))
     }
 

@@ -1,7 +1,7 @@
 //! The keys and values of the index.
 
 use cairn_api_types::{
-    DecisionTime, Reference,
+    AssetHome, DecisionTime, Reference,
     accounts::{Amounts, Movement, MovementKind, OpenEscrow},
 };
 use cairn_ledger::{
@@ -11,7 +11,7 @@ use cairn_ledger::{
 };
 
 /// The version of all keys and values, and of their meaning. An index with another version is rebuilt.
-pub(crate) const FORMAT: u8 = 1;
+pub(crate) const FORMAT: u8 = 2;
 
 /// The first byte of a key.
 #[derive(Clone, Copy)]
@@ -93,6 +93,9 @@ pub(crate) struct Shares {
 pub(crate) struct Totals {
     pub(crate) issued: i128,
     pub(crate) retired: i128,
+    pub(crate) moved_out: i128,
+    pub(crate) moved_in: i128,
+    pub(crate) home: Option<AssetHome>,
     pub(crate) holders: u64,
 }
 
@@ -132,13 +135,14 @@ structs! {
     LastBlock { format, chain, height, block }
     Owners { keys, signatures, receiver }
     Shares { owners, amount }
-    Totals { issued, retired, holders }
+    AssetHome { chain_id, asset_id }
+    Totals { issued, retired, moved_out, moved_in, home, holders }
     Amounts { own, joint, escrow_in, escrow_out }
     Reference { transaction_id, output_index }
     DecisionTime { height, index, time_ms }
-    OpenEscrow { output, asset_id, amount, sender, receiver, until_ms }
+    OpenEscrow { output, asset_id, home, amount, sender, receiver, until_ms }
     Movement {
-        transaction_id, asset_id, decided, kind, net, balance, retired, counterparties,
+        transaction_id, asset_id, home, decided, kind, net, balance, retired, counterparties,
         counterparties_complete, group
     }
 }
@@ -197,8 +201,23 @@ impl Row for MovementKind {
         to.u8(*self as u8);
     }
     fn read(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        use MovementKind::{Claimed, Escrowed, Issued, Moved, Received, Refunded, Retired, Sent};
-        let all = [Issued, Received, Sent, Retired, Escrowed, Claimed, Refunded, Moved];
+        use MovementKind::{
+            Claimed, Escrowed, Issued, MoveRefunded, Moved, MovedIn, MovedOut, Received, Refunded,
+            Retired, Sent,
+        };
+        let all = [
+            Issued,
+            Received,
+            Sent,
+            Retired,
+            Escrowed,
+            Claimed,
+            Refunded,
+            Moved,
+            MovedOut,
+            MovedIn,
+            MoveRefunded,
+        ];
         all.get(usize::from(from.u8()?)).copied().ok_or_else(|| from.malformed())
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cairn_api_types::{
-    DecisionTime, Reference,
+    Action, AssetHome, DecisionTime, Reference,
     accounts::{Amounts, OpenEscrow},
 };
 use cairn_ledger::{
@@ -50,24 +50,33 @@ pub(crate) fn add_block(table: &Table, block: &Block) -> Result<()> {
 pub(crate) fn post(table: &Table, posting: &Posting, decided: DecisionTime) -> Result<()> {
     let (asset, height) = (posting.asset, decided.height);
     let supply = Series(table, Family::Supply.key(&asset));
-    let is_issue = posting.inputs.is_empty();
+    let is_create = posting.inputs.is_empty();
+    let before = if asset == posting.id { None } else { supply.at::<Totals>(height)? };
     // Votes and revocations spend outputs that are not shares.
-    if !is_issue && supply.at::<Totals>(height)?.is_none() {
+    if !is_create && before.is_none() {
         return Ok(());
     }
     let writer = PostingWriter { table, posting, height };
     let spent = writer.spend_inputs()?;
-    writer.add_outputs()?;
+    let home = before.map_or(posting.home, |it| it.home);
+    writer.add_outputs(home)?;
     supply.update(height, |mut totals: Totals| {
         for (owners, amount) in posting.net(&spent) {
             writer.change_holding(owners, amount, &mut totals.holders)?;
-            totals.issued += if is_issue { amount } else { 0 };
+            match posting.action {
+                Some(Action::Arrive) => totals.moved_in += amount,
+                Some(Action::Refund) => totals.moved_out -= amount,
+                _ if is_create => totals.issued += amount,
+                _ => {}
+            }
         }
         totals.retired += i128::from(posting.retired);
-        Ok(totals)
+        totals.moved_out += i128::from(posting.locked);
+        Ok(Totals { home, ..totals })
     })?;
     let place = ordinal(height, decided.index);
     for (key, mut movement) in posting.movements(&spent, decided) {
+        movement.home = home;
         movement.balance = writer.change_balance(key, movement.net)?;
         table.put(Family::Movement.key(&(key, place)), &movement);
         table.put(Family::MovementOfAsset.key(&((key, asset), place)), &place);
@@ -96,7 +105,7 @@ impl PostingWriter<'_> {
         Ok(spent)
     }
 
-    fn add_outputs(&self) -> Result<()> {
+    fn add_outputs(&self, home: Option<AssetHome>) -> Result<()> {
         let Self { table, posting, height } = *self;
         for (index, shares) in &posting.outputs {
             let output = Reference { transaction_id: posting.id, output_index: *index };
@@ -105,7 +114,7 @@ impl PostingWriter<'_> {
             let terms = posting.escrows.iter().find(|it| it.output == *index);
             let until_ms = terms.expect("the receiver is from these terms").until;
             let (asset_id, amount) = (posting.asset, shares.amount);
-            let escrow = OpenEscrow { output, asset_id, amount, sender, receiver, until_ms };
+            let escrow = OpenEscrow { output, asset_id, home, amount, sender, receiver, until_ms };
             for key in [sender, receiver] {
                 let number = Roster(table, Family::Escrows.key(&key)).enter(escrow, height)?;
                 table.put(Family::EscrowNumber.key(&(key, output)), &number);

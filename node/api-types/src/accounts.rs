@@ -4,7 +4,7 @@ use cairn_ledger::ids::{Hash, Height, PublicKey, TransactionId};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{DecisionTime, Reference, schema};
+use crate::{AssetHome, DecisionTime, Reference, schema};
 
 /// The shares of one asset in the outputs that list a key, or a change of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -45,6 +45,9 @@ pub struct Balance {
     /// The asset.
     #[schema(value_type = schema::Id)]
     pub asset_id: TransactionId,
+    /// Where the asset was created, if it is a voucher here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<AssetHome>,
     /// The shares.
     #[serde(flatten)]
     pub amounts: Amounts,
@@ -68,11 +71,14 @@ pub struct Holding {
 }
 
 /// The shares of an asset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Supply {
     /// The asset.
     #[schema(value_type = schema::Id)]
     pub asset_id: TransactionId,
+    /// Where the asset was created, if it is a voucher here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<AssetHome>,
     /// The shares of its creation and of all further issues.
     #[serde(with = "decimal")]
     #[schema(value_type = schema::Total)]
@@ -81,6 +87,14 @@ pub struct Supply {
     #[serde(with = "decimal")]
     #[schema(value_type = schema::Total)]
     pub retired: u128,
+    /// The shares that were locked for other ledgers, less those that were refunded.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub moved_out: u128,
+    /// The shares that have arrived from other ledgers.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub moved_in: u128,
     /// The shares in unspent outputs, including escrows.
     #[serde(with = "decimal")]
     #[schema(value_type = schema::Total)]
@@ -97,6 +111,9 @@ pub struct OpenEscrow {
     /// The asset.
     #[schema(value_type = schema::Id)]
     pub asset_id: TransactionId,
+    /// Where the asset was created, if it is a voucher here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<AssetHome>,
     /// The shares.
     #[serde(with = "decimal")]
     #[schema(value_type = schema::Amount)]
@@ -120,6 +137,9 @@ pub struct Movement {
     /// The asset.
     #[schema(value_type = schema::Id)]
     pub asset_id: TransactionId,
+    /// Where the asset was created, if it is a voucher here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<AssetHome>,
     /// Its block and time.
     pub decided: DecisionTime,
     /// What it means for this key.
@@ -162,6 +182,12 @@ pub enum MovementKind {
     Refunded,
     /// Shares moved between its own and its joint outputs.
     Moved,
+    /// It locked shares for another ledger.
+    MovedOut,
+    /// Shares arrived from another ledger.
+    MovedIn,
+    /// It got the shares of a move back that did not arrive.
+    MoveRefunded,
 }
 
 impl MovementKind {
@@ -176,6 +202,9 @@ impl MovementKind {
             Self::Claimed => "claimed",
             Self::Refunded => "refunded",
             Self::Moved => "moved",
+            Self::MovedOut => "moved_out",
+            Self::MovedIn => "moved_in",
+            Self::MoveRefunded => "move_refunded",
         }
     }
 }

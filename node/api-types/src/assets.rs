@@ -1,7 +1,7 @@
 //! Assets, their transactions and their outputs.
 
 use cairn_ledger::{
-    ids::{Height, OutputReference, TransactionId},
+    ids::{ChainId, Hash, Height, OutputReference, TransactionId},
     terms::Subject,
 };
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
@@ -9,7 +9,8 @@ use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use crate::{
-    Action, AssetClass, AssetKind, AssetOrigin, AttachedFile, OperationName, OutputEscrow, schema,
+    Action, AssetClass, AssetHome, AssetKind, AssetOrigin, AttachedFile, OperationName,
+    OutputEscrow, schema,
 };
 
 /// JSON text as submitted; `None` for `null`.
@@ -45,12 +46,15 @@ pub struct DecisionTime {
     pub time_ms: u64,
 }
 
-/// An asset.
+/// An asset. A voucher has `home`, no data and no issuers; its `amount` is 0, and `created` is its first arrival.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Asset {
-    /// The asset's id, which is the id of the transaction that created it.
+    /// The asset's id, which is the id of the transaction that created it, unless it is a voucher.
     #[schema(value_type = schema::Id)]
     pub id: TransactionId,
+    /// Where the asset was created, if it is a voucher here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<AssetHome>,
     /// The asset's data. It never changes.
     #[schema(value_type = schema::FreeForm)]
     pub data: Raw,
@@ -164,6 +168,9 @@ pub struct Output {
     /// The id of the asset whose shares it holds.
     #[schema(value_type = schema::Id)]
     pub asset_id: TransactionId,
+    /// Where the asset was created, if it is a voucher here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<AssetHome>,
     /// Number of shares.
     #[schema(value_type = schema::Amount)]
     pub amount: String,
@@ -184,6 +191,10 @@ pub struct Output {
     /// `true` if its shares have left circulation. `spent_by` is then the transaction that created it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub retired: bool,
+    /// The ledger for which its shares were locked. `spent_by` is then the transaction that created it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Hash>)]
+    pub moved_to: Option<ChainId>,
     /// Its escrow, if it was created with one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub escrow: Option<OutputEscrow>,
@@ -213,13 +224,20 @@ pub struct Step {
     pub decided: DecisionTime,
     #[schema(value_type = schema::FreeForm)]
     pub metadata: Raw,
-    /// The inputs. Those of a CREATE have the keys of the issuers and spend no output.
+    /// The inputs. Those of a CREATE have the keys of the issuers, or of a carrier, and spend no output.
     pub inputs: Vec<StepInput>,
     /// The outputs, in order.
     pub outputs: Vec<StepOutput>,
     /// The asset that it creates, issues or transfers.
     #[schema(value_type = Option<schema::Id>)]
     pub asset_id: Option<TransactionId>,
+    /// Where the asset was created, if it is a voucher here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<AssetHome>,
+    /// The move that it locks, completes or refunds. It has this id on both ledgers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Hash>)]
+    pub move_id: Option<Hash>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub action: Option<Action>,
     /// The files that it attaches.
@@ -257,6 +275,10 @@ pub struct StepOutput {
     /// `true` if its shares have left circulation. `spent_by` is then the transaction that created it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub retired: bool,
+    /// The ledger for which its shares were locked. `spent_by` is then the transaction that created it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Hash>)]
+    pub moved_to: Option<ChainId>,
     /// Its escrow, if it was created with one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub escrow: Option<OutputEscrow>,

@@ -5,7 +5,7 @@ use std::fmt;
 
 use cairn_ledger::{
     class::Class,
-    ids::{Hash, Height, PublicKey, TransactionId},
+    ids::{ChainId, Hash, Height, PublicKey, TransactionId},
     policy::Policy,
     refusal::Refusal,
     terms::{Declares, File, Subject, Terms},
@@ -32,12 +32,38 @@ pub enum AssetKind {
     Observer,
     Erasure,
     ErasureVote,
+    LinkVote,
+    Link,
+    LinkProof,
+    Notices,
+    Delivery,
     /// A kind of a later version.
     #[serde(other)]
     Other,
 }
 
 impl AssetKind {
+    /// The kinds whose outputs are no shares.
+    pub const WITHOUT_SHARES: [Self; 12] = [
+        Self::Statement,
+        Self::Class,
+        Self::PolicyVote,
+        Self::Policy,
+        Self::Observer,
+        Self::Erasure,
+        Self::ErasureVote,
+        Self::LinkVote,
+        Self::Link,
+        Self::LinkProof,
+        Self::Notices,
+        Self::Delivery,
+    ];
+
+    /// Whether its data is a proof or a list of notices in base64, which is no text for people.
+    pub fn is_binary(self) -> bool {
+        matches!(self, Self::LinkProof | Self::Notices | Self::Delivery)
+    }
+
     /// The kind that a CREATE with these terms makes.
     pub fn of(terms: &Terms) -> Self {
         match terms.declares {
@@ -47,6 +73,11 @@ impl AssetKind {
             Some(Declares::Observer) => Self::Observer,
             Some(Declares::Erasure) => Self::Erasure,
             Some(Declares::ErasureVote) => Self::ErasureVote,
+            Some(Declares::LinkVote) => Self::LinkVote,
+            Some(Declares::Link) => Self::Link,
+            Some(Declares::LinkProof) => Self::LinkProof,
+            Some(Declares::Notices) => Self::Notices,
+            Some(Declares::Delivery) => Self::Delivery,
             None if terms.about.is_some() => Self::Statement,
             None => Self::Asset,
         }
@@ -67,11 +98,17 @@ pub enum Action {
     Issue,
     /// It retires shares, or revokes a statement.
     Retire,
+    /// It locks shares for another ledger.
+    Move,
+    /// It makes the shares that another ledger has locked for this one.
+    Arrive,
+    /// It gives locked shares back that did not arrive.
+    Refund,
     /// It puts shares into escrow.
     Escrow,
     /// It makes a statement.
     Attest,
-    /// It declares a class, a policy, an erasure, a vote for one of these two, or a change of observers.
+    /// It declares a class, a policy, an erasure, a link, a vote, a change of observers, notices or a delivery.
     Declare,
     /// An action of a later version.
     #[serde(other)]
@@ -84,6 +121,9 @@ impl Action {
         let actions = [
             (terms.issue.is_some(), Self::Issue),
             (terms.retire.is_some(), Self::Retire),
+            (terms.lock.is_some(), Self::Move),
+            (terms.arrival.is_some(), Self::Arrive),
+            (terms.refund.is_some(), Self::Refund),
             (!terms.escrow.is_empty(), Self::Escrow),
             (terms.about.is_some(), Self::Attest),
             (terms.declares.is_some(), Self::Declare),
@@ -100,9 +140,34 @@ pub struct AssetClass {
 }
 
 impl AssetClass {
-    /// The class that the terms name.
+    /// The class of the asset that a CREATE makes, or of the voucher that an arrival begins.
     pub fn of(terms: &Terms) -> Option<Self> {
-        terms.class.as_ref().map(|it| Self { name: it.name.clone(), version: it.version })
+        let arrival = terms.arrival.as_ref().filter(|it| it.keeps_class);
+        let carried = arrival.and_then(|it| it.record.class.as_ref());
+        terms
+            .class
+            .as_ref()
+            .or(carried)
+            .map(|it| Self { name: it.name.clone(), version: it.version })
+    }
+}
+
+/// The asset for which a voucher stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AssetHome {
+    /// The ledger that has created it, and has its data.
+    #[schema(value_type = schema::Hash)]
+    pub chain_id: ChainId,
+    /// Its id there.
+    #[schema(value_type = schema::Id)]
+    pub asset_id: TransactionId,
+}
+
+impl AssetHome {
+    /// The home of the voucher that an arrival begins. That first arrival takes the place of a CREATE.
+    pub fn of(terms: &Terms) -> Option<Self> {
+        let record = &terms.arrival.as_ref().filter(|it| it.first)?.record;
+        Some(Self { chain_id: record.home, asset_id: record.asset })
     }
 }
 
@@ -111,9 +176,12 @@ impl AssetClass {
 pub struct AssetOrigin {
     pub kind: AssetKind,
     pub class: Option<AssetClass>,
-    /// The keys that signed its CREATE. A further issue adds its own signers.
+    /// The keys that signed its CREATE. A further issue adds its own signers. A voucher has none.
     #[schema(value_type = Vec<schema::PublicKey>)]
     pub issuers: Vec<PublicKey>,
+    /// Where the asset was created, if it is a voucher here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<AssetHome>,
 }
 
 /// A file that is kept outside the ledger.
@@ -152,10 +220,10 @@ pub struct ClassVersion {
     pub version: u32,
     /// The version that says who may create and issue.
     pub current_version: u32,
-    /// The transaction that declared this version.
+    /// The transaction that declared this version, or the delivery that carried it to this shard.
     #[schema(value_type = schema::Id)]
     pub id: TransactionId,
-    /// The `asset.data` of that transaction: administrators, issuers, schemas and unique fields.
+    /// The `asset.data` of the declaration: administrators, issuers, schemas and unique fields.
     #[schema(value_type = Object)]
     pub definition: Box<RawValue>,
     /// The height at which this is valid.

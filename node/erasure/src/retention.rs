@@ -13,8 +13,9 @@ use cairn_ledger::{
     registry::Registry,
     rules::View,
     signature::SigningKey,
-    transaction::{Declaration, parse_stored},
+    transaction::parse_stored,
 };
+use cairn_query::carried::class_versions;
 use cairn_store::StoreError;
 use memchr::memmem::Finder;
 
@@ -141,12 +142,15 @@ fn committed(block: &Block) -> impl Iterator<Item = (u32, &Arc<[u8]>)> {
         .filter(|(index, _)| block.outcomes[*index as usize] == Outcome::Committed)
 }
 
-/// It parses only a text that has the name of the field, or an escape that may be a part of that name.
+/// It parses only a text that has the name of the field or of a delivery, or an escape that may be a part of one.
 fn declares_period(bytes: &Arc<[u8]>) -> bool {
     static NAME: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("retention_seconds"));
+    static DELIVERY: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("\"settles\""));
     let escapes_letter = |at: usize| matches!(bytes[at + 1..], [b'u', b'0', b'0', b'5'..=b'7', ..]);
-    (NAME.find(bytes).is_some() || memchr::memchr_iter(b'\\', bytes).any(escapes_letter))
+    (NAME.find(bytes).is_some()
+        || DELIVERY.find(bytes).is_some()
+        || memchr::memchr_iter(b'\\', bytes).any(escapes_letter))
         && parse_stored(Arc::clone(bytes)).is_ok_and(|it| {
-            matches!(it.declaration(), Some(Declaration::Class(class)) if class.erasure.retention_seconds.is_some())
+            class_versions(&it).iter().any(|class| class.erasure.retention_seconds.is_some())
         })
 }

@@ -1,4 +1,4 @@
-//! The class and the issuers of assets, which only their CREATE has.
+//! The class and the issuers of assets, which only their CREATE has, or the first arrival of a voucher.
 
 use std::collections::HashMap;
 
@@ -29,7 +29,7 @@ impl OriginCache {
         ledger: &Ledger,
     ) -> Result<AssetOrigin, SinkError> {
         let asset = transaction.asset();
-        if asset == transaction.id() {
+        if asset == transaction.id() || transaction.payout().is_some_and(|it| it.first) {
             return Ok(self.insert(transaction));
         }
         let created = match self.known.get(&asset) {
@@ -45,7 +45,7 @@ impl OriginCache {
         }
         let origin = origin(create, None);
         self.issuers += origin.issuers.len().max(1);
-        self.known.insert(create.id(), origin.clone());
+        self.known.insert(create.asset(), origin.clone());
         origin
     }
 }
@@ -56,6 +56,7 @@ fn origin(transaction: &Parsed, earlier: Option<AssetOrigin>) -> AssetOrigin {
 }
 
 /// A certified block has named the id, which is the hash of the CREATE. So the source cannot change it.
+/// An erased CREATE and the first arrival of a voucher do not have that hash, and are taken from their blocks.
 async fn fetch(asset: TransactionId, height: Height, ledger: &Ledger) -> Result<Parsed, SinkError> {
     let verify = |body: &[u8]| {
         let text = serde_json::from_slice::<Report>(body).ok()?.transaction?;
@@ -66,7 +67,7 @@ async fn fetch(asset: TransactionId, height: Height, ledger: &Ledger) -> Result<
         .get_verified(&format!("/api/v2/transactions/{asset}?min_height={height}"), verify)
         .await
     {
-        Err(error) => ledger.erased_transaction(asset).await.ok_or(error),
+        Err(error) => ledger.first_transaction(asset).await.ok_or(error),
         found => found,
     }
 }

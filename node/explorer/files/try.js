@@ -54,11 +54,13 @@ async function creationMetadata (definition, key) {
 /** Fills the list of the assets that the key may transfer, newest first, and selects `chosen` if it is among them. */
 async function listAssets (key, height, chosen) {
   const assets = new Map()
+  const vouchers = new Set()
   for (const held of (await ownOutputs(key, { min_height: height })).reverse()) {
     assets.set(held.asset_id, (assets.get(held.asset_id) ?? 0n) + sum([held]))
+    if (held.home) vouchers.add(held.asset_id)
   }
   const options = await Promise.all(Array.from(assets, async ([id, amount], index) => {
-    const name = index < NAMED_MAX ? await nameOf(id) : 'Asset'
+    const name = index < NAMED_MAX ? (vouchers.has(id) ? 'Voucher' : await nameOf(id)) : 'Asset'
     return new Option(`${name} (${id.slice(0, 8)}…), ${amount} of them`, id, false, id === chosen)
   }))
   at('transfer').elements.output.replaceChildren(...options)

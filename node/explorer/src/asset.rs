@@ -20,7 +20,7 @@ use cairn_search::{Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, attestations, classes, holdings, layout, provenance,
+    Page, attestations, classes, holdings, layout, links, moves, provenance,
     reader::{self, Reader},
     respond, sealed, skipped, transaction,
 };
@@ -55,20 +55,30 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
             return transaction::committed(reader, made);
         }
         let title = reader::title(&asset);
-        let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |it| it.issued);
+        let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |it| if it.home.is_some() { it.moved_in } else { it.issued });
         let content = html! {
             h1 { bdi { (title) } }
             (layout::copied(&id.to_string()))
-            @if supply.flatten().is_some_and(|it| it.circulating == 0) { p.notice { b { "Retired." } " Nothing of this asset is in circulation." } }
+            @match supply.flatten().filter(|it| it.circulating == 0) {
+                Some(it) if it.home.is_none() && it.retired == it.issued => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
+                Some(_) => p.notice { b { "Not here." } " No share of this asset is on this ledger now. Its provenance says where they went." },
+                None => {}
+            }
             (origin(reader, &asset)?)
             // Later pages continue the provenance.
             @if after.is_none() {
                 div.columns {
-                    section { h2 { "Data" } (reader.data(&id, &asset.data, asset.erased.as_ref())) (sealed::grants(reader, &id)?) (attestations::files(&asset.files)) }
+                    section {
+                        h2 { "Data" }
+                        @if let Some(home) = asset.home {
+                            p { "A voucher stands for shares that are locked on their home ledger. Data and issuers stay there." }
+                            p { (links::remote(reader, home.chain_id, &format!("/assets/{}", home.asset_id), "The asset on its home ledger")?) }
+                        } @else { (reader.data(&id, &asset.data, asset.erased.as_ref())) (sealed::grants(reader, &id)?) (attestations::files(&asset.files)) }
+                    }
                     section {
                         h2 { "Owners" }
                         @if supply.is_none() && has_accounts { (reader::not_indexed("Issued and retired amounts")) }
-                        @if let Some(supply) = supply.flatten().filter(|it| it.issued > 1) { (amounts(&supply)) }
+                        @if let Some(supply) = supply.flatten().filter(|it| it.issued > 1 || it.moved_out > 0 || it.moved_in > 0) { (amounts(&supply)) }
                         (holdings::largest(reader, &asset, from)?.unwrap_or_else(|| holdings::oldest(reader, id, holders)))
                     }
                 }
@@ -90,7 +100,9 @@ fn place(text: &str) -> Option<Place> {
 /// Says what the validators have not checked. It has no names, which a forger would choose.
 pub(super) fn warning(asset: &Asset) -> Markup {
     html! {
-        @if asset.class.is_none() {
+        @if asset.class.is_none() && asset.home.is_some() {
+            p.warning.no-class { b { "This voucher has no class here." } " Look at the class and the issuer of the asset on its home ledger." }
+        } @else if asset.class.is_none() {
             p.warning.no-class {
                 b { bdi { (reader::title(asset)) } " has no class." }
                 " Anybody can create an asset with the same data. Rely on it only if you know the key of its issuer, "
@@ -108,8 +120,9 @@ fn origin(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
         (warning(asset))
         dl.facts.origin {
             @if let Some(class) = &asset.class { (class_and_issuer(reader, asset, class)?) }
-            @else { dt { "Issuer" } dd { (reader.keys(&asset.issuers)) } }
-            dt { "Created on" } dd { (layout::time(asset.created.time_ms)) }
+            @else if asset.home.is_none() { dt { "Issuer" } dd { (reader.keys(&asset.issuers)) } }
+            @if let Some(home) = asset.home { dt { "Voucher of" } dd { (links::ledger(reader, home.chain_id)?) ", asset " code { (home.asset_id) } } }
+            dt { @if asset.home.is_some() { "First arrival" } @else { "Created on" } } dd { (layout::time(asset.created.time_ms)) }
             @if !asset.parents.is_empty() {
                 dt { "Made from" } dd { @for parent in &asset.parents { div { (reader.asset(parent)?) } } }
             }
@@ -134,10 +147,11 @@ fn class_and_issuer(
     class: &AssetClass,
 ) -> Result<Markup, ApiError> {
     let AssetClass { name, version } = class;
-    let declared = match reader.created(&classes::version(reader, name, Some(*version))?.0.id) {
-        Err(ApiError::Pruned(_)) => html! { "in a block that this node has pruned" },
-        found => html! { "by " (reader.keys(&found?.issuers)) },
-    };
+    let declared =
+        match moves::declarer(reader, &classes::version(reader, name, Some(*version))?.0.id) {
+            Err(ApiError::Pruned(_)) => html! { "in a block that this node has pruned" },
+            found => found?,
+        };
     let (_, current) = classes::version(reader, name, None)?;
     Ok(html! {
         dt { "Class" }
@@ -145,21 +159,35 @@ fn class_and_issuer(
             (layout::class(name)) " " a href={ "/explorer/classes/" (name) "?version=" (version) } { "version " (version) }
             ", declared " (declared)
         }
-        dt { "Issuer" }
-        dd {
-            (reader.keys(&asset.issuers))
-            @if !current.issuers.iter().any(|key| asset.issuers.contains(&key.to_string())) {
-                ", " span.bad { "no longer an issuer of this class" }
+        @if asset.home.is_none() {
+            dt { "Issuer" }
+            dd {
+                (reader.keys(&asset.issuers))
+                @if !current.issuers.iter().any(|key| asset.issuers.contains(&key.to_string())) {
+                    ", " span.bad { "no longer an issuer of this class" }
+                }
             }
         }
     })
 }
 
 fn amounts(supply: &Supply) -> Markup {
-    let Supply { issued, retired, circulating, holders, .. } = *supply;
+    let Supply { home, issued, retired, moved_out, moved_in, circulating, holders, .. } = *supply;
+    let mut figures = match home {
+        Some(_) => vec![("Arrived", moved_in), ("Sent home", moved_out)],
+        None if moved_out > moved_in => {
+            vec![("Issued", issued), ("Moved away", moved_out - moved_in)]
+        }
+        None => vec![("Issued", issued)],
+    };
+    figures.extend([
+        ("Retired", retired),
+        ("Circulating", circulating),
+        ("Holders", holders.into()),
+    ]);
     html! {
         dl.summary.supply {
-            @for (name, amount) in [("Issued", issued), ("Retired", retired), ("Circulating", circulating), ("Holders", holders.into())] {
+            @for (name, amount) in figures {
                 div { dt { (name) } dd { (layout::breakable(&amount.to_string())) } }
             }
         }

@@ -15,7 +15,7 @@ use cairn_search::{Label, Mark, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, data, erased, filters, layout, lines, lists,
+    Page, data, erased, filters, layout, lines, lists, moves,
     reader::{self, Reader},
     respond, schema,
 };
@@ -43,7 +43,7 @@ pub(super) fn declarations(
     reader: &Reader,
     after: Option<Mark>,
 ) -> Result<Option<cairn_search::Page>, ApiError> {
-    let all = Selection::all(Rows::Assets, reader.height);
+    let all = Selection::all(Rows::Classes, reader.height);
     reader.select(Selection {
         labels: vec![Label::NewClass],
         descending: true,
@@ -77,7 +77,7 @@ async fn classes(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
                     @for row in &page.rows {
                         @let ClassVersion { name, definition, .. } = catalog::class_at(reader.query(), row, reader.height)?;
                         @let first = reader.created(&row.transaction)?;
-                        @let who = html! { (description(&Some(definition))) "Declared by " (reader.keys(&first.issuers)) };
+                        @let who = html! { (description(&Some(definition))) "Declared " (moves::declarer(reader, &first.id)?) };
                         (lines::line(&html! { a href={ "/explorer/classes/" (name) } { (name) } }, &who, first.created.time_ms, &first.id))
                     }
                 }
@@ -138,7 +138,7 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError
                     a href={ "/explorer/classes/" (name) } { "version " (shown.current_version) } " says who may issue now."
                 }
             }
-            (rules(reader, &class, &reader.created(&shown.id)?.issuers))
+            (rules(reader, &class, &moves::declarer(reader, &shown.id)?))
             (schema::table(&shown, "data_schema", "Data of an asset"))
             (schema::table(&shown, "metadata_schema", "Metadata of each transaction"))
             h2 { "Versions" }
@@ -156,12 +156,12 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError
     .await
 }
 
-/// A class can list keys without their consent, so its `signers` are first.
-fn rules(reader: &Reader, class: &Class, signers: &[String]) -> Markup {
+/// A class can list keys without their consent, so its `declarer` is first.
+fn rules(reader: &Reader, class: &Class, declarer: &Markup) -> Markup {
     let Class { version, administrators, threshold, issuers, unique, reissuable, .. } = class;
     html! {
         dl.facts {
-            dt { "Version" } dd { (version) ", declared by " (reader.keys(signers)) }
+            dt { "Version" } dd { (version) ", declared " (declarer) }
             dt { "Issuers" } dd { @if issuers.is_empty() { "Nobody may issue." } (keys(reader, issuers)) }
             dt { "Administrators" }
             dd {
@@ -198,7 +198,7 @@ fn versions(reader: &Reader, shown: &ClassVersion) -> Result<Markup, ApiError> {
                 @let what = html! {
                     a href={ "?version=" (number) } { "Version " (number) } @if number == shown.current_version { ", current" }
                 };
-                (lines::line(&what, &html! { "Signed by " (reader.keys(&declared.issuers)) }, declared.created.time_ms, &declared.id))
+                (lines::line(&what, &html! { "Signed " (moves::declarer(reader, &declared.id)?) }, declared.created.time_ms, &declared.id))
             }
         }
         @if first > 1 { p { a href={ "?version=" (first - 1) } { "Earlier versions" } } }

@@ -17,6 +17,7 @@ use maud::{Markup, html};
 use crate::{
     data, erased,
     layout::{self, PARTIES_MAX},
+    links, moves,
     reader::Reader,
 };
 
@@ -26,6 +27,8 @@ enum Party {
     Owners(Owners),
     Escrow(OutputEscrow),
     Retired,
+    /// Locked for these owners on another ledger.
+    Locked(Owners),
 }
 
 /// What a committed transaction has done.
@@ -61,6 +64,7 @@ impl Effect {
         }
         for (output, owners) in &step.outputs {
             let held = output.escrow.map_or_else(|| Party::Owners(owners.sorted()), Party::Escrow);
+            let held = output.moved_to.map_or(held, |_| Party::Locked(owners.sorted()));
             add(if output.retired { Party::Retired } else { held }, &output.amount, 1);
         }
         let [givers, takers] = [-1, 1].map(|sign| {
@@ -94,19 +98,26 @@ impl Effect {
     }
 
     /// The free-form parts of the transaction with their headings. The data of an asset has a page of its own.
-    pub(super) fn contents(&self, reader: &Reader) -> Vec<(&'static str, Markup)> {
+    pub(super) fn contents(
+        &self,
+        reader: &Reader,
+    ) -> Result<Vec<(&'static str, Markup)>, ApiError> {
         let Asset { id, data, erased, .. } = &*self.asset;
         if let Some(it) = &self.step.erased {
-            return vec![("Data", erased::notice(reader, it))];
+            return Ok(vec![("Data", erased::notice(reader, it))]);
         }
-        let data = (!self.has_shares()).then(|| ("Data", reader.data(id, data, erased.as_ref())));
-        data.into_iter()
+        let data = match self.asset.kind.is_binary() {
+            true => moves::notices(reader, id)?.map(|it| ("Notices", it)),
+            false => (!self.has_shares()).then(|| ("Data", reader.data(id, data, erased.as_ref()))),
+        };
+        Ok(data
+            .into_iter()
             .chain(
                 reader
                     .metadata(&self.step.id, &self.step.metadata, None)
                     .map(|it| ("Metadata", it)),
             )
-            .collect()
+            .collect())
     }
 
     /// Its heading.
@@ -124,6 +135,14 @@ impl Effect {
             (_, AssetKind::Observer) => "Observers changed",
             (_, AssetKind::Erasure) => "Erasure",
             (_, AssetKind::ErasureVote) => "Vote for an erasure",
+            (_, AssetKind::LinkVote) => "Vote for a link",
+            (_, AssetKind::Link) => "Link elected",
+            (_, AssetKind::LinkProof) => "Link changed by a proof",
+            (_, AssetKind::Notices) => "Notices",
+            (_, AssetKind::Delivery) => "Delivery",
+            _ if self.step.terms.lock.is_some() => "Locked for a move",
+            _ if self.step.terms.arrival.is_some() => "Arrived",
+            _ if self.step.terms.refund.is_some() => "Move refunded",
             (Operation::Create, _) if self.step.terms.issue.is_some() => "Issued more",
             (Operation::Create, _) => "Created",
             (Operation::Transfer, _) => match (&self.givers[..], &self.takers[..]) {
@@ -143,27 +162,41 @@ impl Effect {
             );
         }
         let asset = reader.asset(&self.asset.id)?;
+        let other = self.other_ledger(reader)?;
         Ok(html! {
             @for (taker, amount) in self.takers.iter().take(most) {
                 @let shares = html! {
                     @if *amount > 1 || self.asset.amount != "1" { (layout::amount(amount)) "\u{a0}× " }
                     (asset)
                 };
-                p.effect { (self.sentence(reader, taker, &shares)) "." }
+                p.effect { (self.sentence(reader, taker, &shares, &other)) "." }
             }
             @if self.takers.len() > most {
                 p.effect { a href={ "/explorer/transactions/" (self.step.id) } { "and " (self.takers.len() - most) " more" } }
             }
+            @if let Some(record) = &self.step.moved { (moves::outcome(reader, record)?) }
             @if self.takers.is_empty() {
                 p.effect { (reader.keys(&self.signers)) " kept " (asset) ": no share changed its owner." }
             }
         })
     }
 
-    fn sentence(&self, reader: &Reader, taker: &Party, shares: &Markup) -> Markup {
+    /// The ledger at the other end of its move, if it has one.
+    pub(super) fn other_ledger(&self, reader: &Reader) -> Result<Markup, ApiError> {
+        let Some(record) = &self.step.moved else { return Ok(html! {}) };
+        links::ledger(
+            reader,
+            if self.step.terms.arrival.is_some() { record.from } else { record.to },
+        )
+    }
+
+    fn sentence(&self, reader: &Reader, taker: &Party, shares: &Markup, other: &Markup) -> Markup {
         let is_for = |keys: &[String]| *taker == Party::Owners(Owners::all_of(keys).sorted());
         html! {
             @match (&self.givers[..], taker) {
+                _ if self.step.terms.arrival.is_some() => { (party(reader, taker)) " received " (shares) " from " (other) }
+                _ if self.step.terms.refund.is_some() => { (party(reader, taker)) " got " (shares) " back from a move to " (other) }
+                (_, Party::Locked(_)) => { (self.all_givers(reader)) " locked " (shares) " for " (party(reader, taker)) " on " (other) }
                 ([], _) => {
                     (reader.keys(&self.signers)) " issued " @if self.step.terms.issue.is_some() { "another " } (shares)
                     @if !is_for(&self.signers) { " to " (party(reader, taker)) }
@@ -216,6 +249,7 @@ impl Effect {
                 (_, AssetKind::Observer) => { " changed " (link("the admission of an observer")) }
                 (_, AssetKind::Erasure) => (erased::predicate(data)),
                 (_, AssetKind::ErasureVote) => { " voted for " (link("an erasure")) }
+                (_, AssetKind::LinkVote | AssetKind::Link | AssetKind::LinkProof | AssetKind::Notices | AssetKind::Delivery) => (moves::predicate(reader, id)?),
                 _ => { @if is_new { " proposed " } @else { " voted in " } (link("an election")) }
             }
         })
@@ -231,7 +265,7 @@ pub(super) fn escrow(reader: &Reader, escrow: &OutputEscrow) -> Markup {
 
 fn party(reader: &Reader, party: &Party) -> Markup {
     match party {
-        Party::Owners(owners) => reader.owners(owners),
+        Party::Owners(owners) | Party::Locked(owners) => reader.owners(owners),
         Party::Escrow(it) => html! { "an " (escrow(reader, it)) },
         Party::Retired => html! { "nobody" },
     }

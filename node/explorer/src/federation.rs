@@ -52,7 +52,7 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
         }
         h2 { "Elections" }
         (elections::list(&api.query, from))
-        p { "The members also elect " a href="/explorer/classes#policy" { "the policy" } ": who may create assets and classes." }
+        p { "The members also elect " a href="/explorer/classes#policy" { "the policy" } ": who may create assets and classes, and " a href="/explorer/links" { "the links" } " to other ledgers." }
         h2 { "Chain" }
         p { "Its id is the hash of the genesis. Compare it with what the members of the federation tell you." }
         (layout::copied(&api.query.genesis().chain().to_string()))

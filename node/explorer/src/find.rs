@@ -16,8 +16,9 @@ use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
     block::Place,
     class::unique_form,
-    ids::{Height, PublicKey, TransactionId},
+    ids::{Hash, Height, PublicKey, TransactionId},
     json::Value,
+    link::{MoveState, voucher_id},
     registry::unique_key,
     transaction::Operation,
 };
@@ -147,7 +148,9 @@ async fn path_of(api: &Arc<Api>, id: TransactionId) -> Result<Option<String>, Ap
     let (pending, decision) = status_of(api, id).await?;
     let Some(Decision::Committed(place)) = decision.found else {
         let known = pending || decision.found.is_some();
-        return Ok(known.then(|| format!("{PATH}/transactions/{id}")));
+        let moved = api
+            .read(move |query| Ok(At { height: query.height(), found: path_across(query, id)? }));
+        return Ok(moved.await?.found.or(known.then(|| format!("{PATH}/transactions/{id}"))));
     };
     let answer = api.read(move |query| {
         let found = creates_asset(&StoredTransaction::at(query, place, None)?.0);
@@ -155,6 +158,22 @@ async fn path_of(api: &Arc<Api>, id: TransactionId) -> Result<Option<String>, Ap
     });
     let kind = if answer.await?.found { "assets" } else { "transactions" };
     Ok(Some(format!("{PATH}/{kind}/{id}")))
+}
+
+/// The page of a move, of a linked chain, or of the only voucher with this id here or at its home.
+fn path_across(query: &Query, id: TransactionId) -> Result<Option<String>, StoreError> {
+    query.in_registry(|registry, view| {
+        let links = registry.links(view);
+        if let Some(link) = links.iter().find(|it| it.chain.0 == id.0) {
+            return Some(format!("{PATH}/links/{}", link.name));
+        } else if registry.move_state(view, Hash(id.0)) != MoveState::default() {
+            return Some(format!("{PATH}/moves/{id}"));
+        }
+        let mut vouchers: Vec<_> =
+            links.iter().map(|it| voucher_id(it.chain, id)).chain([id]).collect();
+        vouchers.retain(|it| registry.voucher(view, *it).is_some());
+        (vouchers.len() == 1).then(|| format!("{PATH}/assets/{}", vouchers[0]))
+    })
 }
 
 /// The assets that `CLASS/VALUE` names.

@@ -62,7 +62,7 @@ pub(super) fn largest(
     });
     let next = Some(from.saturating_add(OWNERS_MAX)).filter(|next| *next < all.len());
     Ok(Some(html! {
-        @if all.is_empty() { p { "Nobody: all of it is retired." } }
+        @if all.is_empty() { p { @if reader.query().is_linked()? { "Nobody on this ledger." } @else { "Nobody: all of it is retired." } } }
         @if from > 0 { p.muted { "Without the " (layout::count(from, "largest owner", "largest owners")) ":" } }
         (folded(&items.collect::<Vec<_>>(), &more(reader, "from", next.map(|it| it as u64))))
     }))
@@ -113,7 +113,7 @@ pub(super) fn of_key(
     Ok(html! {
         @if balances.items.is_empty() { p { "It holds nothing. Upper and lower case matter in keys." } }
         ul.holdings {
-            @for &Balance { asset_id: asset, amounts } in &balances.items {
+            @for &Balance { asset_id: asset, amounts, .. } in &balances.items {
                 @let Amounts { own, joint, escrow_in, escrow_out } = amounts;
                 @let title = reader.asset(&asset)?;
                 @if own > 0 { (Holding { asset, owners: alone.clone(), escrow: None, amount: own.unsigned_abs() }.item(&title)) }

@@ -109,7 +109,7 @@ fn escrows(
             h2 { "Open escrows" }
             p.muted { "The receiver can claim the shares before the deadline. From then on, the sender can take them back." }
             ul.holdings.escrows {
-                @for OpenEscrow { output, asset_id, amount, sender, receiver, until_ms } in &open.items {
+                @for OpenEscrow { output, asset_id, amount, sender, receiver, until_ms, .. } in &open.items {
                     @let content = html! {
                         (reader.asset(asset_id)?)
                         @if sender == owner { " for " (reader.key(receiver)) } @else { " from " (reader.key(sender)) }
@@ -171,7 +171,7 @@ fn output(reader: &Reader, row: &Row) -> Result<Markup, ApiError> {
                 (reader.asset(&stored.asset())?)
                 @if let Some(escrow) = &output.escrow { " in " (effect::escrow(reader, escrow)) }
                 @else if output.owners().is_joint() { (holdings::jointly(reader, &output.owners())) }
-                @if output.retired { " retired" } @else if row.spent_by.is_some() { " spent" }
+                @if output.retired { " retired" } @else if output.moved_to.is_some() { " locked for a move" } @else if row.spent_by.is_some() { " spent" }
             }
             td { (layout::breakable(&output.amount)) }
             td { (layout::time(reader.query().time_of(row.place.height)?)) }

@@ -42,6 +42,7 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &
                         a href="/explorer/transactions" { "Transactions" }
                         a href="/explorer/blocks" { "Blocks" }
                         a href="/explorer/federation" { "Federation" }
+                        @if !status.ledger_links.is_empty() { a href="/explorer/links" { "Links" } }
                         a href="/explorer/verify" { "Verify" }
                         @if access.explorer_try { a href="/explorer/try" { "Try" } }
                         @if has_keys { a href="/explorer/sign-in" { "Sign in" } }

@@ -4,7 +4,7 @@
 //!
 //! | modules | job |
 //! |---|---|
-//! | `home`, `lists`, `classes`, `asset`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `find` | pages |
+//! | `home`, `lists`, `classes`, `asset`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `links`, `moves`, `find` | pages |
 //! | `verify`, `trial`, `session` | people verify receipts, write, and sign in |
 //! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
 //! | `effect`, `event` | who gave what to whom, in a transaction and in a group |
@@ -49,8 +49,10 @@ mod home;
 mod key;
 mod layout;
 mod lines;
+mod links;
 mod lists;
 mod movements;
+mod moves;
 mod names;
 mod prefix;
 mod provenance;
@@ -154,6 +156,9 @@ fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
         ("/explorer/keys/{key}", get(key::page)),
         ("/explorer/keys/{key}/statement", get(movements::page)),
         ("/explorer/keys/{key}/statement.csv", get(movements::download)),
+        ("/explorer/links", get(links::list)),
+        ("/explorer/links/{name}", get(links::one)),
+        ("/explorer/moves/{id}", get(moves::page)),
         ("/explorer/receipts/{id}", get(receipt::page)),
         ("/explorer/search", get(find::page)),
         ("/explorer/sign-in", get(session::page).post(session::sign_in)),

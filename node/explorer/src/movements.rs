@@ -105,10 +105,7 @@ impl Scope {
 
     fn balances(self, accounts: &AccountsAt, most: usize) -> Result<Listed<Balance>, StoreError> {
         let Some(asset_id) = self.asset else { return accounts.balances(&self.owner, 0, most) };
-        Ok(Listed {
-            items: vec![Balance { asset_id, amounts: accounts.balance(&self.owner, &asset_id)? }],
-            next: None,
-        })
+        Ok(Listed { items: vec![accounts.balance_row(&self.owner, asset_id)?], next: None })
     }
 }
 
@@ -262,6 +259,9 @@ fn described(reader: &Reader, movement: &Movement) -> Markup {
         MovementKind::Refunded if movement.net.escrow_in < 0 => ("Escrow taken back", " by "),
         MovementKind::Refunded => ("Escrow taken back", " from "),
         MovementKind::Moved => ("Moved", ", with "),
+        MovementKind::MovedOut => ("Locked for another ledger", ", with "),
+        MovementKind::MovedIn => ("Arrived from another ledger", ", with "),
+        MovementKind::MoveRefunded => ("Move refunded", ", with "),
     };
     html! {
         (verb)

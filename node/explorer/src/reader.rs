@@ -14,7 +14,8 @@ use cairn_api::{
 };
 use cairn_api_types::{Asset, Raw, erasures::Erased};
 use cairn_ledger::{
-    ids::{Height, TransactionId},
+    ids::{ChainId, Height, TransactionId},
+    link::Link,
     terms::Subject,
 };
 use cairn_query::Query;
@@ -24,6 +25,7 @@ use maud::{Markup, html};
 use crate::{
     Page, data, erased,
     layout::{self, PARTIES_MAX},
+    links,
     names::Names,
     sealed,
 };
@@ -41,6 +43,7 @@ pub(super) struct Reader {
     pub(super) has_sealed: Cell<bool>,
     pub(super) names: Names,
     assets: RefCell<HashMap<TransactionId, Rc<Asset>>>,
+    links: RefCell<HashMap<ChainId, Option<Rc<Link>>>>,
 }
 
 /// Makes a page on a thread that may block. The page says so if it lacks a part of the search index.
@@ -52,9 +55,18 @@ pub(super) async fn page(
     let indexed = available(newest(api).await)?.map(|indexed| indexed.min(height));
     let api = Arc::clone(api);
     let made = tokio::task::spawn_blocking(move || {
-        let (is_paper, has_searched, has_sealed, names, assets) = Default::default();
-        let mut reader =
-            Reader { api, height, is_paper, indexed, has_searched, has_sealed, names, assets };
+        let (is_paper, has_searched, has_sealed, names, assets, links) = Default::default();
+        let mut reader = Reader {
+            api,
+            height,
+            is_paper,
+            indexed,
+            has_searched,
+            has_sealed,
+            names,
+            assets,
+            links,
+        };
         let page = make(&mut reader)?;
         let content = html! { (page.content) @if reader.has_sealed.get() { (sealed::opener()) } };
         Ok(Page { notice: reader.notice(), content, ..page })
@@ -142,12 +154,25 @@ impl Reader {
         layout::owners_with(owners, &|key| self.key(&key), most)
     }
 
-    /// What a committed CREATE has made.
+    /// The current link to another ledger.
+    pub(super) fn link(&self, chain: ChainId) -> Result<Option<Rc<Link>>, ApiError> {
+        if let Some(link) = self.links.borrow().get(&chain) {
+            return Ok(link.clone());
+        }
+        let link = self.query().in_registry(|registry, view| registry.link(view, chain))?;
+        self.links.borrow_mut().insert(chain, link.clone());
+        Ok(link)
+    }
+
+    /// What a committed CREATE has made, or a voucher.
     pub(super) fn created(&self, id: &TransactionId) -> Result<Rc<Asset>, ApiError> {
         if let Some(asset) = self.assets.borrow().get(id) {
             return Ok(Rc::clone(asset));
         }
-        let place = self.query().committed_at(id, self.height)?.ok_or(ApiError::NotFound)?;
+        let place = match self.query().committed_at(id, self.height)? {
+            Some(place) => place,
+            None => assets::made(self.query(), id, self.height)?.ok_or(ApiError::NotFound)?,
+        };
         let asset = Rc::new(assets::created_at(self.query(), place, None)?.0);
         self.assets.borrow_mut().insert(*id, Rc::clone(&asset));
         Ok(asset)
@@ -160,8 +185,10 @@ impl Reader {
             a.asset href={ "/explorer/assets/" (id) } { bdi { (title(&asset)) } } " "
             @match &asset.class {
                 Some(class) => (layout::class(&class.name)),
+                None if asset.home.is_some() => {}
                 None => span.tag.none { "no class" },
             }
+            @if let Some(home) = asset.home { " " span.tag.voucher { "voucher of " (links::ledger(self, home.chain_id)?) } }
         })
     }
 
@@ -198,13 +225,15 @@ impl Reader {
     }
 }
 
-/// The title from the data of an asset, or from its id.
+/// The title from the data of an asset, or from its id. A voucher has that of its home.
 pub(super) fn title(asset: &Asset) -> String {
-    data::title_of_asset(&asset.data, &asset.metadata)
-        .unwrap_or_else(|| format!("Asset {}", layout::short_id(&asset.id)))
+    data::title_of_asset(&asset.data, &asset.metadata).unwrap_or_else(|| {
+        format!("Asset {}", layout::short_id(&asset.home.map_or(asset.id, |it| it.asset_id)))
+    })
 }
 
 /// The class and the title of an asset, where there is only text. No title can change its beginning.
 pub(super) fn label(asset: &Asset) -> String {
-    format!("{}: {}", asset.class.as_ref().map_or("no class", |class| &class.name), title(asset))
+    let class = asset.class.as_ref().map_or("no class", |class| &class.name);
+    format!("{class}{}: {}", asset.home.map_or("", |_| ", voucher"), title(asset))
 }

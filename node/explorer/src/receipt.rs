@@ -112,10 +112,16 @@ fn content(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
         dd { (event.sentences(reader, layout::PARTIES_MAX)?) (transaction::warnings(reader, &event)) }
         @for asset in event.assets() {
             dt { "Asset" }
-            dd { (reader.asset(&asset.id)?) br; code { (asset.id) } br; "issued by " (reader.keys(&asset.issuers)) }
+            dd {
+                (reader.asset(&asset.id)?) br; code { (asset.id) } br;
+                @match asset.home {
+                    Some(home) => { "for asset " code { (home.asset_id) } br; "of chain " code { (home.chain_id) } }
+                    None => { "issued by " (reader.keys(&asset.issuers)) }
+                }
+            }
         }
         @if let Some(Subject::Asset(id)) = effect.asset.about { dt { "About" } dd { code { (id) } } }
-        @for (heading, part) in effect.contents(reader) { dt { (heading) } dd { (part) } }
+        @for (heading, part) in effect.contents(reader)? { dt { (heading) } dd { (part) } }
         dt { "Keys in full" } dd { @for key in reader.names.keys() { div { code { (key) } } } }
         @if !step.terms.files.is_empty() { dt { "Attached" } dd { (attestations::files(&step.terms.files)) } }
         @if event.0.len() > 1 {

@@ -89,14 +89,14 @@ pub(super) fn committed(reader: &Reader, place: Place) -> Result<Page, ApiError>
             @if has_result { (elections::result(reader.query(), &asset.id)) }
         }
         @if asset.kind == AssetKind::Erasure { (erased::targets(&step.id, &asset.data)) }
-        @else { @for (heading, part) in effect.contents(reader) { h2 { (heading) } (part) } }
+        @else { @for (heading, part) in effect.contents(reader)? { h2 { (heading) } (part) } }
         (sealed::grants(reader, &step.id)?)
         @if !step.terms.files.is_empty() {
             h2 { "Attached files" }
             (attestations::files(&step.terms.files))
             p.muted { "The ledger has only the hash. " code { "cairn verify file" } " checks a copy against it." }
         }
-        @if asset.kind == AssetKind::Asset { h2 { "Inputs and outputs" } (flow(reader, effect)) }
+        @if asset.kind == AssetKind::Asset { h2 { "Inputs and outputs" } (flow(reader, effect, &effect.other_ledger(reader)?)) }
         (attestations::section(reader, Subject::Asset(step.id), None)?)
         (receipt(&step.id))
     };
@@ -134,12 +134,17 @@ pub(super) fn warnings(reader: &Reader, event: &Event) -> Markup {
     }
 }
 
-fn flow(reader: &Reader, effect: &Effect) -> Markup {
+fn flow(reader: &Reader, effect: &Effect, other_ledger: &Markup) -> Markup {
     html! {
         div.flow {
             ul {
                 @for (input, owners) in &effect.step.inputs {
-                    li { @if let Some(amount) = &input.amount { (reader.owners(owners)) " " (layout::amount(amount)) } @else { "New shares" } }
+                    li {
+                        @if let Some(amount) = &input.amount { (reader.owners(owners)) " " (layout::amount(amount)) }
+                        @else if effect.step.terms.arrival.is_some() { "Shares locked on " (other_ledger) }
+                        @else if effect.step.terms.refund.is_some() { "Shares locked for " (other_ledger) }
+                        @else { "New shares" }
+                    }
                 }
             }
             span.arrow { "→" }
@@ -147,6 +152,7 @@ fn flow(reader: &Reader, effect: &Effect) -> Markup {
                 @for (output, owners) in &effect.step.outputs {
                     li {
                         @if output.retired { "Retired" }
+                        @else if output.moved_to.is_some() { "Locked for " (reader.owners(owners)) " on " (other_ledger) ":" }
                         @else if let Some(escrow) = &output.escrow { "In " (effect::escrow(reader, escrow)) ":" }
                         @else if effect.is_change(owners) { span.muted { "Change, kept by " } (reader.owners(owners)) }
                         @else { (reader.owners(owners)) }

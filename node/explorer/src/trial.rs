@@ -7,11 +7,12 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState,
     pages::{ApiError, QueryParameters},
+    reads::catalog::class_at,
 };
 use maud::{Markup, html};
 
 use crate::{
-    Page, classes, data, filters, layout,
+    Page, classes, filters, layout,
     reader::{self, Reader},
     respond, schema,
 };
@@ -127,7 +128,7 @@ fn reading() -> Markup {
 fn choice(reader: &Reader, chosen: Option<&str>) -> Result<Markup, ApiError> {
     let mut names: Vec<_> = chosen.iter().map(ToString::to_string).collect();
     for row in classes::declarations(reader, None)?.iter().flat_map(|page| &page.rows) {
-        names.extend(data::member(&reader.created(&row.transaction)?.data, "name"));
+        names.push(class_at(reader.query(), row, reader.height)?.name);
     }
     names.sort_unstable();
     names.dedup();

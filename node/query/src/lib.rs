@@ -23,6 +23,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 pub mod as_of;
+pub mod carried;
 mod checks;
 mod erased;
 mod feed;
@@ -235,7 +236,8 @@ impl Query {
                     return Ok(vec![newest]);
                 }
             }
-            if self.is_reissuable(*asset)? {
+            // Arrivals and refunds are CREATEs too.
+            if self.is_reissuable(*asset)? || self.is_linked()? {
                 return self.issues_or_transfers(asset, is_wanted, last);
             }
             let mut places = self.places_by_operation(asset, operation)?;

@@ -80,6 +80,7 @@ impl Query {
         Ok(Output {
             output: Reference { transaction_id: at.transaction, output_index: at.index },
             asset_id: row.asset,
+            home: self.home_of(row.asset)?,
             amount: row.amount.to_string(),
             public_keys: row.owners.iter().map(ToString::to_string).collect(),
             condition: to_raw_value(&condition).expect("a value is JSON"),
@@ -87,6 +88,7 @@ impl Query {
             created: DecisionTime { height: place.height, index: place.index, time_ms: 0 },
             spent_by: None,
             retired: false,
+            moved_to: None,
             escrow,
             asset: None,
             pruned: true,

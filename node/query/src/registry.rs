@@ -58,11 +58,27 @@ impl Query {
         asset: TransactionId,
         as_of: Height,
     ) -> Result<Option<ClassVersion>, StoreError> {
-        if self.committed_at(&asset, as_of)?.is_none() {
+        if self.committed_at(&asset, as_of)?.is_none() && !self.has_arrived(asset, as_of)? {
             return Ok(None);
         }
         let class = self.in_registry(|registry, view| registry.class_of(view, asset))?;
         class.map_or(Ok(None), |it| self.class(&it.name, Some(it.version), as_of))
+    }
+
+    /// Whether this is a voucher whose first arrival was at or before `as_of`.
+    fn has_arrived(&self, asset: TransactionId, as_of: Height) -> Result<bool, StoreError> {
+        if self.home_of(asset)?.is_none() {
+            return Ok(false);
+        }
+        match self.store.transactions_of(&asset, 1) {
+            Err(StoreError::Pruned { to }) if to <= as_of => Ok(true),
+            first => Ok(first?.first().is_none_or(|it| it.height <= as_of)),
+        }
+    }
+
+    /// Whether the members have ever elected a link.
+    pub fn is_linked(&self) -> Result<bool, StoreError> {
+        self.in_registry(|registry, view| registry.link_count(view) > 0)
     }
 
     /// Whether the version of an asset's class lets issuers add shares.
@@ -132,7 +148,8 @@ impl Query {
         Ok(voters.collect())
     }
 
-    pub(crate) fn in_registry<T>(
+    /// Reads the registry of the latest state.
+    pub fn in_registry<T>(
         &self,
         read: impl FnOnce(&mut Registry<'_>, &View) -> T,
     ) -> Result<T, StoreError> {

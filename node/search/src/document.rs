@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
-use cairn_api_types::AssetOrigin;
+use cairn_api_types::{AssetKind, AssetOrigin};
 use cairn_ledger::{
     ids::{PublicKey, TransactionId},
     json::{self, Strictness, Value},
-    terms::Terms,
+    terms::{Declares, Terms},
+    transaction::parse_stored,
 };
-use cairn_query::origin::{origin_of, terms_in};
+use cairn_query::{
+    carried::new_classes,
+    origin::{origin_of, terms_in},
+};
 
 use super::{Collection, text::Wanted};
 
@@ -28,9 +32,9 @@ impl Root {
     }
 }
 
-/// A committed transaction, parsed as JSON, without its salt and the content of its sealed fields.
+/// A committed transaction, parsed as JSON, without its salt, its binary proofs and the content of its sealed fields.
 #[derive(Debug)]
-pub(super) struct Transaction<'a>(Value<'a>, Terms, TransactionId);
+pub(super) struct Transaction<'a>(Value<'a>, Terms, TransactionId, &'a [u8]);
 
 impl<'a> Transaction<'a> {
     /// Parses a committed transaction. `None` if it is not a transaction, which cannot happen in a
@@ -45,8 +49,11 @@ impl<'a> Transaction<'a> {
             empty_envelopes(asset);
         }
         let terms = terms_in(value.get("metadata"));
+        if AssetKind::of(&terms).is_binary() {
+            *member_mut(member_mut(&mut value, "asset")?, "data")? = Value::Null;
+        }
         let id = value.get("id")?.as_str()?.parse().ok()?;
-        Some(Self(value, terms, id))
+        Some(Self(value, terms, id, bytes))
     }
 
     pub(super) fn id(&self) -> TransactionId {
@@ -66,9 +73,10 @@ impl<'a> Transaction<'a> {
         origin_of(&self.0, self.terms(), earlier)
     }
 
-    /// The asset's data, if this transaction creates an asset: an election, or a CREATE that is no further issue.
+    /// The asset's data, if this transaction creates an asset: an election, or a CREATE that is no further issue,
+    /// arrival or refund.
     pub(super) fn data(&self) -> Option<&Value<'a>> {
-        self.0.get("asset")?.get("data").filter(|_| self.terms().issue.is_none())
+        self.0.get("asset")?.get("data").filter(|_| self.terms().paid_asset().is_none())
     }
 
     /// The asset's data as JSON text, for callers that do not keep the transaction.
@@ -87,7 +95,7 @@ impl<'a> Transaction<'a> {
     pub(super) fn asset(&self) -> Option<TransactionId> {
         match self.0.get("asset")?.get("id") {
             Some(id) => id.as_str()?.parse().ok(),
-            None => Some(self.terms().issue.unwrap_or(self.id())),
+            None => Some(self.terms().paid_asset().unwrap_or(self.id())),
         }
     }
 
@@ -107,6 +115,14 @@ impl<'a> Transaction<'a> {
             Collection::Assets => self.data(),
             Collection::Metadata => self.metadata(),
         }
+    }
+
+    /// The number of classes whose first version it declares or delivers.
+    pub(super) fn new_classes(&self) -> u32 {
+        if !matches!(self.terms().declares, Some(Declares::Class | Declares::Delivery)) {
+            return 0;
+        }
+        parse_stored(self.3.into()).map_or(0, |it| new_classes(&it).len() as u32)
     }
 
     /// The number of its outputs.

@@ -3,7 +3,7 @@
 use cairn_api_types::{AssetKind, AssetOrigin};
 use cairn_base::text::bare;
 use cairn_ledger::{
-    ids::{Hash, PublicKey, TransactionId},
+    ids::{ChainId, Hash, PublicKey, TransactionId},
     json::Value,
     terms::{Declares, Subject},
 };
@@ -29,10 +29,12 @@ pub enum Label {
     File(Hash),
     /// It is a member of the group with this hash.
     Group(Hash),
-    /// It declares the first version of a class.
+    /// It declares or delivers the first version of a class.
     NewClass,
     /// It is a vote for a policy with this number.
     Vote(u32),
+    /// It is the lock or the arrival of a move between this ledger and that one.
+    Move(ChainId),
     /// Its id begins so.
     Id(IdPrefix),
 }
@@ -67,7 +69,8 @@ pub(super) fn short_id(TransactionId([a, b, c, d, ..]): TransactionId) -> u64 {
 impl Transaction<'_> {
     /// Its labels, except those of its id. `earlier` is the origin of its asset, unless it creates that.
     pub(super) fn labels(&self, earlier: Option<AssetOrigin>) -> Vec<Label> {
-        let (AssetOrigin { kind, class, issuers }, terms) = (self.origin(earlier), self.terms());
+        let (AssetOrigin { kind, class, issuers, .. }, terms) =
+            (self.origin(earlier), self.terms());
         let mut labels = vec![Label::Kind(kind)];
         labels.extend(self.makes().then_some(Label::Creation));
         labels.extend(class.map(|class| Label::Class(class.name)));
@@ -76,18 +79,12 @@ impl Transaction<'_> {
         labels.extend(terms.parents.iter().copied().map(Label::Parent));
         labels.extend(terms.files.iter().map(|file| Label::File(file.sha256)));
         labels.extend(terms.group.map(|group| Label::Group(group.hash)));
-        labels.extend(match terms.declares {
-            Some(Declares::Class) if self.number("version") == Some(1) => Some(Label::NewClass),
-            Some(Declares::PolicyVote) => self.number("number").map(Label::Vote),
-            Some(
-                Declares::Class
-                | Declares::Policy
-                | Declares::Observer
-                | Declares::Erasure
-                | Declares::ErasureVote,
-            )
-            | None => None,
-        });
+        labels.extend(terms.lock.as_ref().map(|it| Label::Move(it.to)));
+        labels.extend(terms.arrival.as_ref().map(|it| Label::Move(it.record.from)));
+        labels.extend((self.new_classes() > 0).then_some(Label::NewClass));
+        if terms.declares == Some(Declares::PolicyVote) {
+            labels.extend(self.number("number").map(Label::Vote));
+        }
         labels
     }
 

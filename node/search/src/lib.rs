@@ -54,6 +54,8 @@ pub enum Rows {
     /// Outputs: `asset.…` is the data of the asset of which they hold a share, `metadata.…` the
     /// metadata of the transaction that created the output.
     Outputs,
+    /// Classes, with [`Label::NewClass`]. A delivery can have several, which [`Row::output`] numbers.
+    Classes,
     /// Committed transactions: `asset.…` is the data of their asset, `metadata.…` their own metadata.
     Transactions,
 }

@@ -108,18 +108,17 @@ impl<'s> Scan<'s> {
     fn take(&mut self, place: Place, bytes: &Arc<[u8]>) {
         let Some(read) = Transaction::read(bytes) else { return };
         let (id, Some(asset)) = (read.id(), read.asset()) else { return };
-        if read.makes() {
-            self.assets.insert(id, Arc::clone(bytes));
-        }
+        self.assets.entry(asset).or_insert_with(|| Arc::clone(bytes));
         if let Ok(parsed) = transaction::parse(Arc::clone(bytes), Strictness::Lenient) {
             let spends = parsed.inputs().iter().filter_map(|input| input.spends);
-            self.spent.extend(spends.chain(parsed.retired()).map(|spent| (spent, id)));
+            self.spent.extend(spends.chain(parsed.withdrawn()).map(|spent| (spent, id)));
         }
         let Selection { rows, filter, labels, heights, owner, asset: wanted_asset, .. } =
             self.selection;
         let outputs = match rows {
             Rows::Assets if !read.makes() => return,
             Rows::Assets | Rows::Transactions => vec![None],
+            Rows::Classes => (0..read.new_classes()).map(Some).collect(),
             Rows::Outputs => (0..read.outputs()).map(Some).collect(),
         };
         if *rows == Rows::Outputs && wanted_asset.is_some_and(|wanted| wanted != asset) {

@@ -18,7 +18,7 @@ use super::{
     index::Index,
     order::{Order, Position},
 };
-use cairn_query::At;
+use cairn_query::{At, origin::first_transaction};
 use cairn_store::{Located, Spent, StoreError, StoreReader};
 
 /// Maximum number of transactions that are read for one page.
@@ -238,6 +238,7 @@ impl<'s> Reading<'s> {
         let outputs: Vec<Option<u32>> = match (selection.rows, only) {
             (Rows::Assets, _) if !read.makes() => return Ok(Vec::new()),
             (Rows::Assets | Rows::Transactions, _) => vec![None],
+            (Rows::Classes, _) => (0..read.new_classes()).map(Some).collect(),
             (Rows::Outputs, Some(only)) => only.iter().copied().map(Some).collect(),
             (Rows::Outputs, None) => {
                 let owns = |output: &u32| {
@@ -279,12 +280,12 @@ impl<'s> Reading<'s> {
         self.selection.filter.is_some() || self.selection.sort != super::SortBy::Chain
     }
 
-    /// The transaction that created an asset.
+    /// The transaction that created an asset, or the first arrival of a voucher.
     fn made(&mut self, asset: TransactionId) -> Result<Option<Arc<[u8]>>, StoreError> {
         if let Some(known) = self.assets.get(&asset) {
             return Ok(Some(Arc::clone(known)));
         }
-        let Some(Located::Committed(place)) = self.store.locate(&asset)? else { return Ok(None) };
+        let Some(place) = first_transaction(self.store, &asset)? else { return Ok(None) };
         let made = self.store.transaction(place)?;
         if let Some(bytes) = &made {
             if self.assets.len() >= DOCUMENTS_MAX {

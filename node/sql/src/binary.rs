@@ -2,7 +2,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use cairn_ledger::{
-    ids::{BlockId, Hash, Height, PublicKey, TransactionId},
+    ids::{BlockId, ChainId, Hash, Height, PublicKey, TransactionId},
     json::{self, Spelling, Value},
 };
 use tokio_postgres::types::{FromSql, IsNull, ToSql, Type, to_sql_checked};
@@ -155,7 +155,7 @@ fields! {
         let length = five8::encode_32(&it.0, &mut text);
         out.extend_from_slice(&text[..length.into()]);
     };
-    TransactionId, BlockId, Hash => |it, out| {
+    TransactionId, BlockId, ChainId, Hash => |it, out| {
         let mut digits = [0; 64];
         hex::encode_to_slice(it.0, &mut digits).expect("32 bytes are 64 digits");
         out.extend_from_slice(&digits);

@@ -8,12 +8,15 @@ use tokio_postgres::error::SqlState;
 use crate::{Connection, Error, Schema, position, tables::TABLES};
 
 /// Table, end of the name, and definition; besides the primary keys.
-const SECONDARY: [(&str, &str, &str); 17] = [
+const SECONDARY: [(&str, &str, &str); 20] = [
     ("transactions", "asset_id", "(asset_id)"),
     ("transactions", "time", "USING brin (time) WITH (autosummarize = on)"),
     ("transactions", "group_hash", "(group_hash) WHERE group_hash IS NOT NULL"),
     ("transactions", "idempotency_key", "(idempotency_key) WHERE idempotency_key IS NOT NULL"),
     ("assets", "class", "(class) WHERE class IS NOT NULL"),
+    ("assets", "home_id", "(home_id) WHERE home_id IS NOT NULL"),
+    ("move_steps", "asset_id", "(asset_id)"),
+    ("move_steps", "transaction_id", "(transaction_id)"),
     ("parents", "parent_id", "(parent_id)"),
     ("outputs", "asset_id", "(asset_id)"),
     ("outputs", "owner", "(owner)"),

@@ -15,6 +15,7 @@
 //! | `migration`, `indexes` | the schema of `migrations/`, and the indexes that follow the first load |
 //! | `tables`, `rows`, `binary`, `jsonb` | from blocks to PostgreSQL's binary formats, without I/O |
 //! | `position`, `write`, `sink` | following the ledger, and rewinding |
+//! | `shards` | the views over the schemas of several shards |
 //! | `check`, `report` | comparing and repairing |
 
 mod binary;
@@ -29,6 +30,7 @@ mod position;
 mod report;
 mod rows;
 mod settings;
+mod shards;
 mod sink;
 mod tables;
 mod write;

@@ -2,16 +2,17 @@
 
 use tokio_postgres::types::Type;
 
-use crate::{Connection, Error, Schema, timed};
+use crate::{Connection, Error, Schema, shards, timed};
 
 /// The component of the sink's tables, and its steps.
 pub(crate) const LEDGER: &str = "ledger";
-pub(crate) const LEDGER_STEPS: [&str; 5] = [
+pub(crate) const LEDGER_STEPS: [&str; 6] = [
     include_str!("../migrations/1-tables.sql"),
     include_str!("../migrations/2-views.sql"),
     include_str!("../migrations/3-functions.sql"),
     include_str!("../migrations/4-comments.sql"),
     include_str!("../migrations/5-erasures.sql"),
+    include_str!("../migrations/6-moves.sql"),
 ];
 
 /// Applies the steps of `component` that the schema lacks, all or none. They run with the schema as their search
@@ -30,9 +31,7 @@ pub async fn migrate(
         return Ok(());
     }
     let name = schema.name();
-    connection.begin().await?;
-    let lock = format!("SELECT pg_advisory_xact_lock(hashtext('cairn'), hashtext('{name}'))");
-    connection.script(&format!("{lock}; SET LOCAL search_path = {schema}")).await?;
+    begin_change(connection, schema).await?;
     let done = applied(connection, schema, component, steps).await?;
     let apply = async {
         // IF NOT EXISTS would need the right to create a schema even if it exists.
@@ -63,8 +62,17 @@ pub async fn migrate(
         .map_err(|error| error.context(format!("cannot create or migrate the schema {name}")))
 }
 
+/// Begins the only transaction that changes a schema, with that schema as its search path.
+pub(crate) async fn begin_change(connection: &Connection, schema: &Schema) -> Result<(), Error> {
+    let name = schema.name();
+    connection.begin().await?;
+    let lock = format!("SELECT pg_advisory_xact_lock(hashtext('cairn'), hashtext('{name}'))");
+    connection.script(&format!("{lock}; SET LOCAL search_path = {schema}")).await
+}
+
 /// Creates or migrates the tables of the ledger.
 pub async fn migrate_ledger(connection: &Connection, schema: &Schema) -> Result<(), Error> {
+    shards::reject_merged(connection, schema).await?;
     migrate(connection, schema, LEDGER, &LEDGER_STEPS).await
 }
 

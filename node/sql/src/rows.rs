@@ -1,5 +1,7 @@
 //! The rows that follow from blocks.
 
+mod moves;
+
 use std::collections::HashSet;
 
 use cairn_feed::{Block, Transaction};
@@ -20,6 +22,8 @@ use crate::{
     jsonb::{make_storable, without_nul},
     tables::{Rows, SPENT},
 };
+
+const NULL: Option<bool> = None;
 
 /// What consecutive blocks change in the tables.
 pub(crate) struct Changes {
@@ -97,9 +101,9 @@ impl Builder {
                 Transaction::Refused { bytes, id, refusal } => {
                     let is_erased = transaction.mark().is_some();
                     let text = if is_erased { String::new() } else { without_nul(&refusal.text) };
-                    let names = match transaction.erasable(header) {
-                        Some(Erasable::Refused(names)) => names,
-                        _ => Vec::new(),
+                    let (names, asset) = match transaction.erasable(header) {
+                        Some(Erasable::Refused { names, asset }) => (names, asset),
+                        _ => (Vec::new(), None),
                     };
                     self.rows.refusals.push(&[
                         &height,
@@ -112,6 +116,7 @@ impl Builder {
                         &names.first(),
                         &names.get(1),
                         &is_erased,
+                        &asset,
                     ]);
                 }
             }
@@ -185,9 +190,10 @@ impl Builder {
             &is_opened,
         ]);
         self.add_outputs(&source);
+        self.add_moves(&source, block.header.chain);
         let inputs =
             (0_u32..).zip(parsed.inputs()).filter_map(|(at, it)| Some((Some(at), it.spends?)));
-        for (at, spent) in inputs.chain(parsed.retired().map(|it| (None, it))) {
+        for (at, spent) in inputs.chain(parsed.withdrawn().map(|it| (None, it))) {
             self.rows.spends.push(&[&spent.transaction, &spent.index, &height, &id, &at]);
         }
         for parent in distinct(&terms.parents) {
@@ -207,11 +213,15 @@ impl Builder {
         let (id, rows) = (parsed.id(), &mut self.rows);
         match (parsed.operation(), terms.declares, terms.about) {
             (Operation::Transfer, ..) if terms.retire.is_some() => "retire",
+            (Operation::Transfer, ..) if terms.lock.is_some() => "lock",
             (Operation::Transfer, ..) => "transfer",
             (Operation::Vote, ..) => "vote",
             (Operation::Create, ..) if terms.issue.is_some() => "issue",
+            (Operation::Create, ..) if terms.arrival.is_some() => "arrival",
+            (Operation::Create, ..) if terms.refund.is_some() => "refund",
             (Operation::Create, None, None) => {
-                rows.assets.push(&[&id, height, time, signers, &class, &version, &data]);
+                rows.assets
+                    .push(&[&id, height, time, signers, &class, &version, &data, &NULL, &NULL]);
                 "create"
             }
             (Operation::Create, None, Some(about)) => {
@@ -230,7 +240,17 @@ impl Builder {
                     Declares::Observer => "observer",
                     Declares::Erasure => "erasure",
                     Declares::ErasureVote => "erasure_vote",
+                    Declares::LinkVote => "link_vote",
+                    Declares::Link => "link",
+                    Declares::LinkProof => "link_proof",
+                    Declares::Notices => "notices",
+                    Declares::Delivery => "delivery",
                 };
+                let is_binary = matches!(
+                    declares,
+                    Declares::LinkProof | Declares::Notices | Declares::Delivery
+                );
+                let data = data.filter(|_| !is_binary);
                 rows.declarations.push(&[&id, height, time, signers, &kind, &data]);
                 kind
             }
@@ -273,7 +293,8 @@ impl Builder {
                 &escrow.map(|it| Timestamp(it.until)),
                 &is_retired,
             ]);
-            if !is_retired && !self.spent.remove(&OutputReference { transaction: id, index }) {
+            let at = OutputReference { transaction: id, index };
+            if parsed.withdrawn() != Some(at) && !self.spent.remove(&at) {
                 self.rows.unspent.push(&[&id, &index, height, &asset, &output.amount, &owner]);
             }
             for key in owners.iter().filter(|_| owner.is_none()) {

@@ -26,6 +26,9 @@ pub struct Settings {
     /// The schema of the tables
     #[arg(long, value_name = "NAME", default_value = "cairn")]
     pub schema: Schema,
+    /// A further schema, with views over all shards whose sinks name it
+    #[arg(long, value_name = "NAME")]
+    pub merge_into: Option<Schema>,
     /// The file with a reader's keys: the fields that are sealed for it are stored in clear
     #[arg(long, value_name = "FILE")]
     pub reader_key: Option<PathBuf>,

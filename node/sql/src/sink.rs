@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout};
 use tokio_postgres::error::SqlState;
 
 use crate::{
-    Connection, Error, Schema, Settings, indexes, migrate_ledger, position, rows::Changes,
+    Connection, Error, Schema, Settings, indexes, migrate_ledger, position, rows::Changes, shards,
     write::Step,
 };
 
@@ -24,6 +24,7 @@ pub async fn run(settings: &Settings, context: &Context) -> Result<(), SinkError
     let work = async {
         settings.reader_keys()?;
         let connection = &database.connect().await?;
+        shards::check_settings(connection, settings).await?;
         migrate_ledger(connection, schema).await?;
         Sink::open(connection, settings, context).await?.run().await
     };
@@ -66,6 +67,7 @@ impl<'a> Sink<'a> {
 
     async fn run(&mut self) -> Result<(), Error> {
         let mut position = self.stored().await?;
+        shards::merge(self.connection, self.settings, position.chain).await?;
         let mut feed = self.follow(&position).await?;
         loop {
             self.complete_load(position.height).await?;

@@ -99,10 +99,11 @@ tables! {
     }
     refusals [height: Bigint, index: Integer] {
         time: Time, transaction_id: Text, code: Text, message: Text, original: Bytes,
-        erasable_as: Text, repeats: Text, erased: Boolean
+        erasable_as: Text, repeats: Text, erased: Boolean, claimed_asset: Text
     }
     assets [id: Text] {
-        height: Bigint, time: Time, issuers: Keys, class: Text, class_version: Bigint, data: Json
+        height: Bigint, time: Time, issuers: Keys, class: Text, class_version: Bigint, data: Json,
+        home_chain: Text, home_id: Text
     }
     parents [asset_id: Text, parent_id: Text] {
         height: Bigint
@@ -136,6 +137,20 @@ tables! {
     }
     erasure_targets [transaction_id: Text, erasure_id: Text] {
         height: Bigint, asset_id: Text
+    }
+    link_versions [transaction_id: Text] {
+        chain_id: Text, number: Bigint, height: Bigint, time: Time, name: Text, state: Text,
+        cap: Bigint, is_shard: Boolean
+    }
+    move_steps [move_id: Text, step: Text] {
+        height: Bigint, time: Time, transaction_id: Text, output_index: Integer, other_chain: Text,
+        lock_id: Text, asset_id: Text, amount: Bigint, receivers: Keys, deadline: Time
+    }
+    deliveries [id: Text] {
+        height: Bigint, time: Time, from_chain: Text, from_time: Time, locks: Integer
+    }
+    carried_declarations [id: Text, notice_index: Integer] {
+        height: Bigint, time: Time, from_chain: Text, kind: Text, data: Json
     }
     elections [id: Text] {
         height: Bigint, time: Time, proposer: Text, ballot_key: Text, validator: Text,

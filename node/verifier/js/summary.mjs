@@ -7,7 +7,7 @@ export function summary(receipt) {
   const terms = transaction?.metadata?.$cairn ?? {}
   if (receipt.outcome.refused) return refusedRows(receipt.outcome.refused.number, transaction, terms)
   if (receipt.data_hash && receipt.format > 2) {
-    const hidden = 'a class, or whether shares were paid, issued, retired or put in escrow'
+    const hidden = 'a class, or whether shares were paid, issued, retired, moved or put in escrow'
     return [['terms', `left out with the data: this receipt does not show ${hidden}`]]
   }
   const rows = { CREATE: createdRows, TRANSFER: transferredRows }[transaction.operation]?.(transaction, terms) ?? []
@@ -38,7 +38,20 @@ function refusedRows(number, transaction, { until, group }) {
   }
 }
 
+// The signer of an arrival or a refund is only its carrier.
+function paidOutRows(outputs, { arrival, refund }) {
+  const { from, to, lock, home, asset } = (arrival ?? refund).move
+  return [
+    arrival
+      ? ['arrived', `from chain ${from}, where transaction ${lock} locked the shares`]
+      : ['refunded', `the shares that transaction ${lock} locked for chain ${to}`],
+    ['asset', `${asset} of chain ${home}, which has its class and issuer`],
+    ...outputs.map((output) => givenRow(output, null, '')),
+  ]
+}
+
 function createdRows({ id, asset, inputs, outputs }, terms) {
+  if (terms.arrival || terms.refund) return paidOutRows(outputs, terms)
   const { declares, about, issue, class: named } = terms
   const keys = inputs[0].owners_before
   // Otherwise a threshold can name keys that have not signed.
@@ -46,11 +59,20 @@ function createdRows({ id, asset, inputs, outputs }, terms) {
   const by = `${allSigned ? '' : 'some or all of '}${joined(keys)}`
   if (declares) {
     const { name, version, number, action, public_key } = asset.data
+    const link = asset.data.link ?? asset.data
+    const linkVersion = `version ${link.number} of the link ${link.name} to chain ${link.chain}, ${link.state}`
     const what = {
       class: `version ${version} of the class ${name}`,
       policy_vote: `a vote for policy ${number}`,
       policy: `policy ${number}`,
       observer: `the ${action === 'admit' ? 'admission' : 'revocation'} of the observer ${public_key}`,
+      erasure: 'an erasure',
+      erasure_vote: 'a vote for an erasure',
+      link_vote: `a vote for ${linkVersion}`,
+      link: linkVersion,
+      link_proof: linkVersion,
+      notices: 'notices for other ledgers',
+      delivery: 'a delivery of notices from another ledger',
     }
     return [['declared', `${what[declares]}, by ${by}`]]
   }
@@ -73,11 +95,17 @@ function transferredRows({ asset, inputs, outputs }, terms) {
   const by = inputs.every((input) => input.owners_before.length === 1) ? from : `some or all of ${from}`
   // A receipt lacks the amounts of inputs, so with several givers nothing is known to be change.
   const hasOneGiver = inputs.every((input) => joined(input.owners_before) === from)
+  const withdrawn = terms.retire ?? terms.move?.output
   const isKept = (output, index) =>
-    hasOneGiver && joined(output.public_keys) === from && terms.retire !== index && !escrowOf(terms, index)
+    hasOneGiver && joined(output.public_keys) === from && withdrawn !== index && !escrowOf(terms, index)
   const keepsAll = outputs.every(isKept)
   const row = (output, index) => {
     if (terms.retire === index) return ['retired', `${output.amount} by ${by}`]
+    if (terms.move?.output === index) {
+      const target = `${requiredSigners(output.condition.details)} on chain ${terms.move.to}`
+      const limit = 'this receipt does not show whether they arrived or were refunded'
+      return ['locked', `${output.amount} by ${by} for ${target} until ${utc(terms.move.until)}; ${limit}`]
+    }
     if (keepsAll) return ['kept', `${output.amount} by ${from}, from own shares or from an escrow`]
     if (isKept(output, index)) return ['change', `${output.amount} back to ${from}`]
     return givenRow(output, escrowOf(terms, index), ` from ${by}`)

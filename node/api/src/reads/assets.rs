@@ -3,12 +3,13 @@
 use std::{collections::HashMap, sync::Arc};
 
 use cairn_api_types::{
-    Action, Asset, AssetClass, AssetKind, DecisionTime, Raw, Reference, Step, StepInput,
+    Action, Asset, AssetClass, AssetHome, AssetKind, DecisionTime, Raw, Reference, Step, StepInput,
     StepOutput, erasures::Erased,
 };
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
+    link::Move,
     terms::Terms,
     transaction::Operation,
 };
@@ -16,6 +17,7 @@ use cairn_query::{Query, StoreError, Stretch};
 
 use super::{
     PAGE_BYTES_MAX,
+    catalog::parsed_at,
     owners::Owners,
     stored::{Output, StoredTransaction, decision_time},
 };
@@ -30,6 +32,10 @@ pub struct AssetTransaction {
     pub operation: Operation,
     /// The asset that it creates, issues or transfers.
     pub asset: TransactionId,
+    /// The home of that asset, if it is a voucher.
+    pub home: Option<AssetHome>,
+    /// The move of which it is the lock, the arrival or the refund.
+    pub moved: Option<Move>,
     /// The terms in its metadata.
     pub terms: Terms,
     /// Its block and time.
@@ -50,6 +56,8 @@ impl From<AssetTransaction> for Step {
             id,
             operation,
             asset,
+            home,
+            moved,
             terms,
             decided,
             metadata,
@@ -68,6 +76,8 @@ impl From<AssetTransaction> for Step {
             inputs,
             outputs,
             asset_id: Some(asset),
+            home,
+            move_id: moved.map(|it| it.id()),
             action: Action::of(&terms),
             files: terms.files.into_iter().map(Into::into).collect(),
         }
@@ -82,7 +92,7 @@ pub async fn as_of(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, Api
     Ok(wanted)
 }
 
-/// Where the asset was created, if that was at or before `as_of`.
+/// Where the asset was created or first arrived, if that was at or before `as_of`.
 pub fn made(query: &Query, id: &TransactionId, as_of: Height) -> Result<Option<Place>, StoreError> {
     // An id that is not an asset's has no transactions here, even if it is the id of a transaction.
     let first = Stretch { to: as_of, newest_first: false, after: None, most: 1 };
@@ -97,15 +107,20 @@ pub fn created_at(
 ) -> Result<(Asset, usize), StoreError> {
     let (mut stored, bytes) = StoredTransaction::at(query, place, body)?;
     let created = decision_time(query, place)?;
-    let (id, issuers, amount) = (stored.id, stored.signers(), stored.amount().to_string());
-    let (metadata, terms) = (stored.metadata.take(), std::mem::take(&mut stored.terms));
+    let home = AssetHome::of(&stored.terms);
+    let (id, issuers, amount, metadata) = match home {
+        Some(_) => (stored.asset(), Vec::new(), 0, None),
+        None => (stored.id, stored.signers(), stored.amount(), stored.metadata.take()),
+    };
+    let terms = std::mem::take(&mut stored.terms);
     let asset = Asset {
         id,
+        home,
         erased: stored.erased.take(),
         data: stored.data(),
         metadata,
         issuers,
-        amount,
+        amount: amount.to_string(),
         created,
         kind: AssetKind::of(&terms),
         class: AssetClass::of(&terms),
@@ -184,6 +199,12 @@ impl PageReader<'_> {
         let decided = decision_time(self.query, place)?;
         let spenders = self.query.spenders(stored.references(), self.as_of)?;
         let asset = stored.asset();
+        let moved = match Action::of(&stored.terms) {
+            Some(Action::Move | Action::Arrive | Action::Refund) => {
+                parsed_at(self.query, place)?.moved().cloned()
+            }
+            _ => None,
+        };
         let StoredTransaction { id, operation, terms, metadata, erased, inputs, outputs, .. } =
             stored;
         let mut shown = Vec::with_capacity(inputs.len());
@@ -199,13 +220,26 @@ impl PageReader<'_> {
         }
         let outputs = (0..).zip(outputs).zip(spenders).map(|((output_index, output), spent_by)| {
             let owners = output.owners();
-            let Output { public_keys, amount, retired, escrow, .. } = output;
-            (StepOutput { output_index, public_keys, amount, spent_by, retired, escrow }, owners)
+            let Output { public_keys, amount, retired, moved_to, escrow, .. } = output;
+            (
+                StepOutput {
+                    output_index,
+                    public_keys,
+                    amount,
+                    spent_by,
+                    retired,
+                    moved_to,
+                    escrow,
+                },
+                owners,
+            )
         });
         Ok(AssetTransaction {
             id,
             operation,
             asset,
+            home: self.query.home_of(asset)?,
+            moved,
             terms,
             decided,
             metadata,

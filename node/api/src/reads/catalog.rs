@@ -4,9 +4,9 @@ use cairn_api_types::{Asset, AssetKind, Attestation, ClassVersion, PolicyVotes, 
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
-    transaction::{self, Declaration},
+    transaction::{self, Declaration, Parsed},
 };
-use cairn_query::{Query, StoreError, unreadable};
+use cairn_query::{Query, StoreError, carried::new_classes, unreadable};
 use cairn_search::{Label, Row, Rows, Selection};
 
 use super::{
@@ -35,19 +35,11 @@ pub fn statement_at(query: &Query, row: &Row) -> Result<Attestation, StoreError>
     Ok(Attestation { id, about, issuers, data, class, files, created, revoked, erased })
 }
 
-/// The class of a row with [`Label::NewClass`], in the version that was current at `as_of`.
+/// The class of a row of [`Rows::Classes`], in the version that was current at `as_of`.
 pub fn class_at(query: &Query, row: &Row, as_of: Height) -> Result<ClassVersion, StoreError> {
-    let class = match declaration_at(query, row.place)? {
-        Some(Declaration::Class(class)) => query.class(&class.name, None, as_of)?,
-        Some(
-            Declaration::PolicyVote(_)
-            | Declaration::Policy(_)
-            | Declaration::Observer(_)
-            | Declaration::Erasure(_)
-            | Declaration::ErasureVote(_),
-        )
-        | None => None,
-    };
+    let names = new_classes(&parsed_at(query, row.place)?);
+    let name = names.get(row.output.unwrap_or_default() as usize);
+    let class = name.map_or(Ok(None), |name| query.class(name, None, as_of))?;
     class.ok_or_else(|| unreadable(row.place, "it declares no class"))
 }
 
@@ -58,7 +50,8 @@ pub fn proposal_at(
     row: &Row,
     as_of: Height,
 ) -> Result<Option<PolicyVotes>, StoreError> {
-    let Some(Declaration::PolicyVote(policy)) = declaration_at(query, row.place)? else {
+    let Some(Declaration::PolicyVote(policy)) = parsed_at(query, row.place)?.declaration().cloned()
+    else {
         return Err(unreadable(row.place, "it is no vote for a policy"));
     };
     let votes = query.policy_votes(&policy, as_of)?;
@@ -74,7 +67,7 @@ pub fn group_of(query: &Query, place: Place) -> Result<Vec<Place>, StoreError> {
     Ok((first..).take(size).map(|index| Place { index, ..place }).collect())
 }
 
-fn declaration_at(query: &Query, place: Place) -> Result<Option<Declaration>, StoreError> {
-    let parsed = transaction::parse_stored(query.body_of(place)?);
-    Ok(parsed.map_err(|refusal| unreadable(place, refusal))?.declaration().cloned())
+/// A committed transaction, as the rules read it.
+pub fn parsed_at(query: &Query, place: Place) -> Result<Parsed, StoreError> {
+    transaction::parse_stored(query.body_of(place)?).map_err(|refusal| unreadable(place, refusal))
 }

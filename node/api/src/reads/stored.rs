@@ -8,7 +8,7 @@ use cairn_api_types::{
 };
 use cairn_ledger::{
     block::Place,
-    ids::{OutputReference, TransactionId},
+    ids::{ChainId, OutputReference, TransactionId},
     json::{self, Strictness},
     terms::{Escrow, Terms},
     transaction::Operation,
@@ -78,6 +78,9 @@ pub struct Output {
     /// Whether its transaction retires it.
     #[serde(skip)]
     pub retired: bool,
+    /// The ledger for which its transaction locks it.
+    #[serde(skip)]
+    pub moved_to: Option<ChainId>,
     /// Its escrow.
     #[serde(skip)]
     pub escrow: Option<OutputEscrow>,
@@ -120,6 +123,8 @@ impl StoredTransaction {
             terms_in(json::parse(text.get().as_bytes(), Strictness::Lenient).ok().as_ref());
         for (index, output) in (0..).zip(&mut self.outputs) {
             output.retired = self.terms.retire == Some(index);
+            output.moved_to =
+                self.terms.lock.as_ref().filter(|it| it.output == index).map(|it| it.to);
             let escrow = self.terms.escrow.iter().find(|escrow| escrow.output == index);
             output.escrow = escrow.map(|&Escrow { receiver, until, .. }| {
                 let mut keys = output.public_keys.iter().filter_map(|key| key.parse().ok());
@@ -142,7 +147,7 @@ impl StoredTransaction {
 
     /// The id of the asset that it creates, issues or transfers.
     pub fn asset(&self) -> TransactionId {
-        self.asset.id.or(self.terms.issue).unwrap_or(self.id)
+        self.asset.id.or(self.terms.paid_asset()).unwrap_or(self.id)
     }
 
     /// The data of the asset that it creates.

@@ -45,7 +45,8 @@ pub fn of_asset(
     limits: UnspentLimits,
 ) -> Result<(Vec<Unspent>, bool), StoreError> {
     // With a fixed supply, the list is complete once all shares are found to be held or retired.
-    let is_fixed = asset.class.is_none() || !query.is_reissuable(asset.id)?;
+    let is_fixed =
+        asset.home.is_none() && (asset.class.is_none() || !query.is_reissuable(asset.id)?);
     let (mut missing, mut bytes) = (asset.amount.parse::<u128>().unwrap_or_default(), 0);
     // The transaction that spends an output is newer than the output, and so is read first.
     let (mut found, mut spent) = (Vec::new(), HashSet::new());
@@ -54,10 +55,12 @@ pub fn of_asset(
         let places = query.transactions_along(&asset.id, &stretch)?;
         for place in &places {
             let (stored, body) = StoredTransaction::at(query, *place, None)?;
-            let is_first = stored.id == asset.id;
+            let is_first =
+                (place.height, place.index) == (asset.created.height, asset.created.index);
             let inputs = stored.inputs.iter().filter_map(|input| input.fulfills.as_ref());
             spent.extend(inputs.map(|input| (input.transaction_id, input.output_index)));
-            for unspent in outputs_of(stored) {
+            // Locked shares may have come back in a later output, and must not count twice.
+            for unspent in outputs_of(stored).filter(|it| it.output.moved_to.is_none()) {
                 if !spent.remove(&(unspent.reference.transaction, unspent.reference.index)) {
                     missing = missing.saturating_sub(unspent.output.amount());
                     found.extend(Some(unspent).filter(|it| !it.output.retired));

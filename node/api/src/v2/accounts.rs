@@ -78,8 +78,7 @@ pub(super) async fn balances(
         let (from, most) = (request.from.unwrap_or(0), request.most);
         let listed = api.read_accounts(request.cutoff.as_of, move |accounts| {
             let Some(asset_id) = asset else { return accounts.balances(&owner, from, most) };
-            let amounts = accounts.balance(&owner, &asset_id)?;
-            Ok(Listed { items: vec![Balance { asset_id, amounts }], next: None })
+            Ok(Listed { items: vec![accounts.balance_row(&owner, asset_id)?], next: None })
         });
         Ok(request.page(listed.await?))
     };
@@ -198,7 +197,7 @@ pub(super) async fn holders(
 
 /// The supply of an asset
 ///
-/// Its issued, retired and circulating shares. All are zero before its creation, and for statements,
+/// Its issued, retired, moved and circulating shares. All are zero before its creation, and for statements,
 /// declarations and elections.
 #[utoipa::path(
     get,
@@ -217,7 +216,7 @@ pub(super) async fn supply(
         let AccountRequest { cutoff, .. } = AccountRequest::parse(&api, &uri, &[]).await?;
         let asset_id = existing(&api, bare(&id).parse().map_err(|_| malformed_path())?).await?;
         let supply = api.read_accounts(cutoff.as_of, move |it| it.supply(&asset_id)).await?;
-        let none = Supply { asset_id, issued: 0, retired: 0, circulating: 0, holders: 0 };
+        let none = Supply { asset_id, ..Supply::default() };
         Ok(at(cutoff.as_of, axum::Json(SupplyAt { cutoff, supply: supply.unwrap_or(none) })))
     };
     respond(answer.await)

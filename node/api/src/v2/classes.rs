@@ -44,7 +44,7 @@ const VALUES_BYTES_MAX: usize = 1024 * 1024;
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
     let all =
-        Selection { labels: vec![Label::NewClass], ..Selection::all(Rows::Assets, Height(0)) };
+        Selection { labels: vec![Label::NewClass], ..Selection::all(Rows::Classes, Height(0)) };
     respond(List::new(all, &[]).page(&api, &uri, item).await)
 }
 
@@ -57,7 +57,8 @@ fn item(query: &Query, row: &Row, as_of: Height) -> Shown<ClassVersion> {
 /// A class
 ///
 /// A version of a class with its definition. The keys that it lists have not agreed to that: the `issuers` of
-/// `/api/v2/assets/{id}`, with the `id` of this response, are those who declared it.
+/// `/api/v2/assets/{id}`, with the `id` of this response, are those who declared it. On a shard to which the
+/// class was carried, `id` is a delivery: ask the first shard who declared it.
 #[utoipa::path(
     get,
     path = "/api/v2/classes/{name}",

@@ -56,7 +56,7 @@ pub(super) struct ByContent {
 pub(super) struct ByKind {
     /// Only rows of this kind. The default is `asset`, and `any` for transactions and with `asset_id`
     #[param(
-        pattern = "^(asset|statement|class|policy_vote|policy|observer|erasure|erasure_vote|any)$"
+        pattern = "^(asset|statement|class|policy_vote|policy|observer|erasure|erasure_vote|link_vote|link|link_proof|notices|delivery|any)$"
     )]
     kind: Option<String>,
 }
@@ -86,7 +86,7 @@ pub(super) struct ByOutput {
     public_key: Option<schema::PublicKey>,
     /// Only outputs of this asset
     asset_id: Option<schema::Id>,
-    /// Only spent outputs, or only unspent ones. A retired output is spent
+    /// Only spent outputs, or only unspent ones. A retired or locked output is spent
     spent: Option<bool>,
     /// `asset` adds the kind, class and issuers of its asset to each output
     #[param(pattern = "^asset$")]
@@ -197,6 +197,11 @@ fn kind(parameters: &QueryParameters, of: &Selection) -> Result<Option<AssetKind
         ("observer", Some(AssetKind::Observer)),
         ("erasure", Some(AssetKind::Erasure)),
         ("erasure_vote", Some(AssetKind::ErasureVote)),
+        ("link_vote", Some(AssetKind::LinkVote)),
+        ("link", Some(AssetKind::Link)),
+        ("link_proof", Some(AssetKind::LinkProof)),
+        ("notices", Some(AssetKind::Notices)),
+        ("delivery", Some(AssetKind::Delivery)),
         ("any", None),
     ];
     // A list with labels of its own, such as that of statements, has chosen its kind.

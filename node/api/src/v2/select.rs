@@ -175,6 +175,7 @@ pub(super) fn output_at(query: &Query, row: &Row, _: Height) -> Shown<Output> {
     let shown = Output {
         output: Reference { transaction_id: row.transaction, output_index },
         asset_id,
+        home: query.home_of(asset_id)?,
         amount: output.amount,
         public_keys: output.public_keys,
         condition: output.condition,
@@ -182,6 +183,7 @@ pub(super) fn output_at(query: &Query, row: &Row, _: Height) -> Shown<Output> {
         created,
         spent_by: row.spent_by,
         retired: output.retired,
+        moved_to: output.moved_to,
         escrow: output.escrow,
         asset: None,
         pruned: false,

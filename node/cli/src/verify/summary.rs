@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use cairn_client::ErrorCode;
 use cairn_ledger::{
     json::Strictness,
+    link::{Move, Payout},
     refusal::RecordedRefusal,
     terms::{ClassReference, Declares, File, Subject, Terms},
     transaction::parse,
@@ -43,7 +44,7 @@ impl Content {
     pub(super) fn asset(&self) -> String {
         let named = self.transaction["asset"]["id"].as_str();
         let named = named.unwrap_or_else(|| text(&self.transaction["id"]));
-        self.terms.issue.map_or_else(|| named.to_owned(), |asset| asset.to_string())
+        self.terms.paid_asset().map_or_else(|| named.to_owned(), |asset| asset.to_string())
     }
 
     pub(super) fn rows(&self) -> Vec<Row> {
@@ -52,7 +53,7 @@ impl Content {
         }
         if self.hides_terms {
             let hidden = "left out with the data: this receipt does not show a class, or whether shares \
-                were paid, issued, retired or put in escrow";
+                were paid, issued, retired, moved or put in escrow";
             return vec![("terms", hidden.to_owned())];
         }
         let mut rows = match text(&self.transaction["operation"]) {
@@ -99,7 +100,30 @@ impl Content {
         rows
     }
 
+    /// The signer of an arrival or a refund is only its carrier.
+    fn paid_out(&self, payout: &Payout) -> Vec<Row> {
+        let Move { from, to, lock, home, asset, .. } = &payout.record;
+        let step = match self.terms.arrival {
+            Some(_) => (
+                "arrived",
+                format!("from chain {from}, where transaction {lock} locked the shares"),
+            ),
+            None => {
+                ("refunded", format!("the shares that transaction {lock} locked for chain {to}"))
+            }
+        };
+        let mut rows = vec![
+            step,
+            ("asset", format!("{asset} of chain {home}, which has its class and issuer")),
+        ];
+        rows.extend(self.outputs().map(|(at, output)| self.given(at, output, "")));
+        rows
+    }
+
     fn created(&self) -> Vec<Row> {
+        if let Some(payout) = self.terms.arrival.as_ref().or(self.terms.refund.as_ref()) {
+            return self.paid_out(payout);
+        }
         let (terms, asset, data) = (&self.terms, self.asset(), &self.transaction["asset"]["data"]);
         let keys = keys(&self.transaction["inputs"].elements()[0]["owners_before"]);
         // Otherwise a threshold can name keys that have not signed.
@@ -128,6 +152,14 @@ impl Content {
             }
             (Some(Declares::Erasure), _) => declared("an erasure".to_owned()),
             (Some(Declares::ErasureVote), _) => declared("a vote for an erasure".to_owned()),
+            (Some(Declares::LinkVote), _) => declared(format!("a vote for {}", link_version(data))),
+            (Some(Declares::Link | Declares::LinkProof), _) => {
+                declared(link_version(&data["link"]))
+            }
+            (Some(Declares::Notices), _) => declared("notices for other ledgers".to_owned()),
+            (Some(Declares::Delivery), _) => {
+                declared("a delivery of notices from another ledger".to_owned())
+            }
             (None, Some(Subject::Asset(id))) => stated(format!("asset {id}")),
             (None, Some(Subject::Key(key))) => stated(format!("key {key}")),
             (None, None) if terms.issue.is_some() => {
@@ -158,11 +190,13 @@ impl Content {
         let from = joined(&owners.iter().flatten().copied().collect());
         // An output of several owners may need the signatures of only some.
         let by = signers(&from, owners.iter().all(|keys| keys.len() == 1));
+        let lock_of = |at| self.terms.lock.as_ref().filter(|it| it.output == at);
         // A receipt lacks the amounts of inputs, so with several givers nothing is known to be change.
         let is_kept = |(at, output): (u32, &Json)| {
             owners.len() == 1
                 && owners.contains(&keys(&output["public_keys"]))
                 && self.terms.retire != Some(at)
+                && lock_of(at).is_none()
                 && self.terms.escrow.iter().all(|escrow| escrow.output != at)
         };
         let keeps_all = self.outputs().all(is_kept);
@@ -174,6 +208,14 @@ impl Content {
             let amount = text(&output["amount"]);
             if self.terms.retire == Some(at) {
                 ("retired", format!("{amount} by {by}"))
+            } else if let Some(lock) = lock_of(at) {
+                let (to, chain, until) =
+                    (required_signers(&output["condition"]["details"]), lock.to, utc(lock.until));
+                let limit = "this receipt does not show whether they arrived or were refunded";
+                (
+                    "locked",
+                    format!("{amount} by {by} for {to} on chain {chain} until {until}; {limit}"),
+                )
             } else if keeps_all {
                 ("kept", format!("{amount} by {from}, from own shares or from an escrow"))
             } else if is_kept((at, output)) {
@@ -200,6 +242,11 @@ impl Content {
     fn outputs(&self) -> impl Iterator<Item = (u32, &Json)> {
         (0..).zip(self.transaction["outputs"].elements())
     }
+}
+
+fn link_version(link: &Json) -> String {
+    let [name, chain, state] = ["name", "chain", "state"].map(|it| text(&link[it]));
+    format!("version {} of the link {name} to chain {chain}, {state}", link["number"])
 }
 
 fn signers(keys: &str, all_signed: bool) -> String {

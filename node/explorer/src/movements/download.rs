@@ -56,8 +56,15 @@ async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError
 fn text(query: &Query, scope: Scope, statement: &AccountStatement) -> Result<String, StoreError> {
     let mut labels = HashMap::new();
     for id in statement.assets() {
-        let create = query.committed_at(&id, scope.as_of)?.map(|place| query.body_of(place));
-        labels.insert(id, create.transpose()?.map(|it| csv::asset_name(&it)).unwrap_or_default());
+        let name = match query.committed_at(&id, scope.as_of)? {
+            Some(place) => csv::asset_name(&query.body_of(place)?),
+            None => {
+                query.origin(&id)?.filter(|it| it.home.is_some()).map_or_else(String::new, |it| {
+                    csv::voucher_name(it.class.as_ref().map(|class| &*class.name))
+                })
+            }
+        };
+        labels.insert(id, name);
     }
     let balances = |kind, height, side: &Listed<Balance>| -> Vec<_> {
         side.items

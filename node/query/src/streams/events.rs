@@ -104,7 +104,7 @@ impl TransactionFields {
         let terms = terms_in(read.get("metadata"));
         let asset = match read.get("asset").and_then(|asset| asset.get("id")) {
             Some(named) => named.as_str().and_then(|text| text.parse().ok()),
-            None => terms.issue.or(id),
+            None => terms.paid_asset().or(id),
         };
         let mut origin = None;
         if let (true, Some(origins), Some(asset)) = (committed, origins, asset) {

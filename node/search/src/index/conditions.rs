@@ -119,11 +119,10 @@ impl Lookup<'_> {
 
     /// The clauses for the documents with a label.
     pub(super) fn labelled(&self, label: &Label) -> Clauses {
-        use AssetKind::{Asset, Class, Policy, PolicyVote, Statement};
         let clause = |occur, label: &Label| label_term(label).map(|term| (occur, self.term(term)));
         match label {
-            Label::Kind(Asset) => {
-                let others = [Statement, Class, PolicyVote, Policy].map(Label::Kind);
+            Label::Kind(AssetKind::Asset) => {
+                let others = AssetKind::WITHOUT_SHARES.map(Label::Kind);
                 others.iter().filter_map(|other| clause(Occur::MustNot, other)).collect()
             }
             Label::Id(prefix) => {

@@ -33,7 +33,8 @@ use super::{
 };
 use crate::{IndexProblem, document::Transaction};
 use cairn_base::{clock::Stopwatch, files::is_full};
-use cairn_store::{Located, StoreError, StoreReader};
+use cairn_query::origin::first_transaction;
+use cairn_store::{StoreError, StoreReader};
 use cairn_telemetry::metrics::Metrics;
 
 const LOG_TARGET: &str = "cairn_node::search::index::feed";
@@ -118,8 +119,8 @@ impl FeedError {
 /// What the later transactions of an asset need of its CREATE.
 #[derive(Clone)]
 struct KeptAsset {
-    /// The data as JSON text.
-    data: Arc<[u8]>,
+    /// The data as JSON text. A voucher has none.
+    data: Option<Arc<[u8]>>,
     origin: AssetOrigin,
 }
 
@@ -425,9 +426,9 @@ impl Feed {
     ) -> Result<Option<FieldValues>, StoreError> {
         let Some(transaction) = Transaction::read(bytes) else { return Ok(None) };
         let kept = if transaction.makes() { None } else { self.asset_of(&transaction)? };
-        let (data, origin) = kept.map(|kept| (kept.data, kept.origin)).unzip();
+        let (data, origin) = kept.map_or((None, None), |kept| (kept.data, Some(kept.origin)));
         let data = data.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
-        Ok(Some(self.state.fields.document(place, &transaction, data.zip(origin), known)))
+        Ok(Some(self.state.fields.document(place, &transaction, (data, origin), known)))
     }
 
     /// The asset of a transfer or a further issue. Its whole CREATE is not cached, because that may have
@@ -437,14 +438,13 @@ impl Feed {
         if let Some(kept) = self.assets.get(&asset) {
             return Ok(Some(kept.clone()));
         }
-        let Some(Located::Committed(place)) = self.store.locate(&asset)? else { return Ok(None) };
+        let Some(place) = first_transaction(&*self.store, &asset)? else { return Ok(None) };
         let Some(bytes) = self.store.transaction(place)? else { return Ok(None) };
         let Some(made) = Transaction::read(&bytes) else { return Ok(None) };
-        let Some(data) = made.data_text() else { return Ok(None) };
         if self.assets.len() >= ASSETS_KEPT {
             self.assets.clear();
         }
-        let kept = KeptAsset { data, origin: made.origin(None) };
+        let kept = KeptAsset { data: made.data_text(), origin: made.origin(None) };
         self.assets.insert(asset, kept.clone());
         Ok(Some(kept))
     }

@@ -95,19 +95,18 @@ impl Fields {
         }
     }
 
-    /// Creates the document of a transaction. `earlier` has the data and the origin of its asset, unless it
+    /// Creates the document of a transaction. It takes the data and the origin of its asset, unless it
     /// creates that.
     pub(super) fn document(
         &self,
         place: Place,
         transaction: &Transaction<'_>,
-        earlier: Option<(Value<'_>, AssetOrigin)>,
+        (data, origin): (Option<Value<'_>>, Option<AssetOrigin>),
         (paths, columns): (&mut Paths, &mut Columns),
     ) -> FieldValues {
         let mut values = Vec::with_capacity(16);
         values.push((self.place, FieldValue::Integer(pack(place))));
         values.push((self.short_id, FieldValue::Integer(short_id(transaction.id()))));
-        let (data, origin) = earlier.unzip();
         let data = data.as_ref().or(transaction.data());
         let mut add_term = |term| values.push((self.terms, FieldValue::Term(term)));
         transaction.labels(origin).iter().filter_map(label_term).for_each(&mut add_term);
@@ -182,6 +181,7 @@ pub(super) fn label_term(label: &Label) -> Option<Fact> {
         Label::Parent(asset) => hash(b'P', &[&asset.0]),
         Label::File(sha256) => hash(b'F', &[&sha256.0]),
         Label::Group(group) => hash(b'G', &[&group.0]),
+        Label::Move(chain) => hash(b'M', &[&chain.0]),
         Label::NewClass => hash(b'N', &[]),
         Label::Vote(number) => hash(b'V', &[&number.to_be_bytes()]),
     })

@@ -1,0 +1,207 @@
+"""What routes, pages, events and tables show of an asset that moves between three shards."""
+
+import hashlib
+import json
+import os
+import re
+import signal
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from cairn_client import Client
+
+from events import Receiver
+from harness import BASE_PORT, CAIRN, HTTP, Database, Postgres, Process, cairn, eventually, listens
+from sql_support import assert_accounts_equal_the_api, check, creation, flags, load, post
+
+
+class Story:
+    """Of 100 shares on shard 1, 30 go to shard 0, 10 of those on to shard 2, and a move of 7 expires."""
+
+    def __init__(self, directory: Path, port: int, database: Database) -> None:
+        self.directory, self.database = directory, database
+        self.urls = [f"http://127.0.0.1:{port + 100 * it}" for it in range(3)]
+        self.home = self.get(1, "links")["chain"]
+        self.alice, self.bob = (
+            json.loads(cairn("key", "new", "--out", directory / it, "-o", "json").stdout)["public_key"]
+            for it in ("alice", "bob")
+        )
+        rules = {"version": 1, "administrators": [], "issuers": [self.alice]}
+        terms = {"$cairn": {"chain": self.get(0, "links")["chain"], "declares": "class"}}
+        post(HTTP, self.urls[0], [creation({"name": it, **rules}, terms) for it in ("eur", "usd")])
+        eventually(lambda: all(len(self.get(it, "classes")["items"]) == 2 for it in (1, 2)))
+        self.asset = self.run(1, "alice", 'asset create --class eur --amount 100 --data {"n":1}')["asset_id"]
+        self.voucher = hashlib.sha256(b"cairn/voucher/1" + bytes.fromhex(self.home + self.asset)).hexdigest()
+        self.load(1)
+        self.run(1, "alice", f"asset move {self.asset} 30 --to-ledger shard-0 --to {self.bob}")
+        self.run(0, "bob", f"asset transfer --asset {self.voucher} --to {self.alice}:4")
+        self.run(0, "bob", f"asset move {self.voucher} 10 --to-ledger shard-1 --to {self.bob}")
+        self.run(1, "bob", f"asset move {self.asset} 10 --to-ledger shard-2 --to {self.bob}")
+        self.expire(f"asset move {self.asset} 7 --to-ledger shard-2 --to {self.bob}")
+        eventually(lambda: not any(self.get(it, "moves")["items"] for it in range(3)), "the refund")
+
+    def expire(self, move: str) -> None:
+        target = int((self.directory / "shard-2/validator-0/pid").read_text())
+        os.kill(target, signal.SIGSTOP)
+        try:
+            self.run(1, "alice", f"{move} --no-wait --until 2s")
+            time.sleep(2)
+        finally:
+            os.kill(target, signal.SIGCONT)
+
+    def run(self, shard: int, signer: str, line: str) -> Any:
+        more = ["--url", self.urls[shard], "--key", self.directory / signer, "-o", "json"]
+        return json.loads(cairn(*line.split(), *more).stdout)
+
+    def get(self, shard: int, path: str, version: int = 2) -> Any:
+        return HTTP.get(f"{self.urls[shard]}/api/v{version}/{path}").raise_for_status().json()
+
+    def page(self, shard: int, path: str) -> str:
+        return HTTP.get(f"{self.urls[shard]}/explorer/{path}", follow_redirects=True).raise_for_status().text
+
+    def load(self, shard: int) -> None:
+        load(self.urls[shard], self.database, "--schema", f"s{shard}", "--merge-into", "cairn")
+
+
+@pytest.fixture(scope="module")
+def story(postgres: Postgres, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
+    top = tmp_path_factory.mktemp("shards")
+    offsets = [100 * shard + it for shard in range(3) for it in range(4)]
+    port = next(it for it in range(BASE_PORT, BASE_PORT + 46) if not any(listens(it + at) for at in offsets))
+    line = ["dev", "--data", top / "dev", "--shards", 3, "--validators", 1, "--base-port", port]
+    with Process(top / "log", CAIRN, *line) as dev:
+        dev.until(lambda: "ready" in dev.log().splitlines(), "the shards")
+        yield Story(top / "dev", port, postgres.database())
+
+
+def test_merged_views_count_each_share_once_whichever_sink_lags(story: Story) -> None:
+    rows, alice, bob = story.database.rows, story.alice, story.bob
+    rows("CREATE VIEW public.mine AS SELECT owner, own FROM cairn.balances")
+    for shard, owned, in_transit, waiting in [
+        (0, {alice: 100}, 0, [("s0", "s1")]),
+        (1, {alice: 74, bob: 16}, 10, []),
+        (2, {alice: 74, bob: 26}, 0, []),
+    ]:
+        story.load(shard)
+        assert dict(rows("TABLE mine")) == dict(rows("SELECT owner, amount FROM cairn.holders")) == owned
+        assert dict(rows("SELECT owner, sum(own) FROM cairn.movements GROUP BY 1")) == owned
+        assert rows("TABLE cairn.supply") == [
+            (story.asset, story.home, 100, 0, 100 - in_transit, in_transit, 0)
+        ]
+        assert rows("SELECT shard, waits_for FROM cairn.shards WHERE height < sink_height") == waiting
+    assert rows("SELECT state, amount FROM cairn.moves ORDER BY locked_at") == [
+        ("arrived", 30),
+        ("arrived", 10),
+        ("arrived", 10),
+        ("refunded", 7),
+    ]
+    path = (
+        "SELECT shard || ' ' || kind FROM cairn.provenance WHERE asset_id = %s AND amount = 10 ORDER BY time"
+    )
+    assert [it for (it,) in rows(path, story.asset)] == ["s0 lock", "s1 arrival", "s1 lock", "s2 arrival"]
+    assert rows("SELECT shard, id FROM cairn.assets") == [("s1", story.asset)]
+    assert rows("SELECT shard, name FROM cairn.classes ORDER BY name") == [("s0", "eur"), ("s0", "usd")]
+    assert rows("SELECT name, signers FROM s2.classes ORDER BY name") == [("eur", None), ("usd", None)]
+    for shard in (0, 1):
+        check(story.urls[shard], story.database, "--schema", f"s{shard}")
+        with Client(story.urls[shard]) as client:
+            for at in (None, story.database.value(f"SELECT max(height) FROM s{shard}.moves")):
+                assert_accounts_equal_the_api(client, story.database, at, f"s{shard}")
+
+    # Without shard 0, shard 1 ends before the 10 shares return, and so shard 2 before it gets them.
+    rows("DROP SCHEMA s0 CASCADE")
+    story.load(1)
+    assert rows("SELECT circulating, in_transit FROM cairn.supply") == [(70, 30)]
+    assert rows("SELECT DISTINCT waits_for FROM cairn.shards WHERE shard IS NOT NULL") == [("shard-0",)]
+
+
+def test_a_shard_has_one_schema_and_the_views_another(story: Story) -> None:
+    for settings, cause in {
+        "--schema twin --merge-into cairn": "would count twice",
+        "--schema other --merge-into s1": "for the tables of one ledger",
+        "--schema cairn": "has the views over all shards",
+    }.items():
+        line = ["sink", "postgres", "--once", *flags(story.urls[1], story.database), *settings.split()]
+        ended = cairn(*line, check=False)
+        assert ended.returncode == 10 and cause in ended.stderr, ended.stderr
+
+
+def test_a_shard_lists_each_carried_class_once(story: Story) -> None:
+    first = story.get(2, "classes?limit=1")
+    last = story.get(2, f"classes?limit=1&cursor={first['next_cursor']}")
+    assert [it["name"] for it in first["items"] + last["items"]] == ["eur", "usd"]
+    assert last["next_cursor"] is None
+
+
+def test_moved_shares_are_neither_issued_nor_retired(story: Story) -> None:
+    for shard, asset, sums in [(1, story.asset, "100 0 40 10 70"), (0, story.voucher, "0 0 10 30 20")]:
+        supply, now = (story.get(shard, f"assets/{asset}{it}") for it in ("/supply", ""))
+        assert [
+            supply[it] for it in ("issued", "retired", "moved_out", "moved_in", "circulating")
+        ] == sums.split()
+        assert now["holders_complete"]
+        assert sum(int(it["amount"]) for it in now["holders"]) == int(supply["circulating"])
+    kinds = [it["kind"] for it in story.get(1, f"accounts/{story.alice}/statement")["items"]]
+    assert kinds == ["issued", "moved_out", "moved_out", "move_refunded"]
+    assert len(story.get(1, f"transactions?asset_id={story.asset}&operation=CREATE", version=1)) == 3
+
+
+def test_a_voucher_has_its_home_and_class_but_no_issuer(story: Story, tmp_path: Path) -> None:
+    home = {"chain_id": story.home, "asset_id": story.asset}
+    origin = {"kind": "asset", "class": {"name": "eur", "version": 1}, "issuers": [], "home": home}
+    assert origin.items() <= story.get(0, f"assets/{story.voucher}").items()
+    assert story.get(0, f"classes/{story.voucher}")["name"] == "eur"
+    outputs = story.get(0, "outputs?class=eur&spent=false&include=asset")["items"]
+    assert [(it["home"], it["asset"]) for it in outputs] == 2 * [(home, origin)]
+    assert story.get(0, f"accounts/{story.alice}/balances")["items"][0]["home"] == home
+    arrived = story.get(0, f"accounts/{story.bob}/statement")["items"][0]
+    assert (arrived["kind"], arrived["counterparties"]) == ("moved_in", [])
+    assert [story.get(it, "assets/count")["count"] for it in range(3)] == [0, 1, 0]
+    assert story.get(0, "transactions/count?kind=delivery")["count"] > 0
+    assert story.get(0, "transactions/count?filter=exists asset.proof")["count"] == 0
+    # The sink has not seen the arrival when it reads these.
+    with Receiver(tmp_path) as receiver:
+        cairn(
+            *receiver.sink,
+            "--url",
+            story.urls[0],
+            "--once",
+            "--from",
+            1,
+            "--class",
+            "eur",
+            "--operation",
+            "TRANSFER",
+        )
+    events = [(it["data"].get("action"), it["data"]["asset"]) for it in receiver.accepted]
+    assert events == [(None, origin), ("move", origin)]
+
+
+def test_histories_pages_and_receipts_follow_the_asset_across(story: Story, tmp_path: Path) -> None:
+    _, lock, *_, refund = story.get(1, f"assets/{story.asset}/history")["items"]
+    arrival, *_ = story.get(0, f"assets/{story.voucher}/history")["items"]
+    assert lock["move_id"] == arrival["move_id"]
+    assert f"{story.urls[0]}/explorer/assets/{story.voucher}" in story.page(1, f"assets/{story.asset}")
+    assert f"{story.urls[1]}/explorer/assets/{story.asset}" in story.page(0, f"search?q={story.asset}")
+    for shard, path, expected in [
+        (1, f"search?q={refund['move_id']}", "It was refunded"),
+        (1, "links/shard-0", "locked 30"),
+        (0, f"receipts/{arrival['id']}", "received 30"),
+        (0, "transactions", "delivered 1 notice from shard-1"),
+        (0, f"keys/{story.bob}/statement.csv", "eur (voucher)"),
+        (2, "classes/usd", "declared on shard-0"),
+    ]:
+        assert expected in re.sub("<[^>]*>", "", story.page(shard, path))
+    for shard, step, expected in [
+        (1, lock, f"locked +30 by {story.alice} for {story.bob}"),
+        (0, arrival, f"arrived +from chain {story.home}"),
+        (1, refund, "refunded +the shares"),
+    ]:
+        (file := tmp_path / "receipt").write_text(
+            json.dumps(story.get(shard, f"transactions/{step['id']}/receipt"))
+        )
+        genesis = story.directory / ("shard-1" if shard else "") / "genesis.json"
+        assert re.search(expected, cairn("verify", "receipt", file, "--genesis", genesis).stdout)

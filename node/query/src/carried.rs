@@ -1,0 +1,25 @@
+//! The classes that a committed transaction puts in force: its own, or those that it carries to a shard.
+
+use cairn_ledger::{
+    class::Class,
+    link::Notice,
+    transaction::{Declaration, Parsed},
+};
+
+/// The versions of classes that a transaction declares or delivers, in their order.
+pub fn class_versions(transaction: &Parsed) -> Vec<Class> {
+    let carried = |notice: &Notice| {
+        let Notice::Class(text) = notice else { return None };
+        Class::parse(text).ok()
+    };
+    match transaction.declaration() {
+        Some(Declaration::Class(class)) => vec![Class::clone(class)],
+        Some(Declaration::Delivery(delivery)) => delivery.notices().filter_map(carried).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The names of the classes whose first version is among these.
+pub fn new_classes(transaction: &Parsed) -> Vec<String> {
+    class_versions(transaction).into_iter().filter(|it| it.version == 1).map(|it| it.name).collect()
+}
