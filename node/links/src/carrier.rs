@@ -109,6 +109,8 @@ impl Carrier {
         let (mut source, mut backoff) =
             (self.duty.rank as usize % self.sources.len(), Duration::ZERO);
         let mut open_from = vec![Height(0); self.sources.len()];
+        // All validators begin at once, and would all deliver the classes of a new link.
+        sleep(TICK * self.duty.rank).await;
         loop {
             let begins = self.rank() == 0 && self.following.borrow().is_none();
             let age_ms = if begins { 0 } else { self.overdue_after_ms() };

@@ -20,6 +20,10 @@ use crate::{LOG_TARGET, Linker};
 
 const FROZEN: &str = "the other ledger has had a recovery or a fork: compare both with `cairn link check`, then elect `cairn link reopen`";
 const ONE_SIDED: &str = "the other ledger has no open link to this one: moves wait for that, and are refunded after their deadline";
+const STALLED: &str = "moves get no answer: a ledger decides nothing, or the other one cannot reach this one or take them: see its status";
+
+/// The age of a move from which its link counts as stalled.
+const STALLED_AFTER_MS: u64 = 30_000;
 
 /// What the carrier of a link has found.
 #[derive(Default)]
@@ -217,6 +221,7 @@ impl Linker {
             .fold((0, now_ms), |(count, oldest), (_, it)| (count + 1, it.time_ms.min(oldest)));
         let counterpart = self.counterpart(link.chain);
         let health = counterpart.health.lock();
+        let is_stalled = link.is_open() && now_ms - oldest_ms > STALLED_AFTER_MS;
         LinkStatus {
             name: link.name.clone(),
             chain: link.chain,
@@ -225,7 +230,7 @@ impl Linker {
             open_moves,
             oldest_move_seconds: (now_ms - oldest_ms) / 1000,
             awaits_classes: link.classes && !health.had_all_classes && !is_observer,
-            problem: health.problem_of(link),
+            problem: health.problem_of(link).or(is_stalled.then(|| STALLED.to_owned())),
         }
     }
 
