@@ -93,7 +93,7 @@ fn assume_committed(view: &mut View, maker: &Admitted) {
     for (index, output) in (0..).zip(maker.outputs()) {
         let at = OutputReference { transaction: id, index };
         if let Some(state @ OutputState::Unknown) = view.outputs.get_mut(&at) {
-            *state = match maker.retired() == Some(at) {
+            *state = match maker.withdrawn() == Some(at) {
                 true => OutputState::Spent(id),
                 false => OutputState::Unspent(row_of(maker.asset(), output)),
             };
