@@ -7,7 +7,7 @@ metadata:
 spec:
   validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}]
   order: {type: TiKV}
-  store: {type: TiKV} # cannot be changed later
+  store: {type: TiKV}
   tikv:
     pdEndpoints: ["tikv-pd.tikv.svc:2379"] # the others are discovered
     keyPrefix: large # unique for each ledger in a TiKV cluster; cannot be changed

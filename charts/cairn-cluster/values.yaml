@@ -11,3 +11,7 @@ annotations: {}
 
 # Merged into the preset. Lists replace those of the preset. `kubectl explain bcc.spec` lists all fields.
 spec: {}
+
+# {shards: 2} makes a ShardedLedger instead, whose template is the preset and `spec`. Choose it at the installation.
+# `kubectl explain shardedledger.spec` lists the other fields.
+sharding: {}

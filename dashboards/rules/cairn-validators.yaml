@@ -717,3 +717,45 @@ groups:
       summary: "A prepared transaction waits for the ledger {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}"
       description: "It has waited for {{ $value | humanizeDuration }}. It keeps its locks in PostgreSQL, and holds up VACUUM in its database."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnPreparedTransactionWaiting.md"
+- name: cairn.links
+  rules:
+  - alert: CairnLinkFrozen
+    expr: |-
+      max by (namespace, cairndb_io_cluster, link) (cairn_link_frozen) == 1
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The link {{ $labels.link }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is frozen"
+      description: "The other ledger had a recovery or a fork. No shares move over the link until the members have compared both ledgers and reopened it."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLinkFrozen.md"
+  - alert: CairnMovesStuck
+    expr: |-
+      min by (namespace, cairndb_io_cluster, link) (cairn_link_oldest_move_seconds) > 300
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The link {{ $labels.link }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has moves that do not end"
+      description: "Their shares stay locked until the other ledger proves an arrival or an expiry. Usually it has no quorum, or one ledger cannot reach the other."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnMovesStuck.md"
+  - alert: CairnLinkUnchecked
+    expr: |-
+      min by (namespace, cairndb_io_cluster, link) (cairn_link_unchecked_seconds and cairn_link_open == 1 unless on (namespace, cairndb_io_cluster, cairndb_io_validator) cairn_observer == 1) > 600
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The link {{ $labels.link }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} does not follow the other ledger"
+      description: "No validator has seen the other ledger for ten minutes. Nothing arrives from it, and the link may trust validators that have left."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLinkUnchecked.md"
+  - alert: CairnLinkNotElected
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_links_file_problem) == 1
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} lacks a link that it is configured with"
+      description: "Its file of links is invalid, or a link of it cannot be elected. Its status has the reason."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLinkNotElected.md"

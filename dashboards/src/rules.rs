@@ -4,11 +4,12 @@
 //! BlockchainCluster, the unit tests for `promtool`, and the table in docs/reference/alerts.md.
 //!
 //! This file has the model of a rule. `chain`, `order`, `validators`, `volumes`, `store`, `service`, `observers`,
-//! `retention`, `sinks` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
+//! `retention`, `sinks`, `links` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
 //! `write` writes the rule files, and `promtool` the unit tests.
 
 mod chain;
 mod healthy;
+mod links;
 mod observers;
 mod operator;
 mod order;
@@ -191,6 +192,7 @@ pub fn validators() -> Vec<Group> {
         Group { recordings: service::recordings(), ..group("service", service::ALERTS) },
         group("observers", observers::ALERTS),
         group("sinks", sinks::ALERTS),
+        group("links", links::ALERTS),
     ]
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn bundle(cluster: &Cluster, namespace: &str, folder: &Path) -> anyho
     }
     fs::create_dir_all(folder)?;
     let mut bundle = Bundle { cluster, namespace, folder, missing: vec![] };
-    let kinds = "blockchainclusters,ledgerbackups,ledgerbackupschedules,ledgerrestorerehearsals,jobs,statefulsets,pods,services,endpointslices,configmaps,\
+    let kinds = "shardedledgers,blockchainclusters,ledgerbackups,ledgerbackupschedules,ledgerrestorerehearsals,jobs,statefulsets,pods,services,endpointslices,configmaps,\
                  persistentvolumeclaims,poddisruptionbudgets,networkpolicies,jobs";
     bundle.save("objects.yaml", &["get", kinds, "-o", "yaml"])?;
     bundle.save("objects.txt", &["get", kinds, "-o", "wide"])?;

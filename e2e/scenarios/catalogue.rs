@@ -21,6 +21,7 @@ mod prometheus;
 mod protocol;
 mod recovery;
 mod service;
+mod shards;
 mod successors;
 mod tikv;
 mod upgrade;
@@ -157,6 +158,12 @@ pub(crate) const ALL: &[Definition] = &[
         title: "a founder returns with new keys, a member key is rotated, all founders are replaced, and empty volumes still join",
         alone: true,
         run: successors::run,
+    },
+    Definition {
+        name: "shards",
+        title: "two shards get a third while clients write and shares move; a validator of each is killed",
+        alone: true,
+        run: shards::run,
     },
     Definition {
         name: "drain",

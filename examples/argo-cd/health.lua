@@ -1,4 +1,4 @@
--- The health of a BlockchainCluster in Argo CD. docs/guides/kubernetes-gitops.md says how to install it.
+-- The health of a BlockchainCluster or ShardedLedger in Argo CD. docs/guides/kubernetes-gitops.md says how to install it.
 local status = obj.status or {}
 local conditions = {}
 for _, condition in ipairs(status.conditions or {}) do
@@ -16,18 +16,20 @@ end
 if conditions.Ready == nil or status.observedGeneration ~= obj.metadata.generation then
   return { status = "Progressing", message = "the operator has not seen this spec yet" }
 end
-local progress = conditions.Progressing.reason
+local progress = (conditions.Progressing or conditions.Ready).reason
 if is("Stalled", "True") then
   return health("Degraded", "Stalled")
 elseif is("Suspended", "True") then
   return health("Suspended", "Suspended")
+elseif progress == "Suspended" then
+  return health("Suspended", "Ready")
 elseif is("Progressing", "True") then
   return health("Progressing", "Ready")
 elseif is("Available", "False") or is("Degraded", "True") or is("StorageHealthy", "False")
     or is("CertificatesValid", "False") then
   return health("Degraded", "Ready")
 elseif progress == "Paused" or progress == "AwaitingApproval" or progress == "AwaitingDeletion" then
-  return health("Suspended", "Progressing")
+  return health("Suspended", conditions.Progressing and "Progressing" or "Ready")
 elseif is("Ready", "True") then
   return health("Healthy", "Ready")
 end

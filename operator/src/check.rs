@@ -29,6 +29,7 @@ mod observers;
 mod order;
 mod requests;
 mod spec;
+mod store;
 mod unlisted;
 mod volumes;
 mod written;
@@ -41,6 +42,7 @@ pub(crate) use membership::{
 pub use observers::ExistingObservers;
 pub(crate) use observers::observer_key;
 pub use order::{Backend, OrderChange};
+pub use store::StoreChange;
 
 /// A spec that passed the checks.
 #[derive(Clone, Debug)]
@@ -86,6 +88,8 @@ pub struct Checked {
     pub observers: ExistingObservers,
     /// How far the validators are on their way to `spec.order`.
     pub order_change: OrderChange,
+    /// How far they are on their way to `spec.store`.
+    pub store_change: StoreChange,
     /// Validators whose volume and pod are not changed, and why.
     pub barred: BTreeMap<String, Refusal>,
     /// Fields that cannot be carried out, and why.
@@ -96,7 +100,8 @@ impl Checked {
     /// The backend that a validator gets now.
     #[must_use]
     pub fn backend_of(&self, validator: &ValidatorSpec) -> Backend {
-        let interim = self.order_change.interim.get(&validator.name);
+        let interim = self.store_change.interim.get(&validator.name);
+        let interim = interim.or_else(|| self.order_change.interim.get(&validator.name));
         interim.cloned().unwrap_or_else(|| Backend::of(&self.spec))
     }
 
@@ -219,6 +224,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         membership,
         observers: observers::existing(cluster, &name, observed),
         order_change: OrderChange::default(),
+        store_change: StoreChange::default(),
         barred: BTreeMap::new(),
         skipped,
         name,
@@ -231,10 +237,18 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     member_keys::hold_changes(&mut checked, observed);
     let barred = volumes::barred(&checked, observed);
     checked.barred.extend(barred);
-    let (change, held) = order::next_step(&checked, status.and_then(|it| it.order), observed);
-    checked.order_change = change;
-    checked.skipped.extend(held);
+    choose_backends(&mut checked, cluster, observed);
     Ok(checked)
+}
+
+/// Decides the order of each validator, and then its store, which may need TiKV for longer.
+fn choose_backends(checked: &mut Checked, cluster: &BlockchainCluster, observed: &Observed) {
+    let status = cluster.status.as_ref();
+    let (change, order_held) = order::next_step(checked, status.and_then(|it| it.order), observed);
+    checked.order_change = change;
+    let (change, store_held) = store::next_step(checked, status.and_then(|it| it.store), observed);
+    checked.store_change = change;
+    checked.skipped.extend(order_held.into_iter().chain(store_held));
 }
 
 /// Two ledgers with one prefix would overwrite each other. The cluster that had it first keeps it.

@@ -1,5 +1,5 @@
 //! The custom resource `BlockchainCluster`: [`spec`] is written by users, [`status`] by the
-//! operator; and those of [`backup`]. [`definition`] makes the CRDs from these types; `cairn-operator crds` writes it into
+//! operator; and those of [`backup`] and [`sharded`]. [`definition`] makes the CRDs from these types; `cairn-operator crds` writes it into
 //! `crds/`. The schema and the CEL rules of `rules` reject invalid objects before the operator sees
 //! them.
 
@@ -10,10 +10,12 @@ pub mod spec;
 pub mod api;
 pub mod backend;
 pub mod backup;
+pub mod links;
 pub mod observers;
 pub mod rehearsal;
 pub mod retention;
 pub mod running;
+pub mod sharded;
 pub mod signer;
 pub mod sinks;
 pub mod storage;
@@ -29,10 +31,12 @@ pub use api::*;
 pub use backend::*;
 pub use backup::*;
 pub use definition::{ANNOTATION_SCHEMA, crd, crds, schema_hash};
+pub use links::*;
 pub use observers::*;
 pub use rehearsal::*;
 pub use retention::*;
 pub use running::*;
+pub use sharded::*;
 pub use signer::*;
 pub use sinks::*;
 pub use spec::*;

@@ -3,7 +3,8 @@
 //! A reconciliation has five steps, each in a module of its own: [`observe`],
 //! [`check`](check::check), [`plan`](plan::plan), [`apply`], [`report`](report::report). `check`,
 //! `plan` and `report` are pure; only `observe` and `apply` use a Kubernetes client. [`reconcile`]
-//! calls them in order. [`backup`] has the decisions about backups, which are pure as well.
+//! calls them in order. [`backup`] and [`shards`] have the decisions about the other resources, which
+//! are pure as well.
 
 pub mod reconcile;
 
@@ -22,6 +23,7 @@ pub mod observe;
 pub mod plan;
 pub mod plugin;
 pub mod report;
+pub mod shards;
 pub mod votes;
 
 pub mod render;

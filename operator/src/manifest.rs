@@ -131,18 +131,14 @@ impl Manifest {
     /// The manifest as it is sent, with its hash as an annotation.
     #[must_use]
     pub fn annotated(&self) -> Value {
-        let mut value = self.value.clone();
-        // `IndexMut` creates missing objects.
-        value["metadata"]["annotations"][ANNOTATION_APPLIED] = self.hash().into();
-        value
+        annotated(&self.value)
     }
 
     /// Whether the existing object differs: another manifest was applied last, or a field of this
     /// one was changed. Fields that others added do not count.
     #[must_use]
     pub fn differs(&self, live: &Value) -> bool {
-        live["metadata"]["annotations"][ANNOTATION_APPLIED] != self.hash().as_str()
-            || !compare::is_within(&self.value, live)
+        differs(&self.value, live)
     }
 
     /// The fields in which an object differs although this manifest was applied last, if any.
@@ -174,6 +170,20 @@ impl Mutation {
 
 /// Mutations by kind and name of their objects.
 pub type Mutations = BTreeMap<(Kind, String), Mutation>;
+
+/// As [`Manifest::annotated`], for an object of any kind.
+pub(crate) fn annotated(object: &Value) -> Value {
+    let mut value = object.clone();
+    // `IndexMut` creates missing objects.
+    value["metadata"]["annotations"][ANNOTATION_APPLIED] = hash(object).into();
+    value
+}
+
+/// As [`Manifest::differs`], for an object of any kind.
+pub(crate) fn differs(object: &Value, live: &Value) -> bool {
+    live["metadata"]["annotations"][ANNOTATION_APPLIED] != hash(object).as_str()
+        || !compare::is_within(object, live)
+}
 
 /// The first 16 hexadecimal digits of the SHA-256 of a value with its keys sorted.
 pub(crate) fn hash(value: &Value) -> String {

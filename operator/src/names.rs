@@ -26,6 +26,8 @@ pub const LABEL_REHEARSAL_OF: &str = "cairndb.io/rehearsal-of";
 pub const LABEL_REHEARSAL: &str = "cairndb.io/rehearsal-uid";
 /// Label of LedgerBackups and their Jobs: the schedule that made them.
 pub const LABEL_SCHEDULE: &str = "cairndb.io/schedule";
+/// Label of the objects of a ShardedLedger: its name.
+pub const LABEL_SHARDED_LEDGER: &str = "cairndb.io/sharded-ledger";
 /// Annotation: the hash of the manifest that was applied last.
 pub const ANNOTATION_APPLIED: &str = "cairndb.io/applied";
 /// Annotation of pod templates: a hash of the configuration, so that a changed one replaces the
@@ -72,6 +74,12 @@ pub const BACKUP_RESULT_KEY: &str = "result.json";
 pub const ADDRESSES_KEY: &str = "addresses.toml";
 /// Key of the admitted observers, in the same ConfigMap.
 pub const OBSERVERS_KEY: &str = "observers.toml";
+/// Key of the links to other ledgers, in the same ConfigMap.
+pub const LINKS_KEY: &str = "links.toml";
+/// Key of their certificate authorities, in the same ConfigMap.
+pub const LINKS_CA_KEY: &str = "links-ca.crt";
+/// Key of the list in [`shard_list`].
+pub const SHARDS_KEY: &str = "shards.json";
 /// Name of the volume with the Secret of the member key.
 pub const VOLUME_MEMBER_KEY: &str = "member-key";
 /// The container that runs the validator.
@@ -261,6 +269,12 @@ impl ClusterName {
         ]);
         labels
     }
+}
+
+/// The ConfigMap with a ShardedLedger's list for clients.
+#[must_use]
+pub fn shard_list(ledger: &str) -> String {
+    format!("{ledger}-shards")
 }
 
 /// Labels as the text of a selector: `a=b,c=d`.

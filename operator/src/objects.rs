@@ -12,6 +12,7 @@ mod config;
 mod connection;
 mod disruption;
 mod ingress;
+mod links;
 mod members;
 mod monitoring;
 mod network;
@@ -26,6 +27,7 @@ mod validator;
 use serde_json::{Value, json};
 
 pub(crate) use config::{DATA_DIRECTORY, member_key_path};
+pub(crate) use connection::client_url;
 pub use disruption::MissingVotes;
 pub(crate) use network::dns_rule;
 pub(crate) use overrides::merge;

@@ -10,7 +10,7 @@ pub(crate) mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_api_types::{NodeIdentity, NodeStatus, ObserverState, SinkStatus};
+use cairn_api_types::{NodeIdentity, NodeStatus, ObserverState, SinkStatus, links::LinkStatus};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
@@ -141,6 +141,16 @@ pub struct NodeReport {
     pub observer: Option<ObserverState>,
     /// The sinks that an observer runs.
     pub sinks: Vec<SinkStatus>,
+    /// The store that it uses, as in `cairn.toml`. Versions that cannot change it do not report it.
+    pub store: Option<String>,
+    /// The progress of a change of its store.
+    pub store_change: Option<String>,
+    /// Its links to other ledgers, without the moves and the carrier, which change all the time.
+    pub links: Vec<LinkStatus>,
+    /// Why the links cannot become those of the spec.
+    pub links_problem: Option<String>,
+    /// The heights of the chain's recoveries.
+    pub recoveries: Vec<u64>,
     /// Its version.
     pub version: String,
 }
@@ -154,6 +164,8 @@ impl NodeReport {
         relayed_validators.retain(|name| {
             !status.peers.is_empty() && *name != status.validator && !status.peers.contains(name)
         });
+        let steady =
+            |link| LinkStatus { carrying: false, open_moves: 0, oldest_move_seconds: 0, ..link };
         Self {
             relayed_validators,
             phase: status.phase.to_string(),
@@ -187,6 +199,11 @@ impl NodeReport {
             signer_problem: status.signer_problem,
             sinks: if status.observer.is_some() { status.sinks } else { vec![] },
             observer: status.observer.map(|observer| observer.state),
+            store: status.store,
+            store_change: status.store_change,
+            links: status.ledger_links.into_iter().map(steady).collect(),
+            links_problem: status.links_problem,
+            recoveries: status.recoveries,
             version: status.version,
         }
     }

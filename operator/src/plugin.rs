@@ -4,11 +4,13 @@
 //! `kubectl` runs it, `status` lays out the state of a ledger, `advice` has the next step for each reason of
 //! a condition, `details` reads what the status of the object lacks, `report` collects what a bug report
 //! needs, `validators` changes them, `entry` describes them to others, and `forward` reaches their ports.
+//! `shards` shows and uses a ShardedLedger.
 
 use std::{ffi::OsString, process::Command as Process};
 
 use clap::{Args, Parser, Subcommand};
 use jiff::Timestamp;
+use kube::ResourceExt;
 use serde_json::json;
 
 use crate::{
@@ -25,6 +27,7 @@ mod forward;
 mod kubectl;
 mod recover;
 mod report;
+mod shards;
 pub mod status;
 mod validators;
 
@@ -49,7 +52,7 @@ pub struct Arguments {
 enum Command {
     /// Show the state of a ledger, and what to do next
     Status {
-        /// The BlockchainCluster [default: all of the namespace]
+        /// The BlockchainCluster or ShardedLedger [default: all of the namespace]
         ledger: Option<String>,
     },
     /// Let a supervised update go on
@@ -98,7 +101,7 @@ enum Command {
     },
     /// Run another command of `cairn` against the ledger, for example `kubectl cairn run demo asset list`
     Run {
-        /// The BlockchainCluster
+        /// The BlockchainCluster or ShardedLedger
         ledger: String,
         /// The command and its flags
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
@@ -184,7 +187,13 @@ impl Arguments {
             Command::Top { ledger } => return top(&kubectl, &ledger),
             Command::Report { ledger } => report::write(&kubectl, &kubectl.ledger(&ledger)?)?,
             Command::Run { ledger, command } => {
-                return run(&kubectl, &kubectl.ledger(&ledger)?, &command);
+                return match kubectl.ledger(&ledger) {
+                    Ok(cluster) => run(&kubectl, &cluster, &command),
+                    Err(why) => {
+                        let sharded = shards::find(&kubectl, Some(&ledger)).pop().ok_or(why)?;
+                        shards::run(&kubectl, &sharded.name_any(), &command)
+                    }
+                };
             }
             Command::Other(command) => return run_on_the_only_ledger(kubectl, command),
             Command::Backup(arguments) => return backup::run(&kubectl, &arguments),
@@ -196,19 +205,22 @@ impl Arguments {
 
 /// The exit code is 1 if a ledger is not ready, for scripts.
 fn show(kubectl: &Kubectl, ledger: Option<&str>) -> Result<u8, String> {
+    let sharded = shards::find(kubectl, ledger);
     let clusters = match ledger {
-        Some(name) => vec![kubectl.ledger(name)?],
+        Some(name) if sharded.is_empty() => vec![kubectl.ledger(name)?],
+        Some(name) => Vec::from_iter(kubectl.ledger(name).ok()),
         None => kubectl.ledgers()?,
     };
-    if clusters.is_empty() {
+    if clusters.is_empty() && sharded.is_empty() {
         return Err(
             "there is no BlockchainCluster in this namespace: --namespace names another".into()
         );
     }
     let screen = |it| status::screen(it, &Details::read(kubectl, it), Timestamp::now());
-    let screens: Vec<_> = clusters.iter().map(screen).collect();
+    let screens: Vec<_> =
+        sharded.iter().map(shards::screen).chain(clusters.iter().map(screen)).collect();
     print!("{}", screens.join("\n"));
-    Ok(u8::from(!clusters.iter().all(status::is_ready)))
+    Ok(u8::from(!clusters.iter().all(status::is_ready) || !sharded.iter().all(shards::is_ready)))
 }
 
 /// Asks on the terminal. The end of the input is a no.
@@ -251,6 +263,11 @@ fn addresses(forwards: &[Forward]) -> String {
 fn run_on_the_only_ledger(mut kubectl: Kubectl, command: Vec<OsString>) -> Result<u8, String> {
     let command = kubectl.0.take_flags(command);
     let clusters = kubectl.ledgers()?;
+    if let Some(parent) = clusters.first().and_then(shards::parent)
+        && clusters.iter().all(|it| shards::parent(it) == Some(parent))
+    {
+        return shards::run(&kubectl, parent, &command);
+    }
     let [cluster] = clusters.as_slice() else {
         return Err(format!(
             "this namespace has {} BlockchainClusters: name one, as in kubectl cairn run LEDGER asset list",
@@ -261,6 +278,12 @@ fn run_on_the_only_ledger(mut kubectl: Kubectl, command: Vec<OsString>) -> Resul
 }
 
 fn run(kubectl: &Kubectl, cluster: &BlockchainCluster, command: &[OsString]) -> Result<u8, String> {
+    let forward = forward_api(kubectl, cluster)?;
+    let url = format!("http://127.0.0.1:{}", forward.port);
+    cairn(program().args(command).env_remove("CAIRN_SHARDS").env("CAIRN_URL", url))
+}
+
+fn forward_api(kubectl: &Kubectl, cluster: &BlockchainCluster) -> Result<Forward, String> {
     let ledger = cluster_name(cluster).name;
     if cluster.spec.api.tls.is_some() {
         return Err(format!(
@@ -269,9 +292,7 @@ fn run(kubectl: &Kubectl, cluster: &BlockchainCluster, command: &[OsString]) -> 
     }
     let object = format!("service/{}", cluster_name(cluster).api());
     let (kubectl, namespace) = (kubectl.clone(), cluster_name(cluster).namespace);
-    let forward = Remote { kubectl, namespace, object, port: PORT_API }.forward()?;
-    let url = format!("http://127.0.0.1:{}", forward.port);
-    cairn(program().args(command).env("CAIRN_URL", url))
+    Remote { kubectl, namespace, object, port: PORT_API }.forward()
 }
 
 /// The `cairn` beside this program, where krew puts it, or else that of the PATH.

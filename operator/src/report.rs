@@ -24,6 +24,7 @@ mod elections;
 mod events;
 mod federation;
 mod gitops;
+mod links;
 mod members;
 mod membership;
 mod observers;
@@ -161,6 +162,8 @@ pub fn report(
         leader: leader(input.observed).map(str::to_owned),
         trust: has_validators.then(|| federation::trust(&input)),
         observers: observers::status(&input),
+        open_links: links::open(&input),
+        recoveries: links::recoveries(&input).unwrap_or(before.recoveries),
         certificates: certificates::certificates(&input),
         conditions: conditions::conditions(&input),
         members,
@@ -169,6 +172,7 @@ pub fn report(
         chain_id: before.chain_id,
         updated_validators: before.updated_validators,
         order: before.order,
+        store: before.store,
         image: before.image,
         default_image: before.default_image,
         operation: before.operation,
@@ -176,6 +180,7 @@ pub fn report(
     if let Outcome::Planned { checked, plan, .. } = outcome {
         status.updated_validators = count(plan.updated);
         status.order = checked.order_change.completed;
+        status.store = checked.store_change.state;
         status.image = Some(checked.image.clone());
         status.default_image = Some(checked.default_image.clone());
         status.operation = plan.operation.clone();

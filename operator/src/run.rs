@@ -4,8 +4,10 @@
 mod backups;
 pub mod command;
 mod context;
+mod namespaces;
 mod polling;
 pub(crate) mod queue;
+mod shards;
 mod unchanged;
 
 use std::{
@@ -196,11 +198,13 @@ impl Operator {
         let (client, cache) = (self.client.clone(), self.watches.cache.clone());
         let backups =
             BackupController::new(client, cache, self.metrics.clone(), self.settings.clone());
+        let shards = shards::run(self.client.clone(), self.metrics.clone(), self.settings.clone());
         let mut stopped = stopped;
         workers.spawn(async move {
             tokio::select! {
                 _ = stopped.wait_for(|stopped| *stopped) => {}
                 () = backups.run() => {}
+                () = shards => {}
             }
         });
         Workers { workers, stop }

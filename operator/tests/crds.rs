@@ -61,21 +61,23 @@ const INTRODUCTION: &str = "\
 # Custom resources
 
 The fields of [BlockchainCluster](#blockchaincluster) (`bcc`), [LedgerBackup](#ledgerbackup),
-[LedgerBackupSchedule](#ledgerbackupschedule) and [LedgerRestoreRehearsal](#ledgerrestorerehearsal),
-`cairndb.io/v1alpha1`. Generated from
+[LedgerBackupSchedule](#ledgerbackupschedule), [LedgerRestoreRehearsal](#ledgerrestorerehearsal) and
+[ShardedLedger](#shardedledger), `cairndb.io/v1alpha1`. Generated from
 `operator/src/crd` by `make crds`. `kubectl explain bcc.spec` shows the same descriptions;
 `examples/` has a commented manifest for each common setup.
 
 A field of an object or a list stands below it: `validators[].name` is the name of one validator.
 ";
 
-/// Fields whose content Kubernetes defines, with the name of the type there, and open objects, whose schema
+/// Fields whose content Kubernetes or another section defines, with the name of the type there, and open objects, whose schema
 /// lists only what they refuse.
-const DEFINED_ELSEWHERE: [(&str, &str); 6] = [
+const DEFINED_ELSEWHERE: [(&str, &str); 8] = [
     ("apiFrom", "list of NetworkPolicyPeer"),
+    ("backupSchedule", "spec of a LedgerBackupSchedule"),
     ("config", "object"),
     ("metricsFrom", "list of NetworkPolicyPeer"),
     ("podOverrides", "PodTemplateSpec"),
+    ("template", "spec of a BlockchainCluster"),
     ("tolerations", "list of Toleration"),
     ("topologySpreadConstraints", "list of TopologySpreadConstraint"),
 ];

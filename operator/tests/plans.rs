@@ -28,8 +28,14 @@ mod refusals;
 mod released;
 #[path = "simulation/serving.rs"]
 mod serving;
+#[cfg(test)]
+#[path = "simulation/shards.rs"]
+mod shards;
 #[path = "simulation/mod.rs"]
 mod simulation;
+#[cfg(test)]
+#[path = "simulation/stores.rs"]
+mod stores;
 
 use std::{error::Error, fmt::Write as _, fs, path::Path};
 

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: f5bddeb2e340fdf1e477b2d25a4f3de3
+    cairndb.io/schema-hash: b16050edc129a31f3347a951ff247aa8
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -917,6 +917,134 @@ spec:
                         digit or _, for example "0.1.0"
                       rule: self.matches('^[A-Za-z0-9_][-A-Za-z0-9_.]*$')
                 type: object
+              links:
+                description: >-
+                  Links to other ledgers, over which assets move; see
+                  docs/guides/kubernetes-shards.md. They need protocol 3. None by default.
+                properties:
+                  caBundle:
+                    description: >-
+                      The certificate authorities of the other ledgers' APIs, in PEM. The public ones
+                      by default.
+                    maxLength: 32768
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be certificates in PEM, without a private key
+                      rule: self.contains('-----BEGIN CERTIFICATE-----') && !self.contains('PRIVATE KEY')
+                  keysSecretName:
+                    description: >-
+                      A Secret with API keys of the other ledgers, each with the right to read.
+                      Another name restarts the validators, one at a time. None by default.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  ledgers:
+                    description: "The links that the validators vote for, each with a unique name: at most 64. A change restarts no validator. Removing an entry closes no link. None by default."
+                    items:
+                      description: >-
+                        A link. All organisations need the same values, except for connect, cluster and
+                        apiKey.
+                      properties:
+                        apiKey:
+                          description: The key in the Secret keysSecretName that holds the API key. None by default.
+                          maxLength: 253
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                            rule: self.matches('^[-._a-zA-Z0-9]+$')
+                        cap:
+                          description: The most shares of each asset that may be across the link. No limit by default.
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        chainId:
+                          description: The chain id of the other ledger.
+                          maxLength: 64
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a chain id is 64 of 0-9 and a-f, as in status.chainId and genesis.json
+                            rule: self.matches('^[0-9a-f]{64}$')
+                        classes:
+                          default: false
+                          description: >-
+                            Whether classes and the policy come from the other ledger, which is the first
+                            shard. False by default.
+                          type: boolean
+                        cluster:
+                          description: >-
+                            The BlockchainCluster of the other ledger, if it is in this namespace. Its
+                            validators may use this API whatever networkPolicy.apiFrom says. None by default.
+                          maxLength: 30
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                            rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        connect:
+                          description: The URLs that the validators of this object connect to. urls by default.
+                          items:
+                            maxLength: 256
+                            type: string
+                          maxItems: 32
+                          type: array
+                          x-kubernetes-list-type: atomic
+                          x-kubernetes-validations:
+                          - message: >-
+                              a URL begins with http:// or https:// and has no credentials, for example
+                              "https://ledger.example"
+                            rule: self.all(u, u.matches('^https?://[^ @?#]+$'))
+                        name:
+                          description: "Its name on this ledger: a DNS label of at most 63 characters."
+                          maxLength: 63
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a name must be a-z, 0-9 and -, without - at either end, for example "partners"
+                            rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                        recoveries:
+                          description: >-
+                            Heights of the recoveries that the other ledger had before the link is made.
+                            None by default.
+                          items:
+                            minimum: 0
+                            type: integer
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        shard:
+                          default: false
+                          description: Whether both ledgers are shards of one. False by default.
+                          type: boolean
+                        urls:
+                          description: "URLs of the other ledger's API: 1 to 32."
+                          items:
+                            maxLength: 256
+                            type: string
+                          maxItems: 32
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                          x-kubernetes-validations:
+                          - message: >-
+                              a URL begins with http:// or https:// and has no credentials, for example
+                              "https://ledger.example"
+                            rule: self.all(u, u.matches('^https?://[^ @?#]+$'))
+                      required:
+                      - chainId
+                      - name
+                      - urls
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                type: object
+                x-kubernetes-validations:
+                - message: "apiKey names a key of a Secret: set keysSecretName"
+                  rule: >-
+                    has(self.keysSecretName) || !has(self.ledgers) || self.ledgers.all(l,
+                    !has(l.apiKey))
               monitoring:
                 default:
                   podMonitor: false
@@ -1831,6 +1959,13 @@ spec:
                             - key
                             - name
                             type: object
+                          mergeInto:
+                            description: >-
+                              A schema with views over the schemas of all shards. A ShardedLedger sets it.
+                              None by default.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
                           readerKeySecret:
                             description: >-
                               A Secret with the file of a reader's keys. The tables have the fields that are
@@ -2437,20 +2572,17 @@ spec:
               store:
                 default:
                   type: Embedded
-                description: Where blocks and state are stored. Cannot be changed.
+                description: >-
+                  Where blocks and state are stored. After a change each validator copies them
+                  while it votes.
                 properties:
                   type:
                     default: Embedded
-                    description: >-
-                      Embedded (on each validator's volume) or TiKV. Embedded by default. Cannot be
-                      changed.
+                    description: Embedded (on each validator's volume) or TiKV. Embedded by default.
                     enum:
                     - Embedded
                     - TiKV
                     type: string
-                    x-kubernetes-validations:
-                    - message: "store.type is immutable: the blocks of a chain cannot be moved"
-                      rule: self == oldSelf
                 type: object
               suspend:
                 default: false
@@ -2982,6 +3114,8 @@ spec:
               rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
             - message: each of retention.except must be the name of one of spec.validators
               rule: "!has(self.retention) || !has(self.retention.except) || self.retention.except.all(e, self.validators.exists(v, v.name == e))"
+            - message: "links need validators that vote for them: remove links"
+              rule: "!has(self.links) || self.validators.size() > 0"
             - fieldPath: .validators
               message: >-
                 name at least one validator; an object of observers only needs observers.peers
@@ -3189,6 +3323,12 @@ spec:
                     description: The label selector of the pods, for autoscalers.
                     type: string
                 type: object
+              openLinks:
+                description: Names of the links of spec.links that are open and work.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               operation:
                 description: The validator that is being changed. Only one is changed at a time.
                 properties:
@@ -3237,11 +3377,23 @@ spec:
                 description: Number of validators that are ready.
                 minimum: 0
                 type: integer
+              recoveries:
+                description: >-
+                  With spec.links, the heights of the chain's recoveries, which a new link to it
+                  names.
+                items:
+                  minimum: 0
+                  type: integer
+                type: array
+                x-kubernetes-list-type: atomic
               restored:
                 description: >-
                   Whether the chain of spec.bootstrap.restore has had a quorum again. From then
                   on the backup is not read.
                 type: boolean
+              store:
+                description: "Where the validators have their blocks: Embedded, TiKV, or Mixed during a change. Absent if their image cannot change its store."
+                type: string
               trust:
                 description: How the voting power is distributed over organisations.
                 properties:
@@ -3297,9 +3449,6 @@ spec:
           rule: "!has(self.spec.admittedObservers) || self.spec.admittedObservers.all(o, o.name != self.metadata.name + '-observers')"
         - message: "spec.chain.chainId is immutable: once there is a genesis, only the value of status.chainId is valid; create another object for another chain"
           rule: "has(oldSelf.spec.chain.chainId) ? has(self.spec.chain.chainId) && self.spec.chain.chainId == oldSelf.spec.chain.chainId : !has(self.spec.chain.chainId) || !has(self.status) || !has(self.status.chainId) || self.status.chainId == self.spec.chain.chainId"
-        - fieldPath: .spec.bootstrap
-          message: "a backup is restored to volumes, not to TiKV: leave out order, store and tikv"
-          rule: "!has(self.spec.bootstrap.restore) || !has(self.spec.tikv) || (has(self.status) && has(self.status.restored) && self.status.restored)"
     selectableFields:
     - jsonPath: .spec.order.type
     - jsonPath: .spec.store.type

@@ -1255,3 +1255,59 @@ tests:
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical","sink":"postgres"}
       exp_annotations: {"description":"It has waited for 5m 0s. It keeps its locks in PostgreSQL, and holds up VACUUM in its database.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnPreparedTransactionWaiting.md","summary":"A prepared transaction waits for the ledger ledgers/demo"}
+- name: "CairnLinkFrozen: the other ledger was restored"
+  interval: 1m
+  input_series:
+  - series: 'cairn_link_frozen{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",link="partners"}'
+    values: '0+0x5 1+0x40'
+  - series: 'cairn_link_frozen{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",link="partners"}'
+    values: '0+0x5 1+0x40'
+  alert_rule_test:
+  - eval_time: 40m
+    alertname: CairnLinkFrozen
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","link":"partners","namespace":"ledgers","severity":"critical"}
+      exp_annotations: {"description":"The other ledger had a recovery or a fork. No shares move over the link until the members have compared both ledgers and reopened it.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLinkFrozen.md","summary":"The link partners of ledgers/demo is frozen"}
+- name: "CairnMovesStuck: the other ledger is down"
+  interval: 1m
+  input_series:
+  - series: 'cairn_link_oldest_move_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",link="partners"}'
+    values: '900+0x45'
+  - series: 'cairn_link_oldest_move_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",link="partners"}'
+    values: '900+0x45'
+  alert_rule_test:
+  - eval_time: 40m
+    alertname: CairnMovesStuck
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","link":"partners","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"Their shares stay locked until the other ledger proves an arrival or an expiry. Usually it has no quorum, or one ledger cannot reach the other.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnMovesStuck.md","summary":"The link partners of ledgers/demo has moves that do not end"}
+- name: "CairnLinkUnchecked: an API key was revoked"
+  interval: 1m
+  input_series:
+  - series: 'cairn_link_unchecked_seconds{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",link="partners"}'
+    values: '900+0x45'
+  - series: 'cairn_link_unchecked_seconds{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",link="partners"}'
+    values: '900+0x45'
+  - series: 'cairn_link_open{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice",link="partners"}'
+    values: '1+0x45'
+  - series: 'cairn_link_open{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice",link="partners"}'
+    values: '1+0x45'
+  alert_rule_test:
+  - eval_time: 40m
+    alertname: CairnLinkUnchecked
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","link":"partners","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"No validator has seen the other ledger for ten minutes. Nothing arrives from it, and the link may trust validators that have left.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLinkUnchecked.md","summary":"The link partners of ledgers/demo does not follow the other ledger"}
+- name: "CairnLinkNotElected: the chain id is wrong"
+  interval: 1m
+  input_series:
+  - series: 'cairn_links_file_problem{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x45'
+  - series: 'cairn_links_file_problem{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1+0x45'
+  alert_rule_test:
+  - eval_time: 40m
+    alertname: CairnLinkNotElected
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"warning"}
+      exp_annotations: {"description":"Its file of links is invalid, or a link of it cannot be elected. Its status has the reason.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLinkNotElected.md","summary":"alice of ledgers/demo lacks a link that it is configured with"}

@@ -1,6 +1,7 @@
 //! The dashboard of one cluster.
 
 mod consensus;
+mod links;
 mod mempool;
 mod mesh;
 mod overview;
@@ -62,5 +63,6 @@ pub(super) fn dashboard() -> Dashboard {
     .row(store::tikv())
     .row(mesh::row().without_observers())
     .row(readers::row())
+    .row(links::row().without_observers())
     .row(process::row())
 }

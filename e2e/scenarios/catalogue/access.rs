@@ -55,6 +55,7 @@ fn is_forbidden<T>(answer: &anyhow::Result<T>) -> bool {
 const ASKED: &[(&str, &str, &str, bool)] = &[
     ("patch", "statefulsets.apps", "", true),
     ("patch", "blockchainclusters.cairndb.io", "status", true),
+    ("delete", "blockchainclusters.cairndb.io", "", false),
     ("get", "secrets", "", false),
     ("list", "secrets", "", false),
     ("create", "pods", "", false),

@@ -18,6 +18,9 @@ pub(super) const RESULT: &str = "--result=/dev/termination-log";
 /// Further pods after one that failed. A backup continues where the last one stopped.
 const RETRIES: u32 = 2;
 
+/// Where `verify` keeps the ids and outputs of a large ledger.
+const SCRATCH: &str = "/scratch";
+
 /// Where the clouds give credentials to pods, in plain HTTP. Earlier images would ask them through the proxy.
 const METADATA_HOSTS: [&str; 5] = [
     "169.254.169.254",
@@ -62,9 +65,17 @@ impl JobPod<'_> {
             container["resources"] = json!(self.resources);
             backup_container::trust_ca(self.place, container);
         }
-        let last = containers.pop();
         let mut volumes = backup_container::volumes(self.place);
         volumes.extend(self.volume);
+        if let Some(verify) = containers.iter_mut().find(|it| it["name"] == "verify") {
+            let scratch = json!({
+                "env": [{ "name": "CAIRN_SCRATCH", "value": SCRATCH }],
+                "volumeMounts": [{ "name": "scratch", "mountPath": SCRATCH }],
+            });
+            merge(verify, &scratch);
+            volumes.push(json!({ "name": "scratch", "emptyDir": {} }));
+        }
+        let last = containers.pop();
         let mut metadata = json!({ "labels": self.labels });
         if let Some(ledger) = ledger {
             add_common_metadata(ledger, &mut metadata);

@@ -16,11 +16,13 @@ use crate::{
     observe::Observed,
 };
 
-/// The order of a validator, and the TiKV cluster that its order or its store uses.
+/// The order and the store of a validator, and the TiKV cluster that they use.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Backend {
     /// What orders its transactions.
     pub order: OrderKind,
+    /// Where it keeps blocks and state.
+    pub store: StoreKind,
     /// Its TiKV cluster.
     pub tikv: Option<TikvSpec>,
 }
@@ -39,7 +41,7 @@ pub struct OrderChange {
 impl Backend {
     /// The backend that the spec describes.
     pub(super) fn of(spec: &BlockchainClusterSpec) -> Self {
-        Self { order: spec.order.kind, tikv: spec.tikv.clone() }
+        Self { order: spec.order.kind, store: spec.store.kind, tikv: spec.tikv.clone() }
     }
 
     /// Whether both have the same log, or none. Another prefix in TiKV is another log.
@@ -55,7 +57,7 @@ impl Backend {
             StoreKind::TiKV => spec.tikv.clone(),
             StoreKind::Embedded => self.tikv.clone().filter(|_| self.order == OrderKind::TiKV),
         };
-        Self { order: self.order, tikv }
+        Self { order: self.order, store: spec.store.kind, tikv }
     }
 }
 
@@ -111,7 +113,7 @@ pub(super) fn next_step(
             held = Some(hold(has.order, obstacle));
             has
         } else if needs_direct && wanted.order != OrderKind::Direct {
-            &Backend { order: OrderKind::Direct, tikv: None }
+            &Backend { order: OrderKind::Direct, store: has.store, tikv: None }
         } else {
             continue;
         };
@@ -146,7 +148,7 @@ fn protocol_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
 }
 
 /// Only running the chain shows that an image knows its protocol, so a new image comes first.
-fn image_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
+pub(super) fn image_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
     let changeable = active(checked, observed).filter(|it| !checked.barred.contains_key(&it.name));
     changeable.into_iter().find_map(|validator| {
         let name = &validator.name;
@@ -190,14 +192,14 @@ fn common_order(checked: &Checked, observed: &Observed) -> Option<OrderKind> {
 
 /// The backend of each validator. Without a configuration of its own it has that of another validator,
 /// or the order that all ran last.
-fn present_backends(
+pub(super) fn present_backends(
     checked: &Checked,
     completed: Option<OrderKind>,
     observed: &Observed,
 ) -> BTreeMap<String, Backend> {
     let names = checked.spec.validators.iter().map(|validator| &validator.name);
     let own: Vec<_> = names.map(|name| (name, configured(checked, name, observed))).collect();
-    let last = || Some(Backend { order: completed?, tikv: checked.spec.tikv.clone() });
+    let last = || Some(Backend { order: completed?, ..Backend::of(&checked.spec) });
     let fallback = own.iter().find_map(|(_, backend)| backend.clone()).or_else(last);
     let known = |(name, own): (&String, Option<Backend>)| {
         Some((name.clone(), own.or_else(|| fallback.clone())?))
@@ -220,7 +222,10 @@ fn configured(checked: &Checked, validator: &str, observed: &Observed) -> Option
             plaintext: secret.is_none(),
         })
     });
-    Some(Backend { order, tikv })
+    let store = [StoreKind::Embedded, StoreKind::TiKV]
+        .into_iter()
+        .find(|it| config["store"] == it.in_config())?;
+    Some(Backend { order, store, tikv })
 }
 
 fn image_in(template: &Value) -> Option<&str> {

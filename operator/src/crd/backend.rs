@@ -45,9 +45,8 @@ impl OrderKind {
 /// Where blocks and state are stored.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct StoreSpec {
-    /// Embedded (on each validator's volume) or TiKV. Embedded by default. Cannot be changed.
+    /// Embedded (on each validator's volume) or TiKV. Embedded by default.
     #[serde(rename = "type", default)]
-    #[x_kube(validation = rules::immutable("store.type", "the blocks of a chain cannot be moved"))]
     pub kind: StoreKind,
 }
 
@@ -59,6 +58,37 @@ pub enum StoreKind {
     Embedded,
     /// In a TiKV cluster.
     TiKV,
+}
+
+impl StoreKind {
+    /// The value of `store` in `cairn.toml`.
+    #[must_use]
+    pub fn in_config(self) -> &'static str {
+        match self {
+            Self::Embedded => "embedded",
+            Self::TiKV => "tikv",
+        }
+    }
+}
+
+/// Where the validators have their blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StoreState {
+    /// All on their volumes.
+    Embedded,
+    /// All in TiKV.
+    TiKV,
+    /// A change is under way.
+    Mixed,
+}
+
+impl From<StoreKind> for StoreState {
+    fn from(kind: StoreKind) -> Self {
+        match kind {
+            StoreKind::Embedded => Self::Embedded,
+            StoreKind::TiKV => Self::TiKV,
+        }
+    }
 }
 
 /// An existing TiKV cluster. Exactly one of tls and plaintext must be set.

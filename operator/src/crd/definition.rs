@@ -6,7 +6,9 @@ use kube::CustomResourceExt;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
-use super::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerRestoreRehearsal};
+use super::{
+    BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerRestoreRehearsal, ShardedLedger,
+};
 
 /// Annotation of the CRD: the result of [`schema_hash`] for it.
 pub const ANNOTATION_SCHEMA: &str = "cairndb.io/schema-hash";
@@ -24,12 +26,13 @@ pub fn crd() -> Value {
 
 /// All CRDs, that of [`BlockchainCluster`] first.
 #[must_use]
-pub fn crds() -> [Value; 4] {
+pub fn crds() -> [Value; 5] {
     [
         BlockchainCluster::crd(),
         LedgerBackup::crd(),
         LedgerBackupSchedule::crd(),
         LedgerRestoreRehearsal::crd(),
+        ShardedLedger::crd(),
     ]
     .map(finished)
 }

@@ -234,16 +234,6 @@ pub(super) fn restore_has_member_keys() -> Rule {
     .field_path(".validators")
 }
 
-/// A restore writes a data directory. Afterwards the order may move to TiKV; the store is immutable.
-pub(super) fn restore_is_embedded() -> Rule {
-    rule(
-        "!has(self.spec.bootstrap.restore) || !has(self.spec.tikv) \
-         || (has(self.status) && has(self.status.restored) && self.status.restored)",
-        "a backup is restored to volumes, not to TiKV: leave out order, store and tikv",
-    )
-    .field_path(".spec.bootstrap")
-}
-
 /// The hash of a genesis document.
 pub(super) fn chain_id() -> Rule {
     rule(

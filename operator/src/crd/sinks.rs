@@ -45,6 +45,10 @@ pub struct PostgresSink {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub schema: Option<String>,
+    /// A schema with views over the schemas of all shards. A ShardedLedger sets it. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub merge_into: Option<String>,
     /// A Secret with the server's certificate authorities, in PEM. With it, sslmode is verify-full unless the
     /// URL has another. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -46,14 +46,13 @@ use super::{
     printcolumn(name = "Observers", type_ = "integer", json_path = ".status.observers.readyReplicas", description = "Observers that are current", priority = "1"),
     validation = rules::cluster_name(),
     validation = rules::own_admission_is_free(),
-    validation = rules::chain_id_stays(),
-    validation = rules::restore_is_embedded()
+    validation = rules::chain_id_stays()
 )]
 #[x_kube(validation = rules::tikv_is_there(), validation = rules::tikv_is_used())]
 #[x_kube(validation = rules::members_are_not_validators(), validation = rules::federation_size())]
 #[x_kube(validation = rules::fenced_exist(), validation = rules::volumes_only_grow())]
 #[x_kube(validation = rules::restore_has_member_keys())]
-#[x_kube(validation = super::retention::exceptions_exist())]
+#[x_kube(validation = super::retention::exceptions_exist(), validation = super::links::links_have_validators())]
 #[x_kube(validation = rules::runs_or_follows_a_chain(), validation = rules::role_stays())]
 #[x_kube(validation = rules::only_members_govern(), validation = rules::names_of_observers_are_free())]
 #[x_kube(validation = rules::observers_have_their_own_key())]
@@ -86,6 +85,11 @@ pub struct BlockchainClusterSpec {
     #[x_kube(validation = rules::observer_keys_differ())]
     pub admitted_observers: Vec<AdmittedObserver>,
 
+    /// Links to other ledgers, over which assets move; see docs/guides/kubernetes-shards.md. They need
+    /// protocol 3. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub links: Option<super::LinksSpec>,
+
     /// How the genesis is created. By default the operator collects the public keys of the
     /// validators, and publishes the genesis document. Cannot be changed.
     #[serde(default)]
@@ -104,7 +108,7 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub order: OrderSpec,
 
-    /// Where blocks and state are stored. Cannot be changed.
+    /// Where blocks and state are stored. After a change each validator copies them while it votes.
     #[serde(default)]
     pub store: StoreSpec,
 

@@ -9,7 +9,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ObserversStatus, OrderKind, schemas};
+use super::{ObserversStatus, OrderKind, StoreState, schemas};
 
 /// The state of the cluster, as the operator observed it.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -60,6 +60,17 @@ pub struct BlockchainClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub order: Option<OrderKind>,
+    /// Where the validators have their blocks: Embedded, TiKV, or Mixed during a change. Absent if their image
+    /// cannot change its store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub store: Option<StoreState>,
+    /// Names of the links of spec.links that are open and work.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub open_links: Vec<String>,
+    /// With spec.links, the heights of the chain's recoveries, which a new link to it names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recoveries: Vec<u64>,
     /// The validator that leads the ordered log. Absent with the order Direct.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,

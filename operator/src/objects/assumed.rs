@@ -6,7 +6,10 @@ use cairn_ledger::genesis::Genesis;
 use kube::{Resource, ResourceExt};
 
 use crate::{
-    check::{Checked, ExistingObservers, Membership, OrderChange, PodDefaults, image::resolve},
+    check::{
+        Checked, ExistingObservers, Membership, OrderChange, PodDefaults, StoreChange,
+        image::resolve,
+    },
     crd::BlockchainCluster,
     names::ClusterName,
     power::Power,
@@ -38,6 +41,7 @@ impl Checked {
             membership: Membership::default(),
             observers: ExistingObservers::default(),
             order_change: OrderChange::default(),
+            store_change: StoreChange::default(),
             barred: BTreeMap::new(),
             skipped: vec![],
             default_image: image.to_owned(),

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{admissions, federation_members, overrides::merge, pod::mounts};
 use crate::{
     check::Checked,
-    crd::{BlockchainClusterSpec, StoreKind, TikvSpec, ValidatorSpec},
+    crd::{BlockchainClusterSpec, TikvSpec, ValidatorSpec},
     names::{
         BACKUP_RESULT_KEY, GENESIS_KEY, MEMBERS_KEY, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH,
     },
@@ -47,7 +47,7 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
         "member_key": member_key_path(validator),
         "create_keys": true,
         "order": backend.order.in_config(),
-        "store": match spec.store.kind { StoreKind::Embedded => "embedded", StoreKind::TiKV => "tikv" },
+        "store": backend.store.in_config(),
         "listen": { "mesh": any_address(PORT_MESH) },
         "peers": peers(checked, validator),
         "tikv": backend.tikv.as_ref().map(tikv),

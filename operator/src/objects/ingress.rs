@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use super::{owned, unless_empty};
 use crate::{
     check::Checked,
-    crd::{GatewaySpec, IngressSpec, IssuerRef},
+    crd::{ApiSpec, GatewaySpec, IngressSpec, IssuerRef},
     manifest::{Kind, Manifest},
-    names::PORT_API,
+    names::{ClusterName, PORT_API},
 };
 
 pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
@@ -57,7 +57,7 @@ fn http_route(checked: &Checked, spec: &GatewaySpec) -> Manifest {
 
 /// Makes a Gateway connect to the validators with TLS.
 fn backend_tls_policy(checked: &Checked) -> Manifest {
-    let mut validation = json!({ "hostname": certified_host(checked) });
+    let mut validation = json!({ "hostname": certified_host(&checked.name, &checked.spec.api) });
     if checked.spec.api.tls.as_ref().is_some_and(|tls| tls.ca_bundle.is_some()) {
         let bundle = json!({ "group": "", "kind": "ConfigMap", "name": checked.name.connection() });
         validation["caCertificateRefs"] = json!([bundle]);
@@ -70,22 +70,21 @@ fn backend_tls_policy(checked: &Checked) -> Manifest {
 }
 
 /// The host names of the Ingress and of the HTTPRoute.
-pub(super) fn routed_hosts(checked: &Checked) -> impl Iterator<Item = &String> {
-    let api = &checked.spec.api;
+pub(super) fn routed_hosts(api: &ApiSpec) -> impl Iterator<Item = &String> {
     let of_gateway = api.gateway.iter().flat_map(|gateway| &gateway.hostnames);
     api.ingress.iter().map(|ingress| &ingress.host).chain(of_gateway)
 }
 
 /// A host name of the API that its certificate has: that of the Service, unless `dnsNames` lacks it.
-pub(super) fn certified_host(checked: &Checked) -> String {
-    let service = format!("{}.{}.svc", checked.name.api(), checked.name.namespace);
-    let names = checked.spec.api.tls.as_ref().map_or(&[][..], |tls| &tls.dns_names);
+pub(super) fn certified_host(cluster: &ClusterName, api: &ApiSpec) -> String {
+    let service = format!("{}.{}.svc", cluster.api(), cluster.namespace);
+    let names = api.tls.as_ref().map_or(&[][..], |tls| &tls.dns_names);
     let matches_wildcard = |host: &&String| {
         host.split_once('.')
             .is_some_and(|(first, rest)| first != "*" && names.contains(&format!("*.{rest}")))
     };
     let other = names.iter().find(|name| !name.starts_with('*'));
-    let other = other.or_else(|| routed_hosts(checked).find(matches_wildcard));
+    let other = other.or_else(|| routed_hosts(api).find(matches_wildcard));
     other.filter(|_| !names.contains(&service)).cloned().unwrap_or(service)
 }
 
@@ -102,7 +101,7 @@ fn certificate(checked: &Checked, issuer: &IssuerRef, wanted: &[String]) -> Mani
     };
     let mut names = of_service(checked.name.api()).to_vec();
     names.extend(checked.spec.observers.iter().flat_map(|_| of_service(checked.name.observers())));
-    names.extend(routed_hosts(checked).cloned());
+    names.extend(routed_hosts(&checked.spec.api).cloned());
     let mut seen = std::collections::BTreeSet::new();
     names.retain(|name| seen.insert(name.clone()));
     if !wanted.is_empty() {

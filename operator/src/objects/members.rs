@@ -5,11 +5,13 @@
 use cairn_ledger::protocol::Protocol;
 use serde_json::json;
 
-use super::{admissions, owned};
+use super::{admissions, links, owned};
 use crate::{
     check::{Checked, Joining, NewKeys},
     manifest::{Kind, Manifest},
-    names::{ADDRESSES_KEY, ANNOTATION_AWAITED, MEMBERS_KEY, OBSERVERS_KEY},
+    names::{
+        ADDRESSES_KEY, ANNOTATION_AWAITED, LINKS_CA_KEY, LINKS_KEY, MEMBERS_KEY, OBSERVERS_KEY,
+    },
 };
 
 /// Applied at any time: validators read the files without a restart.
@@ -18,6 +20,9 @@ pub(super) fn desired(checked: &Checked) -> Option<Manifest> {
     let mut rest =
         json!({ "data": { MEMBERS_KEY: text(checked), ADDRESSES_KEY: addresses(checked) } });
     rest["data"][OBSERVERS_KEY] = admissions::list(checked).into();
+    rest["data"][LINKS_KEY] = links::list(checked).into();
+    rest["data"][LINKS_CA_KEY] =
+        checked.spec.links.as_ref().and_then(|it| it.ca_bundle.clone()).into();
     if !awaited.is_empty() {
         rest["metadata"]["annotations"][ANNOTATION_AWAITED] = awaited.join(",").into();
     }

@@ -7,7 +7,7 @@ use super::owned;
 use crate::{
     check::Checked,
     manifest::{Kind, Manifest},
-    names::{FIELD_MANAGER, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
+    names::{ClusterName, FIELD_MANAGER, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
 };
 
 /// The default port of TiKV's stores. Validators get the stores' addresses from PD, and the
@@ -43,6 +43,7 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     policies
         .into_iter()
         .chain(restore(checked).map(|policy| ("restore", policy)))
+        .chain(links(checked).map(|policy| ("links", policy)))
         .map(|(purpose, mut policy)| {
             policy["podSelector"] = json!({ "matchLabels": checked.name.selector() });
             let name = format!("{}-{purpose}", checked.name.name);
@@ -141,6 +142,32 @@ fn restore(checked: &Checked) -> Option<Value> {
         "ingress": [{ "from": ours, "ports": tcp([PORT_ADMIN]) }],
         "egress": [{ "to": ours, "ports": tcp([PORT_ADMIN]) }],
     }))
+}
+
+/// Validators fetch proofs from the APIs of linked ledgers, and those in this namespace from this one.
+fn links(checked: &Checked) -> Option<Value> {
+    let (mut clusters, mut ports) = (Vec::new(), Vec::new());
+    for link in checked.spec.linked_ledgers() {
+        let cluster = link.cluster.clone().map(|name| ClusterName { name, ..checked.name.clone() });
+        let service =
+            cluster.as_ref().map(|it| format!("://{}.{}.svc:{PORT_API}", it.api(), it.namespace));
+        let urls = if link.connect.is_empty() { &link.urls } else { &link.connect };
+        let elsewhere =
+            urls.iter().filter(|url| service.as_ref().is_none_or(|it| !url.ends_with(it)));
+        ports.extend(elsewhere.filter_map(|url| port_of_url(url)));
+        clusters
+            .extend(cluster.map(|it| json!({ "podSelector": { "matchLabels": it.selector() } })));
+    }
+    // A rule with an empty list would allow everything.
+    let here = |direction: &str| {
+        (!clusters.is_empty()).then(|| json!({ direction: clusters, "ports": tcp([PORT_API]) }))
+    };
+    let elsewhere = (!ports.is_empty()).then(|| json!({ "ports": tcp(ports) }));
+    let egress: Vec<_> = here("to").into_iter().chain(elsewhere).collect();
+    let ingress = here("from").map(|rule| [rule]);
+    (!egress.is_empty()).then(
+        || json!({ "policyTypes": ["Ingress", "Egress"], "ingress": ingress, "egress": egress }),
+    )
 }
 
 /// The egress rule for DNS.

@@ -31,6 +31,7 @@ pub(super) mod mounts {
     pub(in crate::objects) const API_TLS: &str = "/etc/cairn-api-tls";
     pub(in crate::objects) const API_KEYS: &str = "/etc/cairn-api-keys";
     pub(in crate::objects) const API_KEYS_FILE: &str = "keys.toml";
+    pub(in crate::objects) const LINK_KEYS: &str = "/etc/cairn-link-keys";
     pub(in crate::objects) const TIKV_TLS: &str = "/etc/cairn-tikv-tls";
     pub(in crate::objects) const TEMPORARY: &str = "/tmp";
 }
@@ -289,6 +290,9 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
         volumes.push(read(mounts::MEMBER_KEY, secret(VOLUME_MEMBER_KEY, &key.name, item)));
     }
     volumes.extend(api_volumes(checked));
+    if let Some(keys) = checked.spec.links.as_ref().and_then(|it| it.keys_secret_name.as_ref()) {
+        volumes.push(read(mounts::LINK_KEYS, secret("link-keys", keys, None)));
+    }
     if let Some(tls) = checked.backend_of(validator).tikv.and_then(|tikv| tikv.tls) {
         volumes.push(read(mounts::TIKV_TLS, secret(VOLUME_TIKV_TLS, &tls.secret_name, None)));
     }

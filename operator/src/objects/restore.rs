@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::{backup_container, pod::mounts};
 use crate::{
     check::Checked,
-    crd::{BackupPlace, ValidatorSpec},
-    names::{FETCH_CONTAINER, PORT_ADMIN, RESTORE_CONTAINER},
+    crd::{BackupPlace, StoreKind, ValidatorSpec},
+    names::{CONFIG_KEY, FETCH_CONTAINER, PORT_ADMIN, RESTORE_CONTAINER},
 };
 
 /// The validator from which this one gets the backup, unless it reads the backup itself.
@@ -31,8 +31,15 @@ pub(super) fn add(checked: &Checked, validator: &ValidatorSpec, template: &mut V
     let mut arguments = Vec::from(arguments.map(str::to_owned));
     arguments.extend(restore.to_height.map(|height| format!("--to-height={height}")));
     arguments.extend(restore.to_time.as_ref().map(|time| format!("--to-time={}", time.0)));
+    let is_into_tikv = checked.backend_of(validator).store == StoreKind::TiKV;
+    arguments.extend(is_into_tikv.then(|| format!("--config={}/{CONFIG_KEY}", mounts::CONFIG)));
     let data = json!({ "name": "data", "mountPath": mounts::DATA });
     let mut containers = vec![backup_container::container(&restore.from, &arguments, Some(data))];
+    if is_into_tikv {
+        // The configuration loads only with the files that it names.
+        let mounts = &template["spec"]["containers"][0]["volumeMounts"];
+        super::merge(&mut containers[0], &json!({ "volumeMounts": mounts }));
+    }
     let mut volumes = backup_container::volumes(&restore.from);
     if let Some(first) = restores_through(checked, validator) {
         containers.insert(0, fetch_container(&restore.from, &checked.name.validator(first)));

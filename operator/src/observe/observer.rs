@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     clock,
-    crd::{BlockchainCluster, OrderKind, StoreKind, TikvSpec},
+    crd::{BlockchainCluster, OrderKind, StoreKind, StoreState, TikvSpec},
     manifest::{Kind, Mutations},
     names::{ClusterName, FIELD_MANAGER, LABEL_CLUSTER, LABEL_VALIDATOR},
 };
@@ -235,13 +235,15 @@ fn validator(value: Value) -> Option<(String, Pod)> {
 }
 
 /// Clusters that had the same prefix in the same TiKV first: older ones, except that a cluster whose order
-/// is only moving to TiKV comes after all others.
+/// or store is only moving to TiKV comes after all others.
 fn rivals(cluster: &BlockchainCluster, all: &[Arc<BlockchainCluster>]) -> Vec<String> {
     let Some(tikv) = &cluster.spec.tikv else { return vec![] };
     let rank = |cluster: &BlockchainCluster| {
         let meta = cluster.meta();
         let order = cluster.status.as_ref().and_then(|status| status.order);
-        let is_moving = cluster.spec.store.kind != StoreKind::TiKV
+        let store = cluster.status.as_ref().and_then(|status| status.store);
+        let is_moving = (cluster.spec.store.kind != StoreKind::TiKV
+            || store == Some(StoreState::Embedded))
             && order.is_some_and(|order| order != OrderKind::TiKV);
         (is_moving, meta.creation_timestamp.as_ref().map(|t| t.0), meta.uid.clone())
     };

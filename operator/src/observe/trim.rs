@@ -59,6 +59,18 @@ pub(super) fn trim(watched: WatchedKind, object: &mut Value) {
     }
 }
 
+/// Removes all fields that the schema of a CRD does not have.
+pub(super) fn to_schema(value: &mut Value, schema: &Value) {
+    match (value, schema["properties"].as_object()) {
+        (Value::Array(items), _) => items.iter_mut().for_each(|it| to_schema(it, &schema["items"])),
+        (Value::Object(fields), Some(known)) => {
+            fields.retain(|name, _| known.contains_key(name));
+            fields.iter_mut().for_each(|(name, field)| to_schema(field, &known[name]));
+        }
+        _ => {}
+    }
+}
+
 fn trim_pod_spec(object: &mut Map<String, Value>) {
     retain(object, "spec", POD_SPEC);
     let containers = object.get_mut("spec").and_then(|spec| spec.get_mut("containers"));
@@ -86,6 +98,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_status_keeps_the_fields_of_an_earlier_schema() {
+        let schema = json!({"properties": {"members": {"items": {"properties": {"name": {}}}}, "certificates": {}}});
+        let mut status = json!({"store": "TiKV", "members": [{"name": "a", "lag": 1}], "certificates": {"b": 2}});
+        to_schema(&mut status, &schema);
+        assert_eq!(status, json!({"members": [{"name": "a"}], "certificates": {"b": 2}}));
+    }
 
     #[test]
     fn unused_fields_are_removed() {

@@ -27,7 +27,7 @@ use tracing::{info, warn};
 
 use super::cache::{Cache, Watch, WatchedKind};
 use crate::{
-    crd::{ANNOTATION_SCHEMA, BlockchainCluster, schema_hash},
+    crd::{ANNOTATION_SCHEMA, BlockchainCluster, BlockchainClusterStatus, schema_hash},
     manifest::Kind,
     metrics::Metrics,
     names::{ClusterName, FIELD_MANAGER, GROUP},
@@ -57,6 +57,8 @@ pub(crate) struct Watches {
     installed: Mutex<BTreeSet<Kind>>,
     /// Whether the installed CRD was of another version at the last comparison.
     crd_outdated: AtomicBool,
+    /// The schema of its status, while it is of another version.
+    other_status_schema: Mutex<Option<serde_json::Value>>,
     /// Whether the optional kinds were checked once.
     discovered: tokio::sync::watch::Sender<bool>,
 }
@@ -81,8 +83,18 @@ impl Watches {
             cache: Arc::default(),
             installed: Mutex::default(),
             crd_outdated: AtomicBool::new(false),
+            other_status_schema: Mutex::default(),
             discovered: tokio::sync::watch::Sender::new(false),
         }
+    }
+
+    /// A status without the fields that the installed CRD lacks. The API server would refuse it as a whole.
+    pub(crate) fn storable(&self, status: BlockchainClusterStatus) -> BlockchainClusterStatus {
+        let schema = self.other_status_schema.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(schema) = &*schema else { return status };
+        let mut value = serde_json::json!(status);
+        super::trim::to_schema(&mut value, schema);
+        serde_json::from_value(value).unwrap_or(status)
     }
 
     /// Optional kinds that are installed.
@@ -140,6 +152,10 @@ impl Watches {
                     );
                 }
                 self.metrics.crd_outdated.set(outdated.into());
+                let other = if outdated { crds.get(&name).await.ok() } else { None };
+                let pointer = "/spec/versions/0/schema/openAPIV3Schema/properties/status";
+                *self.other_status_schema.lock().unwrap_or_else(PoisonError::into_inner) =
+                    other.and_then(|crd| crd.data.pointer(pointer).cloned());
             }
             Err(error) => warn!(%error, "cannot compare the installed CRD with this version"),
         }

@@ -104,7 +104,13 @@ impl Kubectl {
 
     pub(super) fn ledger(&self, name: &str) -> Result<BlockchainCluster, String> {
         let name = name.trim_start_matches("bcc/");
-        let text = self.output(&["get", "blockchainclusters", name, "--output=json"])?;
+        let text = self.output(&["get", "blockchainclusters", name, "--output=json"]);
+        let text = text.map_err(|why| match super::shards::find(self, Some(name)).pop() {
+            Some(_) => {
+                format!("{name} is a ShardedLedger: name one of its shards, such as {name}-0")
+            }
+            None => why,
+        })?;
         serde_json::from_slice(&text).map_err(|error| error.to_string())
     }
 

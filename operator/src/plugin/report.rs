@@ -20,6 +20,7 @@ const FILES: &[(&str, &[&str])] = &[
             "--output=yaml",
         ],
     ),
+    ("shards.yaml", &["get", "shardedledgers", "--output=yaml"]),
     ("rehearsals.yaml", &["get", "ledgerrestorerehearsals", "--output=yaml"]),
     ("backups.yaml", &["get", "ledgerbackups,ledgerbackupschedules", "--output=yaml"]),
     ("pods.yaml", &["get", "pods", "--output=yaml"]),

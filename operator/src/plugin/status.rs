@@ -76,6 +76,8 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
         line("votes", &format!("{votes}, {needed} are needed"));
     }
     line("order", &status.order.map(|it| format!("{it:?}")).unwrap_or_default());
+    line("store", &status.store.map(|it| format!("{it:?}")).unwrap_or_default());
+    line("open links", &status.open_links.join(", "));
     line("leader", status.leader.as_deref().unwrap_or_default());
     for (secret, expiry) in &status.certificates {
         line(

@@ -31,6 +31,7 @@ pub(super) fn unfence(kubectl: &Kubectl, member: &Member) -> Result<(), String> 
 
 pub(super) fn add(kubectl: &Kubectl, member: &Member, power: u32) -> Result<(), String> {
     kubectl.edit(&member.ledger, |cluster| {
+        refuse_shard(cluster)?;
         if position(cluster, &member.validator).is_ok() {
             return Err(format!("{} is in the list already", member.validator));
         }
@@ -43,6 +44,7 @@ pub(super) fn add(kubectl: &Kubectl, member: &Member, power: u32) -> Result<(), 
 
 pub(super) fn remove(kubectl: &Kubectl, member: &Member) -> Result<(), String> {
     kubectl.edit(&member.ledger, |cluster| {
+        refuse_shard(cluster)?;
         let path = format!("/spec/validators/{}", position(cluster, &member.validator)?);
         Ok(vec![json!({ "op": "remove", "path": path })])
     })?;
@@ -71,6 +73,13 @@ pub(super) fn restart(kubectl: &Kubectl, stop: &Stop) -> Result<(), String> {
 /// The status of the object may be older than an election.
 fn says_that_it_votes(kubectl: &Kubectl, pod: &str) -> bool {
     kubectl.validator_status(pod).is_some_and(|status| status["voting"] == true)
+}
+
+fn refuse_shard(cluster: &BlockchainCluster) -> Result<(), String> {
+    let Some(ledger) = super::shards::parent(cluster) else { return Ok(()) };
+    Err(format!(
+        "all shards have the same members: change template.validators with kubectl edit shardedledger {ledger}"
+    ))
 }
 
 fn announce_vote(member: &Member) {

@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::{
-    ReportInput, availability, certificates, federation, gitops, membership, observers,
+    ReportInput, availability, certificates, federation, gitops, links, membership, observers,
     ready::ready, work,
 };
 use crate::{
@@ -74,6 +74,7 @@ pub(super) fn conditions(input: &ReportInput<'_>) -> Vec<Condition> {
         Some(suspended(input)),
         of_validators(federation::trusted),
         of_validators(membership::condition),
+        links::condition(input),
     ];
     let known: Vec<_> = known.into_iter().flatten().chain(observers::conditions(input)).collect();
     let mut ready = ready(&known);

@@ -72,6 +72,7 @@ fn is_problem(condition: &Condition) -> bool {
         {
             false
         }
+        "LinksOpen" if condition.reason == "Linking" => false,
         // An election takes its time.
         "MembershipChangePending" => ["ElectionMissing", "ElectionRefused", "KeyRetired"]
             .contains(&condition.reason.as_str()),

@@ -9,6 +9,7 @@ use super::{
 use crate::{
     apply::ApplyError,
     check::Checked,
+    crd::StoreState,
     health::{Health, one_line},
     manifest::Kind,
     plan::Progress,
@@ -59,6 +60,9 @@ pub(super) fn progressing(input: &ReportInput<'_>) -> Finding {
         let message = "the validators continue the restored chain with new consensus keys";
         return Finding::new(name, ConditionStatus::True, "Restoring", message);
     }
+    if let Some(message) = store_change(input).filter(|_| plan.progress == Progress::Settled) {
+        return Finding::new(name, ConditionStatus::True, "ChangingStore", message);
+    }
     let mut finding = of_progress(name, &plan.progress);
     if plan.progress == Progress::Settled
         && let Some(mutations) = mutations(input)
@@ -66,6 +70,17 @@ pub(super) fn progressing(input: &ReportInput<'_>) -> Finding {
         finding.message += &format!(", except for what admission control changed: {mutations}");
     }
     finding
+}
+
+/// What a change of the store waits for, while one is under way.
+fn store_change(input: &ReportInput<'_>) -> Option<String> {
+    input.checked()?.store_change.state.filter(|it| *it == StoreState::Mixed)?;
+    let mut reports = input.observed.nodes.values().flatten();
+    let copying =
+        reports.find_map(|it| Some(format!("{}: {}", it.validator, it.store_change.as_ref()?)));
+    Some(copying.unwrap_or_else(|| {
+        "every validator has to run and copy its blocks, fenced ones too".into()
+    }))
 }
 
 /// The objects that admission control changed, and their fields.

@@ -4,21 +4,22 @@
 
 mod binding;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
-use futures_util::{FutureExt, StreamExt, stream};
 use k8s_openapi::{api::core::v1::ObjectReference, apimachinery::pkg::apis::meta::v1::Condition};
 use kube::{
     Api, Client, Resource, ResourceExt,
     api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams},
     core::{ApiResource, GroupVersionKind},
-    runtime::{WatchStreamExt, watcher},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tracing::{info, warn};
 
-use super::Settings;
+use super::{
+    Settings,
+    namespaces::{NamespaceChanges, api},
+};
 use crate::{
     backup::{
         BackupKind, BackupWrite, Change, NamespaceBackups, RefusedWrites, backup_status, plan,
@@ -31,9 +32,6 @@ use crate::{
     observe::cache::Cache,
     report::ConditionEvent,
 };
-
-/// How often the API server is asked whether it serves backups.
-const CRD_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Reasons of conditions that have no Event, and those whose Event is no warning.
 const WITHOUT_EVENTS: &[&str] = &["Pending", "Starting", "Running", "Scheduled"];
@@ -78,66 +76,18 @@ impl BackupController {
 
     /// Runs until it is dropped.
     pub(super) async fn run(mut self) {
-        let scopes: Vec<_> = match self.settings.namespaces.as_slice() {
-            [] => vec![None],
-            namespaces => namespaces.iter().cloned().map(Some).collect(),
-        };
-        self.wait_for_crds(&scopes).await;
+        use BackupKind::{Backup, Job, NetworkPolicy, Rehearsal, Schedule};
+        // Backups are first: in a namespace that is being deleted, only they can still be listed.
+        let kinds = [Backup, Schedule, Rehearsal, Job, NetworkPolicy]
+            .map(|it| (resource(it), selector(it)));
+        let mut changes = NamespaceChanges::watch(&self.client, &self.settings, &kinds).await;
         // A binding may have its finalizer still, and no backup whose change starts a pass.
-        self.namespaces.extend(scopes.iter().flatten().map(|it| (it.clone(), Reasons::default())));
-        let mut watches = Vec::new();
-        for scope in &scopes {
-            for kind in [
-                BackupKind::Backup,
-                BackupKind::Schedule,
-                BackupKind::Rehearsal,
-                BackupKind::Job,
-                BackupKind::NetworkPolicy,
-            ] {
-                let config =
-                    watcher::Config { label_selector: selector(kind), ..Default::default() };
-                let watch = watcher(self.api(kind, scope.as_deref()), config);
-                watches.push(watch.default_backoff().touched_objects().boxed());
-            }
-        }
-        let mut changes = stream::select_all(watches);
-        let mut ticks = tokio::time::interval(self.settings.interval);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        self.namespaces
+            .extend(self.settings.namespaces.iter().map(|it| (it.clone(), Reasons::default())));
         loop {
-            let mut due = Vec::new();
-            let mut next = tokio::select! {
-                change = changes.next() => change,
-                _ = ticks.tick() => {
-                    due.extend(self.namespaces.keys().cloned());
-                    None
-                }
-            };
-            while let Some(change) = next {
-                match change {
-                    Ok(object) => due.extend(object.namespace()),
-                    Err(error) => warn!(%error, "a watch of backups failed: it is begun again"),
-                }
-                next = changes.next().now_or_never().flatten();
-            }
-            due.sort();
-            due.dedup();
-            for namespace in due {
+            for namespace in changes.due(self.namespaces.keys().cloned().collect()).await {
                 self.reconcile(namespace).await;
             }
-        }
-    }
-
-    /// One scope suffices, because the namespace of another may have been deleted. In a namespace that is
-    /// being deleted, only backups can still be listed.
-    async fn wait_for_crds(&self, scopes: &[Option<String>]) {
-        let mut is_logged = false;
-        for scope in scopes.iter().cycle() {
-            let api = self.api(BackupKind::Backup, scope.as_deref());
-            let Err(error) = api.list(&ListParams::default().limit(1)).await else { return };
-            if !std::mem::replace(&mut is_logged, true) {
-                warn!(%error, "backups are not managed: upgrade the charts cairn-crds and cairn-operator");
-            }
-            tokio::time::sleep(CRD_INTERVAL).await;
         }
     }
 
@@ -324,11 +274,7 @@ impl BackupController {
     }
 
     fn api(&self, kind: BackupKind, namespace: Option<&str>) -> Api<DynamicObject> {
-        let (client, resource) = (self.client.clone(), resource(kind));
-        match namespace {
-            Some(namespace) => Api::namespaced_with(client, namespace, &resource),
-            None => Api::all_with(client, &resource),
-        }
+        api(&self.client, &resource(kind), namespace)
     }
 }
 

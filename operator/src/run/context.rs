@@ -244,6 +244,7 @@ impl Context {
         cluster: &BlockchainCluster,
         status: BlockchainClusterStatus,
     ) -> Result<bool, ReconcileError> {
+        let status = self.watches.storable(status);
         if cluster.status.as_ref() == Some(&status) {
             return Ok(false);
         }

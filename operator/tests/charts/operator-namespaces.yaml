@@ -76,7 +76,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals, shardedledgers]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters/scale]
@@ -98,7 +98,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
-    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals]
+    resources: [blockchainclusters, ledgerbackups, ledgerbackupschedules, ledgerrestorerehearsals, shardedledgers]
     verbs: [get, list, watch]
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters/scale]
@@ -165,6 +165,19 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters/status]
     verbs: [patch]
+  # A ShardedLedger gets a BlockchainCluster and a schedule of backups for each shard. No shard is ever deleted.
+  - apiGroups: [cairndb.io]
+    resources: [shardedledgers]
+    verbs: [list, watch]
+  - apiGroups: [cairndb.io]
+    resources: [shardedledgers/status]
+    verbs: [patch]
+  - apiGroups: [cairndb.io]
+    resources: [blockchainclusters]
+    verbs: [create, patch]
+  - apiGroups: [cairndb.io]
+    resources: [ledgerbackupschedules]
+    verbs: [create, patch, delete]
   # Backups are Jobs. A schedule is a CronJob, and each of its Jobs gets a LedgerBackup.
   - apiGroups: [cairndb.io]
     resources: [ledgerbackups]
@@ -240,6 +253,19 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters/status]
     verbs: [patch]
+  # A ShardedLedger gets a BlockchainCluster and a schedule of backups for each shard. No shard is ever deleted.
+  - apiGroups: [cairndb.io]
+    resources: [shardedledgers]
+    verbs: [list, watch]
+  - apiGroups: [cairndb.io]
+    resources: [shardedledgers/status]
+    verbs: [patch]
+  - apiGroups: [cairndb.io]
+    resources: [blockchainclusters]
+    verbs: [create, patch]
+  - apiGroups: [cairndb.io]
+    resources: [ledgerbackupschedules]
+    verbs: [create, patch, delete]
   # Backups are Jobs. A schedule is a CronJob, and each of its Jobs gets a LedgerBackup.
   - apiGroups: [cairndb.io]
     resources: [ledgerbackups]

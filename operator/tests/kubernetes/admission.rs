@@ -32,8 +32,7 @@ pub(crate) fn installed() -> &'static Servers {
 fn install(servers: &Servers, crd: &Value) {
     let apply = ["apply", "--server-side", "--force-conflicts", "-f", "-"];
     servers.kubectl_with(&apply, &crd.to_string()).unwrap();
-    let name = format!("crd/{}", crd["metadata"]["name"].as_str().unwrap());
-    servers.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", &name]).unwrap();
+    servers.wait_for_crds();
 }
 
 fn namespace(servers: &Servers, name: &str) {

@@ -10,15 +10,15 @@ use serde_json::{Value, json};
 use crate::environment::{Environment, four, until};
 
 /// A time that does not come while a test runs.
-const NEVER: &str = "0 0 30 2 *";
+pub(crate) const NEVER: &str = "0 0 30 2 *";
 
 /// The objects of one namespace, by kind and name.
-struct Objects<'a>(&'a Client, &'a str);
+pub(crate) struct Objects<'a>(pub(crate) &'a Client, pub(crate) &'a str);
 
 impl Objects<'_> {
     fn api(&self, kind: &str) -> Api<DynamicObject> {
         let (group, version) = match kind {
-            "Pod" | "PersistentVolumeClaim" => ("", "v1"),
+            "Pod" | "ConfigMap" | "PersistentVolumeClaim" => ("", "v1"),
             "RoleBinding" => ("rbac.authorization.k8s.io", "v1"),
             "Job" | "CronJob" => ("batch", "v1"),
             _ => ("cairndb.io", "v1alpha1"),
@@ -27,7 +27,12 @@ impl Objects<'_> {
         Api::namespaced_with(self.0.clone(), self.1, &resource)
     }
 
-    async fn create(&self, kind: &str, name: &str, mut object: Value) -> Result<(), String> {
+    pub(crate) async fn create(
+        &self,
+        kind: &str,
+        name: &str,
+        mut object: Value,
+    ) -> Result<(), String> {
         let version = if kind == "Job" { "batch/v1" } else { "cairndb.io/v1alpha1" };
         (object["apiVersion"], object["kind"]) = (version.into(), kind.into());
         object["metadata"]["name"] = name.into();
@@ -36,13 +41,28 @@ impl Objects<'_> {
         created.map(drop).map_err(|error| error.to_string())
     }
 
-    async fn patch(&self, kind: &str, name: &str, spec: Value) {
+    pub(crate) async fn patch(&self, kind: &str, name: &str, spec: Value) {
+        self.try_patch(kind, name, spec).await.unwrap();
+    }
+
+    pub(crate) async fn try_patch(
+        &self,
+        kind: &str,
+        name: &str,
+        spec: Value,
+    ) -> Result<(), String> {
         let patch = Patch::Merge(json!({ "spec": spec }));
-        self.api(kind).patch(name, &PatchParams::default(), &patch).await.unwrap();
+        let patched = self.api(kind).patch(name, &PatchParams::default(), &patch).await;
+        patched.map(drop).map_err(|error| error.to_string())
     }
 
     /// Waits until an object has a property. A missing one is null.
-    async fn wait(&self, kind: &str, name: &str, holds: impl Fn(&Value) -> bool) -> Value {
+    pub(crate) async fn wait(
+        &self,
+        kind: &str,
+        name: &str,
+        holds: impl Fn(&Value) -> bool,
+    ) -> Value {
         until(&format!("{kind} {name} is as expected"), async || {
             let object = json!(self.api(kind).get_opt(name).await.unwrap());
             if holds(&object) { Ok(object) } else { Err(object.to_string()) }
@@ -51,7 +71,7 @@ impl Objects<'_> {
     }
 
     /// Waits for a reason of the object's condition, and returns the status.
-    async fn reason(&self, kind: &str, name: &str, reason: &str) -> Value {
+    pub(crate) async fn reason(&self, kind: &str, name: &str, reason: &str) -> Value {
         let has = |it: &Value| it["status"]["conditions"][0]["reason"] == reason;
         self.wait(kind, name, has).await["status"].take()
     }

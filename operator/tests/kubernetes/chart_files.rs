@@ -1,5 +1,5 @@
 //! The generated files of the charts: each README, from its chart's metadata and values, and the fields
-//! of `spec` in the schema of cairn-cluster, from the CRD. `UPDATE_GOLDENFILES=1` writes them.
+//! of `spec` and `sharding` in the schema of cairn-cluster, from the CRD. `UPDATE_GOLDENFILES=1` writes them.
 
 use std::{collections::BTreeMap, env, fmt::Write, fs};
 
@@ -18,6 +18,12 @@ fn the_generated_files_of_the_charts_are_up_to_date() {
     spec["type"] = "object".into();
     spec["description"] = schema["properties"]["spec"]["description"].clone();
     schema["properties"]["spec"] = spec;
+    let [.., sharded] = cairn_operator::crd::crds();
+    let mut sharding = known_fields(
+        &sharded["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"],
+    );
+    sharding["properties"].as_object_mut().unwrap().remove("template");
+    schema["properties"]["sharding"]["properties"] = sharding["properties"].take();
     schema.sort_all_objects();
     let readmes = CHARTS.iter().map(|chart| (*chart, "README.md", readme(chart)));
     for (chart, file, text) in

@@ -41,6 +41,7 @@ const RENDERED: &[(&str, &str, &[&str])] = &[
         "--set", "spec.tikv.keyPrefix=demo", "--set", "spec.tikv.tls.secretName=tikv-client",
     ]),
     ("cluster-own",        "cairn-cluster", &["--set", "preset=none", "--set", "spec.validators[0].name=alice", "--set", "name=mine"]),
+    ("cluster-shards",     "cairn-cluster", &["--set", "sharding.shards=2"]),
     ("tikv-default",       "cairn-tikv", &[]),
     ("tikv-platform",      "cairn-tikv", &[
         "--set", "imageRegistry=mirror.example:5000/all", "--set", "podSecurityContext.runAsUser=null",
@@ -179,14 +180,7 @@ fn the_api_server_accepts_every_manifest_of_the_charts() {
     servers
         .kubectl_with(&["apply", "--server-side", "--force-conflicts", "-f", "-"], &crds)
         .unwrap();
-    servers
-        .kubectl(&[
-            "wait",
-            "--for=condition=Established",
-            "crd/blockchainclusters.cairndb.io",
-            "--timeout=60s",
-        ])
-        .unwrap();
+    servers.wait_for_crds();
     let dashboards = ("dashboards", "cairn-operator", WITH_DASHBOARDS);
     for (golden, chart, values) in RENDERED.iter().chain([&dashboards]) {
         // Its kind is the Prometheus operator's, which is not here.

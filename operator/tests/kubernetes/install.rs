@@ -89,7 +89,11 @@ async fn the_first_steps_of_the_guide_work() {
         "only the operator: {policy}"
     );
     exercise(servers).await;
-    crate::backups::exercise(&client, "default", "demo").await;
+    let objects = crate::backups::Objects(&client, "default");
+    tokio::join!(
+        crate::backups::exercise(&client, "default", "demo"),
+        crate::shards::exercise(&objects)
+    );
     compare_rights(servers);
     owners_of_claims_change_with_the_right_to_delete(servers).await;
     drop(operator);

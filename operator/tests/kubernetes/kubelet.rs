@@ -200,6 +200,20 @@ impl Inner {
         }
     }
 
+    /// The links in the file of a cluster, as if they had been elected.
+    fn links(&self, cluster: &str) -> Option<Vec<Value>> {
+        let name = format!("{cluster}-desired-federation-members");
+        let map = self.maps.objects().into_iter().find(|it| it.name_any() == name)?;
+        let file: Value = toml::from_str(map.data.as_ref()?.get("links.toml")?).unwrap();
+        let open = |(name, link): (&String, &Value)| {
+            json!({
+                "name": name, "chain": link["chain"], "state": "open", "carrying": false,
+                "open_moves": 0, "oldest_move_seconds": 0, "awaits_classes": false,
+            })
+        };
+        Some(file["links"].as_object()?.iter().map(open).collect())
+    }
+
     fn forget_gone(&self, pods: &[Arc<Pod>]) {
         let there: BTreeSet<String> = pods.iter().filter_map(|pod| pod.uid()).collect();
         let mut state = self.lock();
@@ -358,7 +372,11 @@ async fn admin(
         return Err(StatusCode::BAD_GATEWAY);
     }
     match uri.path() {
-        "/status" => Ok(Json(state.status(node))),
+        "/status" => {
+            let mut status = state.status(node);
+            status["ledger_links"] = kubelet.links(&node.cluster).unwrap_or_default().into();
+            Ok(Json(status))
+        }
         "/identity" => {
             let (consensus_key, member_key) = keys(&node.claim);
             Ok(Json(json!({

@@ -24,5 +24,6 @@ mod process;
 mod scale;
 mod scenarios;
 mod servers;
+mod shards;
 mod watched;
 mod webhook;

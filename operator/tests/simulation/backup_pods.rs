@@ -116,7 +116,7 @@ fn restoring(restore: &Value) -> Simulation {
     simulation
 }
 
-fn template_of(simulation: &Simulation, validator: &str) -> Value {
+pub(crate) fn template_of(simulation: &Simulation, validator: &str) -> Value {
     let set = simulation.objects.get(&(Kind::StatefulSet, format!("demo-{validator}")));
     json!(set)["spec"]["template"].take()
 }

@@ -50,6 +50,10 @@ pub(crate) struct Simulation {
     pub(crate) older: bool,
     /// The protocol that validators report, by name; others report none.
     pub(crate) protocols: BTreeMap<String, u16>,
+    /// The store that validators report, by name; others report none.
+    pub(crate) stores: BTreeMap<String, String>,
+    /// The links that validators report.
+    pub(crate) links: Vec<cairn_api_types::links::LinkStatus>,
     /// The `quorum_margin` that validators report, instead of the computed one.
     pub(crate) margin: Option<i64>,
     /// Expiry of the API's certificate, as the validators report it; 0 without one.
@@ -93,6 +97,8 @@ impl Simulation {
             leader: None,
             older: false,
             protocols: BTreeMap::new(),
+            stores: BTreeMap::new(),
+            links: vec![],
             margin: None,
             certificate_expiry: 0,
             reports: None,

@@ -194,6 +194,8 @@ impl Simulation {
                 .then(|| self.margin.unwrap_or_else(|| self.margin(genesis))),
             protocol: self.protocols.get(name).copied().unwrap_or(0),
             quorum,
+            store: self.stores.get(name).cloned(),
+            links: self.links.clone(),
             no_quorum_because: (!quorum).then(|| "too few validators can be reached".into()),
             signer_problem: fault.clone().filter(|it| it == "signer away"),
             rejected_files: Vec::from_iter(

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{set, simulation::Simulation};
 
-const FOUR: [&str; 4] = ["alice", "bob", "carol", "dave"];
+pub(crate) const FOUR: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
 /// Sets the order, and `tikv` with it.
 pub(crate) fn set_order(simulation: &mut Simulation, order: &str) {
@@ -16,11 +16,11 @@ pub(crate) fn set_order(simulation: &mut Simulation, order: &str) {
     edit(simulation, "/tikv", &tikv.to_string());
 }
 
-fn edit(simulation: &mut Simulation, pointer: &str, value: &str) {
+pub(crate) fn edit(simulation: &mut Simulation, pointer: &str, value: &str) {
     set(simulation, pointer, value).expect("an edit");
 }
 
-fn running(names: &[&str], protocol: u16, order: &str) -> Simulation {
+pub(crate) fn running(names: &[&str], protocol: u16, order: &str) -> Simulation {
     let validators: Vec<_> = names.iter().map(|name| json!({ "name": name })).collect();
     let spec = json!({ "validators": validators, "chain": { "protocol": protocol } });
     let mut simulation = Simulation::new(spec);
@@ -29,17 +29,20 @@ fn running(names: &[&str], protocol: u16, order: &str) -> Simulation {
     simulation
 }
 
-/// The order in a validator's `cairn.toml`.
-fn configured(simulation: &Simulation, validator: &str) -> String {
+/// A validator's `cairn.toml`.
+pub(crate) fn config_of(simulation: &Simulation, validator: &str) -> Value {
     let live = &simulation.objects[&(Kind::ConfigMap, format!("demo-{validator}"))];
-    let config: Value =
-        toml::from_str(live["data"]["cairn.toml"].as_str().expect("the operator wrote it"))
-            .expect("the operator wrote it");
-    config["order"].as_str().expect("the operator wrote it").to_owned()
+    toml::from_str(live["data"]["cairn.toml"].as_str().expect("the operator wrote it"))
+        .expect("the operator wrote it")
+}
+
+/// The order in it.
+fn configured(simulation: &Simulation, validator: &str) -> String {
+    config_of(simulation, validator)["order"].as_str().expect("the operator wrote it").to_owned()
 }
 
 /// Settles, and returns the order of each restart.
-fn restarts(simulation: &mut Simulation) -> String {
+pub(crate) fn restarts(simulation: &mut Simulation) -> String {
     let mut orders = vec![];
     let rest = simulation.settle(|pass, simulation| {
         for step in pass.plan.iter().flat_map(|plan| &plan.steps) {
@@ -58,7 +61,7 @@ fn rounds(orders: &[&str]) -> String {
 }
 
 /// Reason and message of `Ready`.
-fn ready(simulation: &Simulation) -> String {
+pub(crate) fn ready(simulation: &Simulation) -> String {
     let ready = &simulation.cluster.status.as_ref().expect("the operator wrote it").conditions[0];
     format!("{}: {}", ready.reason, ready.message)
 }

@@ -47,10 +47,10 @@ fn connections() -> Vec<Panel> {
     ]
 }
 
-/// Without the feed of sinks, whose requests wait for the next block.
+/// Without the long polls of sinks, carriers and moves.
 fn duration(quantile: &str) -> String {
     with_scope(
         &quantile_by(quantile, "route", "cairn_http_request_seconds"),
-        r#"@,route!="v2/feed""#,
+        r#"@,route!~"v2/feed|v2/notices|v2/moves/id""#,
     )
 }

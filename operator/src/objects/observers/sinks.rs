@@ -48,6 +48,7 @@ impl SinkSetup {
             "database_file": self.file(Some(&sink.url_secret)),
             "reader_key": self.file(sink.reader_key_secret.as_ref()),
             "schema": sink.schema,
+            "merge_into": sink.merge_into,
         });
         self.sections["no_resolve"] = (!sink.resolve).into();
         self.sections["postgres"] = section;

@@ -325,7 +325,7 @@ const CHANGES: &[Change] = &[
     ("an access mode stays",        "{}", "suspend: true", "storage: {data: {accessMode: ReadWriteOncePod}}", "accessMode is immutable"),
     ("an order moves to TiKV",      "{}", TIKV, "order: {type: TiKV}", "tikv is missing"),
     ("a store keeps its TiKV",      STORE_IN_TIKV, "order: {type: Direct}\nstore: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "order: {type: Direct}\nstore: {type: TiKV}", "tikv is missing"),
-    ("a store stays",               "{}", "store: {type: Embedded}", "store: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "store.type is immutable"),
+    ("a store may move to TiKV",    "{}", STORE_IN_TIKV, "store: {type: TiKV}", "tikv is missing"),
     ("TiKV may move, keys may not", TIKV, "order: {type: TiKV}\ntikv: {pdEndpoints: ['other:2379'], keyPrefix: a, tls: {secretName: t}}", "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: b, plaintext: true}", "keyPrefix is immutable"),
     ("TiKV goes with the order",    TIKV, "order: {type: Direct}", "tikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "used by nothing"),
     ("a chain's name stays",        "chain: {name: a}", "chain: {name: a}", "chain: {name: b}", "name is immutable"),
@@ -372,20 +372,14 @@ async fn a_chain_id_may_be_added_if_it_matches_the_chain() {
 }
 
 #[tokio::test]
-async fn the_order_of_a_restored_chain_may_move_to_tikv() {
+async fn a_backup_may_be_restored_into_tikv() {
     let servers = installed();
     namespace(servers, "admission-restored");
     let api = clusters(servers.client().await, "admission-restored");
     let restore = "validators: [{name: alice, memberKeySecret: {name: a, key: a}}]\n\
                    bootstrap: {restore: {from: {claimName: backups}}}";
-    let moved = || cluster("demo", &format!("{restore}\n{TIKV}"));
-    api.create(&PostParams::default(), &object(cluster("demo", restore))).await.unwrap();
-    let refusal = may_become(&api, moved()).await.expect_err("the restore is not complete");
-    assert!(refusal.contains("restored to volumes"), "{refusal}");
-
-    let status = json!({ "status": { "restored": true } });
-    api.patch_status("demo", &PatchParams::default(), &Patch::Merge(&status)).await.unwrap();
-    assert_eq!(may_become(&api, moved()).await, Ok(()));
+    let into_tikv = cluster("demo", &format!("{restore}\n{STORE_IN_TIKV}"));
+    assert_eq!(may_create(&api, into_tikv).await, Ok(()));
 }
 
 #[tokio::test]

@@ -1,0 +1,3549 @@
+# Written by `cairn-operator crds`, from operator/src/crd. Changes here are lost.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    cairndb.io/schema-hash: 82d6f5acfe99e5aef3adc8dc9132af5b
+  name: shardedledgers.cairndb.io
+spec:
+  group: cairndb.io
+  names:
+    categories:
+    - cairn
+    kind: ShardedLedger
+    plural: shardedledgers
+    singular: shardedledger
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - description: Shards that the spec wants
+      jsonPath: .spec.shards
+      name: Shards
+      type: integer
+    - description: Shards in the list for clients
+      jsonPath: .status.publishedShards
+      name: Published
+      type: integer
+    - description: Reason of the condition Ready
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Status
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - description: Message of the condition Ready
+      jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          Several linked ledgers of the same members, which clients use as one. Each
+          shard is a BlockchainCluster.
+        properties:
+          spec:
+            description: How many shards there are, and what each is made of.
+            properties:
+              backupSchedule:
+                description: >-
+                  The spec of a LedgerBackupSchedule for each shard, without backup.cluster. A
+                  url gets /shard-N, and a claimName -N. None by default.
+                properties:
+                  backup:
+                    description: The spec of each LedgerBackup.
+                    properties:
+                      deletionPolicy:
+                        default: Retain
+                        description: >-
+                          What happens when this object is deleted. Delete removes the blocks that no
+                          other LedgerBackup or LedgerBackupSchedule of this namespace needs; use it only for
+                          a place that nothing else writes to. Retain by default.
+                        enum:
+                        - Retain
+                        - Delete
+                        type: string
+                      podOverrides:
+                        description: "A PodTemplateSpec that is merged over that of its pod: labels, annotations, nodeSelector, tolerations and so on."
+                        properties:
+                          metadata:
+                            properties:
+                              annotations:
+                                additionalProperties:
+                                  maxLength: 4096
+                                  type: string
+                                maxProperties: 64
+                                type: object
+                              labels:
+                                additionalProperties:
+                                  maxLength: 63
+                                  type: string
+                                maxProperties: 32
+                                type: object
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          spec:
+                            properties:
+                              activeDeadlineSeconds:
+                                type: integer
+                              automountServiceAccountToken:
+                                type: boolean
+                              hostIPC:
+                                type: boolean
+                              hostNetwork:
+                                type: boolean
+                              hostPID:
+                                type: boolean
+                              hostname:
+                                maxLength: 1024
+                                type: string
+                              nodeName:
+                                maxLength: 1024
+                                type: string
+                              restartPolicy:
+                                maxLength: 1024
+                                type: string
+                              serviceAccount:
+                                maxLength: 1024
+                                type: string
+                              serviceAccountName:
+                                maxLength: 1024
+                                type: string
+                              subdomain:
+                                maxLength: 1024
+                                type: string
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - message: "podOverrides.metadata.labels: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                          rule: "!has(self.metadata) || !has(self.metadata.labels) || self.metadata.labels.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                        - message: "podOverrides.metadata.annotations: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                          rule: "!has(self.metadata) || !has(self.metadata.annotations) || self.metadata.annotations.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                        - message: "podOverrides.spec.restartPolicy is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.restartPolicy)"
+                        - message: "podOverrides.spec.serviceAccountName is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.serviceAccountName)"
+                        - message: "podOverrides.spec.serviceAccount is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.serviceAccount)"
+                        - message: "podOverrides.spec.automountServiceAccountToken is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.automountServiceAccountToken)"
+                        - message: "podOverrides.spec.hostNetwork is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.hostNetwork)"
+                        - message: "podOverrides.spec.hostPID is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.hostPID)"
+                        - message: "podOverrides.spec.hostIPC is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.hostIPC)"
+                        - message: "podOverrides.spec.hostname is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.hostname)"
+                        - message: "podOverrides.spec.subdomain is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.subdomain)"
+                        - message: "podOverrides.spec.nodeName is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.nodeName)"
+                        - message: "podOverrides.spec.activeDeadlineSeconds is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
+                      rateLimit:
+                        description: >-
+                          Megabytes a second that are read from the validator at most. No limit by
+                          default.
+                        maximum: 1000000
+                        minimum: 1
+                        type: integer
+                      resources:
+                        description: CPU and memory of its pod. None requested by default.
+                        properties:
+                          limits:
+                            additionalProperties:
+                              pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                              x-kubernetes-int-or-string: true
+                            description: The most that it may use, by resource. None by default.
+                            maxProperties: 16
+                            type: object
+                          requests:
+                            additionalProperties:
+                              pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                              x-kubernetes-int-or-string: true
+                            description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                            maxProperties: 16
+                            type: object
+                        type: object
+                      serviceAccountName:
+                        description: >-
+                          The ServiceAccount of its pod, for the workload identity of a cloud. That of
+                          the namespace by default.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      to:
+                        description: Where the backup is. All backups at one place share their files.
+                        properties:
+                          caConfigMap:
+                            description: >-
+                              The certificate authority of the server or the proxy, which is trusted beside
+                              the public ones. None by default.
+                            properties:
+                              key:
+                                default: ca.crt
+                                description: The key with the certificates. ca.crt by default.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                  rule: self.matches('^[-._a-zA-Z0-9]+$')
+                              name:
+                                description: The name of the ConfigMap.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - name
+                            type: object
+                          claimName:
+                            description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          credentialsSecret:
+                            description: "A Secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL, GOOGLE_SERVICE_ACCOUNT_KEY, AZURE_STORAGE_ACCOUNT_KEY and so on. The credentials of the pod or node by default."
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          url:
+                            description: "A bucket and a prefix: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX."
+                            maxLength: 512
+                            type: string
+                            x-kubernetes-validations:
+                            - message: >-
+                                a url is s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX; the
+                                address of another S3 server is AWS_ENDPOINT_URL in credentialsSecret
+                              rule: self.matches('^(s3|gs|az)://[^/ $]+(/[^ $]*)?$')
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set either url or claimName
+                          rule: has(self.url) != has(self.claimName)
+                      verify:
+                        default: true
+                        description: >-
+                          True reads the whole backup afterwards, and executes every transaction again.
+                          False checks only hashes and certificates of the new blocks. True by default.
+                        type: boolean
+                    required:
+                    - to
+                    type: object
+                  keep:
+                    default:
+                      count: 24
+                    description: Which LedgerBackups are kept. The newest completed one always is.
+                    properties:
+                      age:
+                        description: For how long, in m, h or d, such as 30d. No limit by default.
+                        maxLength: 8
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a period is a number with m, h or d, for example "36h" or "30d"
+                          rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
+                      count:
+                        default: 24
+                        description: "How many at most: 1 to 1000. 24 by default."
+                        maximum: 1000
+                        minimum: 1
+                        type: integer
+                    type: object
+                  schedule:
+                    description: "When, as for a CronJob: minute, hour, day of the month, month and day of the week, such as \"17 * * * *\"; or @hourly, @daily, @weekly."
+                    maxLength: 128
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "a schedule has five fields, without seconds: minute, hour, day of the month, month, day of the week; for example \"17 * * * *\""
+                      rule: self.matches('^ *(@[a-z]+( .*)?|[^ ]+( +[^ ]+){4}) *$')
+                  staleAfter:
+                    default: 26h
+                    description: >-
+                      The time without a completed backup after which the schedule is Stale, in m, h
+                      or d. 26h by default.
+                    maxLength: 8
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a period is a number with m, h or d, for example "36h" or "30d"
+                      rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
+                  suspend:
+                    default: false
+                    description: True makes no further backups. False by default.
+                    type: boolean
+                  timeZone:
+                    default: UTC
+                    description: The time zone of schedule, such as Europe/Berlin. UTC by default.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                required:
+                - backup
+                - schedule
+                type: object
+              externalUrls:
+                description: "The URLs of the shards from outside, with {shard} for the name: https://{shard}.ledger.example. Links are elected with them, so all organisations need the same. Those inside the Kubernetes cluster by default."
+                items:
+                  maxLength: 250
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: a URL needs {shard}, for example "https://{shard}.ledger.example"
+                  rule: self.all(u, u.matches('^https?://[^ @?#]+$') && u.contains('{shard}'))
+              keyedShards:
+                description: >-
+                  Number of shards over which clients spread creations with an idempotency key.
+                  Raise it only while no such creation is under way. The first value of shards by
+                  default.
+                maximum: 64
+                minimum: 1
+                type: integer
+                x-kubernetes-validations:
+                - message: keyedShards can only grow
+                  rule: self >= oldSelf
+              overrides:
+                description: What differs from the template for single shards. None by default.
+                items:
+                  description: The differences of one shard.
+                  properties:
+                    shard:
+                      description: The number of the shard, from 0.
+                      minimum: 0
+                      type: integer
+                    spec:
+                      description: >-
+                        Fields of a BlockchainCluster's spec, which are merged over the template as
+                        they are. A list replaces that of the template.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                  required:
+                  - shard
+                  - spec
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - shard
+                x-kubernetes-list-type: map
+              shards:
+                description: "Number of shards: 1 to 64. It can grow, but not shrink."
+                maximum: 64
+                minimum: 1
+                type: integer
+                x-kubernetes-validations:
+                - message: shards cannot be removed, because assets stay where they were created
+                  rule: self >= oldSelf
+              template:
+                description: >-
+                  The spec of each shard's BlockchainCluster. Host names, prefixes and the like
+                  get the number of the shard, see docs/guides/kubernetes-shards.md.
+                properties:
+                  admittedObservers:
+                    description: "Observers elsewhere that the validators of this object admit: at most 15. Each can read the whole ledger. An entry that is removed is revoked. None by default."
+                    items:
+                      description: An observer that runs elsewhere.
+                      properties:
+                        allowWrites:
+                          default: false
+                          description: >-
+                            Whether the validators take the transactions that it forwards, without an API
+                            key. A change restarts them, one at a time. False by default.
+                          type: boolean
+                        name:
+                          description: "Its name on the ledger: a DNS label of at most 63 characters."
+                          maxLength: 63
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a name must be a-z, 0-9 and -, without - at either end, for example "auditor"
+                            rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                        publicKey:
+                          description: >-
+                            Its public key, base58, as status.observers.publicKey of its own object shows
+                            it.
+                          maxLength: 44
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a public key is 43 or 44 characters of base58, as in genesis.json
+                            rule: self.matches('^[1-9A-HJ-NP-Za-km-z]{43,44}$')
+                      required:
+                      - name
+                      - publicKey
+                      type: object
+                    maxItems: 15
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                    x-kubernetes-validations:
+                    - message: "duplicate publicKey: each admitted observer needs its own"
+                      rule: self.all(o, self.exists_one(p, p.publicKey == o.publicKey))
+                  api:
+                    default:
+                      service:
+                        type: ClusterIP
+                    description: "The client API: Service, access from outside, certificate."
+                    properties:
+                      gateway:
+                        description: An HTTPRoute of the Gateway API, if that is installed. None by default.
+                        properties:
+                          hostnames:
+                            description: Host names. Those of the Gateway by default.
+                            items:
+                              maxLength: 253
+                              type: string
+                            maxItems: 16
+                            type: array
+                            x-kubernetes-list-type: set
+                            x-kubernetes-validations:
+                            - message: a host name must be in lower case, for example "ledger.example"
+                              rule: >-
+                                self.all(h,
+                                h.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))
+                          name:
+                            description: The name of the Gateway.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          namespace:
+                            description: Its namespace. This object's by default.
+                            maxLength: 63
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - name
+                        type: object
+                      ingress:
+                        description: An Ingress to the API. None by default.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 16384
+                              type: string
+                            description: Annotations. None by default.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: >-
+                                keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                                operator
+                              rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                          className:
+                            description: IngressClass. The default class of the Kubernetes cluster by default.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          host:
+                            description: Host name, such as ledger.example.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a host name must be in lower case, for example "ledger.example"
+                              rule: >-
+                                self.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                          tlsSecretName:
+                            description: A Secret with the certificate of the Ingress. None by default.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - host
+                        type: object
+                      keysSecret:
+                        description: >-
+                          A Secret with API keys, as "cairn key api" prints them. Without one, everyone
+                          may read and write.
+                        properties:
+                          key:
+                            description: The key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                              rule: self.matches('^[-._a-zA-Z0-9]+$')
+                          name:
+                            description: The name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - key
+                        - name
+                        type: object
+                      service:
+                        default:
+                          type: ClusterIP
+                        description: The Service of all validators that are ready.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 16384
+                              type: string
+                            description: Annotations, such as those for the cloud's load balancer. None by default.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: >-
+                                keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                                operator
+                              rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                          externalTrafficPolicy:
+                            description: Which nodes forward connections from outside.
+                            enum:
+                            - Cluster
+                            - Local
+                            type: string
+                          ipFamilyPolicy:
+                            description: The IP families of a Service.
+                            enum:
+                            - SingleStack
+                            - PreferDualStack
+                            - RequireDualStack
+                            type: string
+                          loadBalancerClass:
+                            description: The implementation of the load balancer. The platform's default by default.
+                            maxLength: 253
+                            type: string
+                          loadBalancerSourceRanges:
+                            description: Networks that may use the load balancer, as in 203.0.113.0/24. All by default.
+                            items:
+                              maxLength: 64
+                              type: string
+                            maxItems: 64
+                            type: array
+                            x-kubernetes-list-type: set
+                          type:
+                            default: ClusterIP
+                            description: ClusterIP, NodePort or LoadBalancer. ClusterIP by default.
+                            enum:
+                            - ClusterIP
+                            - NodePort
+                            - LoadBalancer
+                            type: string
+                        type: object
+                      tls:
+                        description: The API's certificate. Plain HTTP by default.
+                        properties:
+                          caBundle:
+                            description: >-
+                              The certificate authorities that clients and a Gateway verify the certificate
+                              with, in PEM. The public ones by default.
+                            maxLength: 32768
+                            type: string
+                            x-kubernetes-validations:
+                            - message: must be certificates in PEM, without a private key
+                              rule: self.contains('-----BEGIN CERTIFICATE-----') && !self.contains('PRIVATE KEY')
+                          dnsNames:
+                            description: >-
+                              The names in the certificate. By default those of the Service, of the Ingress
+                              and of the Gateway. ACME issuers, such as Let's Encrypt, sign only names that the
+                              internet can reach.
+                            items:
+                              maxLength: 253
+                              type: string
+                            maxItems: 32
+                            type: array
+                            x-kubernetes-list-type: set
+                            x-kubernetes-validations:
+                            - message: a host name must be in lower case, for example "ledger.example"
+                              rule: >-
+                                self.all(h,
+                                h.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))
+                          issuerRef:
+                            description: An issuer of cert-manager, which creates the Secret and renews the certificate.
+                            properties:
+                              kind:
+                                default: Issuer
+                                description: Issuer or ClusterIssuer. Issuer by default.
+                                enum:
+                                - Issuer
+                                - ClusterIssuer
+                                type: string
+                              name:
+                                description: The name of the issuer.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - name
+                            type: object
+                          secretName:
+                            description: A Secret of type kubernetes.io/tls. Changes are loaded without a restart.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        type: object
+                        x-kubernetes-validations:
+                        - message: "api.tls: set exactly one of secretName and issuerRef"
+                          rule: has(self.secretName) != has(self.issuerRef)
+                    type: object
+                  availability:
+                    default:
+                      antiAffinity: Preferred
+                      podDisruptionBudget: Auto
+                      topologyKey: kubernetes.io/hostname
+                    description: How the federation keeps its quorum while Kubernetes nodes are drained or fail.
+                    properties:
+                      antiAffinity:
+                        default: Preferred
+                        description: "Whether validators may share a node, or what else topologyKey names: Preferred (only if there is no other place), Required (never) or None (yes). Preferred by default."
+                        enum:
+                        - Preferred
+                        - Required
+                        - None
+                        type: string
+                      podDisruptionBudget:
+                        default: Auto
+                        description: >-
+                          Auto allows an eviction only if more than 2/3 of the voting power still votes
+                          afterwards. Disabled creates no PodDisruptionBudget. Auto by default.
+                        enum:
+                        - Auto
+                        - Disabled
+                        type: string
+                      topologyKey:
+                        default: kubernetes.io/hostname
+                        description: >-
+                          A label of nodes, such as topology.kubernetes.io/zone. kubernetes.io/hostname
+                          by default.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            must be a label of nodes, such as "kubernetes.io/hostname" or
+                            "topology.kubernetes.io/zone"
+                          rule: >-
+                            self.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$')
+                      topologySpreadConstraints:
+                        description: Further constraints for the placement of validators. None by default.
+                        items:
+                          description: >-
+                            TopologySpreadConstraint specifies how to spread matching pods among the given
+                            topology.
+                          properties:
+                            labelSelector:
+                              description: >-
+                                LabelSelector is used to find matching pods. Pods that match this label
+                                selector are counted to determine the number of pods in their corresponding topology
+                                domain.
+                              properties:
+                                matchExpressions:
+                                  description: >-
+                                    matchExpressions is a list of label selector requirements. The requirements are
+                                    ANDed.
+                                  items:
+                                    description: >-
+                                      A label selector requirement is a selector that contains values, a key, and an
+                                      operator that relates the key and values.
+                                    properties:
+                                      key:
+                                        description: key is the label key that the selector applies to.
+                                        maxLength: 1024
+                                        type: string
+                                      operator:
+                                        description: >-
+                                          operator represents a key's relationship to a set of values. Valid operators
+                                          are In, NotIn, Exists and DoesNotExist.
+                                        maxLength: 1024
+                                        type: string
+                                      values:
+                                        description: >-
+                                          values is an array of string values. If the operator is In or NotIn, the values
+                                          array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                          array must be empty. This array is replaced during a strategic merge patch.
+                                        items:
+                                          maxLength: 1024
+                                          type: string
+                                        maxItems: 64
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                matchLabels:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: >-
+                                    matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                    matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                    "key", the operator is "In", and the values array contains only "value". The
+                                    requirements are ANDed.
+                                  maxProperties: 64
+                                  type: object
+                              type: object
+                            matchLabelKeys:
+                              description: |-
+                                MatchLabelKeys is a set of pod label keys to select the pods over which spreading will be calculated. The keys are used to lookup values from the incoming pod labels, those key-value labels are ANDed with labelSelector to select the group of existing pods over which spreading will be calculated for the incoming pod. The same key is forbidden to exist in both MatchLabelKeys and LabelSelector. MatchLabelKeys cannot be set when LabelSelector isn't set. Keys that don't exist in the incoming pod labels will be ignored. A null or empty list means only match against labelSelector.
+
+                                This is a beta field and requires the MatchLabelKeysInPodTopologySpread feature gate to be enabled (enabled by default).
+                              items:
+                                maxLength: 1024
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            maxSkew:
+                              description: "MaxSkew describes the degree to which pods may be unevenly distributed. When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference between the number of matching pods in the target topology and the global minimum. The global minimum is the minimum number of matching pods in an eligible domain or zero if the number of eligible domains is less than MinDomains. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 2/2/1: In this case, the global minimum is 1. | zone1 | zone2 | zone3 | |  P P  |  P P  |   P   | - if MaxSkew is 1, incoming pod can only be scheduled to zone3 to become 2/2/2; scheduling it onto zone1(zone2) would make the ActualSkew(3-1) on zone1(zone2) violate MaxSkew(1). - if MaxSkew is 2, incoming pod can be scheduled onto any zone. When `whenUnsatisfiable=ScheduleAnyway`, it is used to give higher precedence to topologies that satisfy it. It's a required field. Default value is 1 and 0 is not allowed."
+                              format: int32
+                              type: integer
+                            minDomains:
+                              description: |-
+                                MinDomains indicates a minimum number of eligible domains. When the number of eligible domains with matching topology keys is less than minDomains, Pod Topology Spread treats "global minimum" as 0, and then the calculation of Skew is performed. And when the number of eligible domains with matching topology keys equals or greater than minDomains, this value has no effect on scheduling. As a result, when the number of eligible domains is less than minDomains, scheduler won't schedule more than maxSkew Pods to those domains. If value is nil, the constraint behaves as if MinDomains is equal to 1. Valid values are integers greater than 0. When value is not nil, WhenUnsatisfiable must be DoNotSchedule.
+
+                                For example, in a 3-zone cluster, MaxSkew is set to 2, MinDomains is set to 5 and pods with the same labelSelector spread as 2/2/2: | zone1 | zone2 | zone3 | |  P P  |  P P  |  P P  | The number of domains is less than 5(MinDomains), so "global minimum" is treated as 0. In this situation, new pod with the same labelSelector cannot be scheduled, because computed skew will be 3(3 - 0) if new Pod is scheduled to any of the three zones, it will violate MaxSkew.
+                              format: int32
+                              type: integer
+                            nodeAffinityPolicy:
+                              description: |-
+                                NodeAffinityPolicy indicates how we will treat Pod's nodeAffinity/nodeSelector when calculating pod topology spread skew. Options are: - Honor: only nodes matching nodeAffinity/nodeSelector are included in the calculations. - Ignore: nodeAffinity/nodeSelector are ignored. All nodes are included in the calculations.
+
+                                If this value is nil, the behavior is equivalent to the Honor policy.
+                              maxLength: 1024
+                              type: string
+                            nodeTaintsPolicy:
+                              description: |-
+                                NodeTaintsPolicy indicates how we will treat node taints when calculating pod topology spread skew. Options are: - Honor: nodes without taints, along with tainted nodes for which the incoming pod has a toleration, are included. - Ignore: node taints are ignored. All nodes are included.
+
+                                If this value is nil, the behavior is equivalent to the Ignore policy.
+                              maxLength: 1024
+                              type: string
+                            topologyKey:
+                              description: >-
+                                TopologyKey is the key of node labels. Nodes that have a label with this key
+                                and identical values are considered to be in the same topology. We consider each
+                                <key, value> as a "bucket", and try to put balanced number of pods into each
+                                bucket. We define a domain as a particular instance of a topology. Also, we define an
+                                eligible domain as a domain whose nodes meet the requirements of
+                                nodeAffinityPolicy and nodeTaintsPolicy. e.g. If TopologyKey is "kubernetes.io/hostname", each
+                                Node is a domain of that topology. And, if TopologyKey is
+                                "topology.kubernetes.io/zone", each zone is a domain of that topology. It's a required field.
+                              maxLength: 1024
+                              type: string
+                            whenUnsatisfiable:
+                              description: |-
+                                WhenUnsatisfiable indicates how to deal with a pod if it doesn't satisfy the spread constraint. - DoNotSchedule (default) tells the scheduler not to schedule it. - ScheduleAnyway tells the scheduler to schedule the pod in any location,
+                                  but giving higher precedence to topologies that would help reduce the
+                                  skew. A constraint is considered "Unsatisfiable" for an incoming pod if and only if every possible node assignment for that pod would violate "MaxSkew" on some topology. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 3/1/1: | zone1 | zone2 | zone3 | | P P P |   P   |   P   | If WhenUnsatisfiable is set to DoNotSchedule, incoming pod can only be scheduled to zone2(zone3) to become 3/2/1(3/1/2) as ActualSkew(2-1) on zone2(zone3) satisfies MaxSkew(1). In other words, the cluster can still be imbalanced, but scheduler won't make it *more* imbalanced. It's a required field.
+                              maxLength: 1024
+                              type: string
+                          required:
+                          - maxSkew
+                          - topologyKey
+                          - whenUnsatisfiable
+                          type: object
+                        maxItems: 8
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    type: object
+                  bootstrap:
+                    default: {}
+                    description: >-
+                      How the genesis is created. By default the operator collects the public keys of
+                      the validators, and publishes the genesis document. Cannot be changed.
+                    properties:
+                      genesisRef:
+                        description: >-
+                          A ConfigMap with the genesis document that the federation agreed on. Until it
+                          exists, status.members shows the public keys of the validators. Without this
+                          field, the operator creates the document.
+                        properties:
+                          key:
+                            default: genesis.json
+                            description: The key in the ConfigMap. genesis.json by default.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                              rule: self.matches('^[-._a-zA-Z0-9]+$')
+                          name:
+                            description: The name of the ConfigMap.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - name
+                        type: object
+                      restore:
+                        description: >-
+                          A backup that the validators begin with, after all volumes of the ledger were
+                          lost. Each validator needs its earlier member key in memberKeySecret. None by
+                          default.
+                        properties:
+                          from:
+                            description: >-
+                              Where the backup is. Only the first validator mounts a claim, and the others
+                              copy from it.
+                            properties:
+                              caConfigMap:
+                                description: >-
+                                  The certificate authority of the server or the proxy, which is trusted beside
+                                  the public ones. None by default.
+                                properties:
+                                  key:
+                                    default: ca.crt
+                                    description: The key with the certificates. ca.crt by default.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                      rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                  name:
+                                    description: The name of the ConfigMap.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                required:
+                                - name
+                                type: object
+                              claimName:
+                                description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                                maxLength: 253
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              credentialsSecret:
+                                description: "A Secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL, GOOGLE_SERVICE_ACCOUNT_KEY, AZURE_STORAGE_ACCOUNT_KEY and so on. The credentials of the pod or node by default."
+                                maxLength: 253
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              url:
+                                description: "A bucket and a prefix: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX."
+                                maxLength: 512
+                                type: string
+                                x-kubernetes-validations:
+                                - message: >-
+                                    a url is s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX; the
+                                    address of another S3 server is AWS_ENDPOINT_URL in credentialsSecret
+                                  rule: self.matches('^(s3|gs|az)://[^/ $]+(/[^ $]*)?$')
+                            type: object
+                            x-kubernetes-validations:
+                            - message: set either url or claimName
+                              rule: has(self.url) != has(self.claimName)
+                          serviceAccountName:
+                            description: >-
+                              The ServiceAccount of the validators' pods until the chain is restored, for the
+                              workload identity of a cloud. Their own by default.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          toHeight:
+                            description: The last block to restore. All by default.
+                            minimum: 1
+                            type: integer
+                          toTime:
+                            description: >-
+                              Restores the blocks up to this time, such as 2026-12-20T18:00:00Z. All by
+                              default.
+                            format: date-time
+                            maxLength: 1024
+                            type: string
+                        required:
+                        - from
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set toHeight or toTime, not both
+                          rule: "!(has(self.toHeight) && has(self.toTime))"
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "set genesisRef or restore, not both: a backup has its genesis"
+                      rule: "!(has(self.genesisRef) && has(self.restore))"
+                    - message: "bootstrap is immutable: create another object instead"
+                      rule: self == oldSelf
+                  chain:
+                    default: {}
+                    description: The chain. Its name is the name of this object by default.
+                    properties:
+                      chainId:
+                        description: "The chain id that the genesis document must have: 64 hexadecimal digits. Any by default. Cannot be changed once it is set or there is a genesis."
+                        maxLength: 64
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a chain id is 64 of 0-9 and a-f, as in status.chainId and genesis.json
+                          rule: self.matches('^[0-9a-f]{64}$')
+                      name:
+                        description: >-
+                          Its name in the genesis document. The name of this object by default. Cannot be
+                          changed.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      protocol:
+                        description: >-
+                          Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of
+                          earlier versions, and in 1 the validators never change. For an existing chain, a
+                          later protocol than its own makes the validators approve the upgrade; without a
+                          value it stays as it is. A chain never returns to an earlier one.
+                        maximum: 3
+                        minimum: 1
+                        type: integer
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "name is immutable, because it is in the genesis: create another object for another chain"
+                      rule: >-
+                        has(self.name) == has(oldSelf.name) && (!has(self.name) || self.name ==
+                        oldSelf.name)
+                  commonAnnotations:
+                    additionalProperties:
+                      maxLength: 16384
+                      type: string
+                    description: Annotations of all objects of this cluster, as commonLabels. None by default.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: >-
+                        keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                        operator
+                      rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                  commonLabels:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    description: "Labels of all objects of this cluster, except for backups. Its pods have them too: a change restarts the validators, one at a time. None by default."
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: >-
+                        keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                        operator
+                      rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                  config:
+                    description: "Further fields of the validators' `cairn.toml`, see docs/reference/configuration.md: `{\"mempool\": {\"transactions\": 20000}}`. Fields that the operator writes cannot be set here."
+                    properties:
+                      api:
+                        properties:
+                          keys:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          tls:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      create_keys:
+                        type: boolean
+                      data:
+                        maxLength: 1024
+                        type: string
+                      genesis:
+                        maxLength: 1024
+                        type: string
+                      listen:
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      log_format:
+                        maxLength: 1024
+                        type: string
+                      member_key:
+                        maxLength: 1024
+                        type: string
+                      name:
+                        maxLength: 1024
+                        type: string
+                      order:
+                        maxLength: 1024
+                        type: string
+                      peers:
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      store:
+                        maxLength: 1024
+                        type: string
+                      tikv:
+                        properties:
+                          pd:
+                            items:
+                              maxLength: 1024
+                              type: string
+                            maxItems: 64
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          prefix:
+                            maxLength: 1024
+                            type: string
+                          tls:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: "config.name is written by the operator: set spec.validators instead"
+                      rule: "!has(self.name)"
+                    - message: "config.data is written by the operator: set spec.storage instead"
+                      rule: "!has(self.data)"
+                    - message: "config.genesis is written by the operator: set spec.bootstrap instead"
+                      rule: "!has(self.genesis)"
+                    - message: "config.member_key is written by the operator: set spec.validators[].memberKeySecret instead"
+                      rule: "!has(self.member_key)"
+                    - message: "config.create_keys is written by the operator: set spec.validators[].memberKeySecret instead"
+                      rule: "!has(self.create_keys)"
+                    - message: "config.listen is written by the operator: set spec.api instead"
+                      rule: "!has(self.listen)"
+                    - message: "config.peers is written by the operator: set spec.federation.members instead"
+                      rule: "!has(self.peers)"
+                    - message: "config.order is written by the operator: set spec.order instead"
+                      rule: "!has(self.order)"
+                    - message: "config.store is written by the operator: set spec.store instead"
+                      rule: "!has(self.store)"
+                    - message: "config.log_format is written by the operator: it is always json"
+                      rule: "!has(self.log_format)"
+                    - message: "config.api.tls is written by the operator: set spec.api.tls instead"
+                      rule: "!has(self.api) || !has(self.api.tls)"
+                    - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
+                      rule: "!has(self.api) || !has(self.api.keys)"
+                    - message: "config.tikv: pd, prefix and tls are written by the operator: set spec.tikv instead; only collect_garbage can be set here"
+                      rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.tls))"
+                  federation:
+                    description: The validators of this ledger that other organisations run. None by default.
+                    properties:
+                      adminDomain:
+                        default: self
+                        description: >-
+                          The organisation that runs this Kubernetes cluster, for status.trust. "self" by
+                          default.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      members:
+                        default: []
+                        description: "The validators of other organisations, each with a unique name: at most 127. None by default."
+                        items:
+                          description: A validator that another organisation runs.
+                          properties:
+                            adminDomain:
+                              description: The organisation that runs it.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            consensusKey:
+                              description: Its public consensus key, base58.
+                              maxLength: 44
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a public key is 43 or 44 characters of base58, as in genesis.json
+                                rule: self.matches('^[1-9A-HJ-NP-Za-km-z]{43,44}$')
+                            endpoint:
+                              description: Address of its mesh port as host:port, such as bob.example:9987.
+                              maxLength: 261
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  an endpoint must be host:port, for example "bob.example:9987" or
+                                  "[2001:db8::1]:9987"
+                                rule: >-
+                                  self.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
+                            memberKey:
+                              description: Its member's public key, base58.
+                              maxLength: 44
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a public key is 43 or 44 characters of base58, as in genesis.json
+                                rule: self.matches('^[1-9A-HJ-NP-Za-km-z]{43,44}$')
+                            name:
+                              description: "Its name in the federation: a DNS label of at most 63 characters."
+                              maxLength: 63
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  a member's name must be 1 to 63 of a-z, 0-9 and -, without - at either end (a
+                                  DNS label), for example "bob"
+                                rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                            power:
+                              default: 1
+                              description: Its voting power, at least 1. 1 by default.
+                              maximum: 4294967295
+                              minimum: 1
+                              type: integer
+                          required:
+                          - adminDomain
+                          - consensusKey
+                          - endpoint
+                          - memberKey
+                          - name
+                          type: object
+                        maxItems: 127
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                        x-kubernetes-validations:
+                        - message: "duplicate consensusKey: each member needs its own"
+                          rule: self.all(m, self.exists_one(n, n.consensusKey == m.consensusKey))
+                        - message: "duplicate memberKey: each member needs its own"
+                          rule: self.all(m, self.exists_one(n, n.memberKey == m.memberKey))
+                        - message: "duplicate key: a memberKey must not be the consensusKey of any member"
+                          rule: self.all(m, !self.exists(n, n.consensusKey == m.memberKey))
+                        - message: "duplicate endpoint: each member needs its own"
+                          rule: self.all(m, self.exists_one(n, n.endpoint == m.endpoint))
+                    type: object
+                  fencedValidators:
+                    description: >-
+                      Names of validators whose pods are stopped at once, even if the quorum is lost.
+                      Their volumes are kept. None by default.
+                    items:
+                      maxLength: 20
+                      type: string
+                    maxItems: 31
+                    type: array
+                    x-kubernetes-list-type: set
+                  image:
+                    default: {}
+                    description: The validators' image.
+                    properties:
+                      digest:
+                        description: "Digest: sha256: and 64 hexadecimal digits."
+                        maxLength: 71
+                        type: string
+                        x-kubernetes-validations:
+                        - message: "a digest is sha256: and 64 of 0-9 and a-f"
+                          rule: self.matches('^sha256:[0-9a-f]{64}$')
+                      pullPolicy:
+                        description: "When the image is pulled: IfNotPresent, Always or Never. IfNotPresent by default."
+                        enum:
+                        - IfNotPresent
+                        - Always
+                        - Never
+                        type: string
+                      pullSecrets:
+                        description: Names of Secrets with the registry's credentials. None by default.
+                        items:
+                          maxLength: 253
+                          type: string
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-type: set
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.all(n, n.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'))
+                      repository:
+                        description: Registry and name, such as registry.example/cairn.
+                        maxLength: 255
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            a repository must be registry and name without tag or digest, for example
+                            "registry.example/cairn"
+                          rule: >-
+                            self.matches('^([A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?(:[0-9]{1,5})?/)?[a-z0-9]([-a-z0-9._/]*[a-z0-9])?$')
+                      tag:
+                        description: Tag. If there is a digest, container runtimes ignore it.
+                        maxLength: 128
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            a tag must be 1 to 128 letters, digits, _, . and -, and begin with a letter,
+                            digit or _, for example "0.1.0"
+                          rule: self.matches('^[A-Za-z0-9_][-A-Za-z0-9_.]*$')
+                    type: object
+                  links:
+                    description: >-
+                      Links to other ledgers, over which assets move; see
+                      docs/guides/kubernetes-shards.md. They need protocol 3. None by default.
+                    properties:
+                      caBundle:
+                        description: >-
+                          The certificate authorities of the other ledgers' APIs, in PEM. The public ones
+                          by default.
+                        maxLength: 32768
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be certificates in PEM, without a private key
+                          rule: self.contains('-----BEGIN CERTIFICATE-----') && !self.contains('PRIVATE KEY')
+                      keysSecretName:
+                        description: >-
+                          A Secret with API keys of the other ledgers, each with the right to read.
+                          Another name restarts the validators, one at a time. None by default.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      ledgers:
+                        description: "The links that the validators vote for, each with a unique name: at most 64. A change restarts no validator. Removing an entry closes no link. None by default."
+                        items:
+                          description: >-
+                            A link. All organisations need the same values, except for connect, cluster and
+                            apiKey.
+                          properties:
+                            apiKey:
+                              description: The key in the Secret keysSecretName that holds the API key. None by default.
+                              maxLength: 253
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                rule: self.matches('^[-._a-zA-Z0-9]+$')
+                            cap:
+                              description: The most shares of each asset that may be across the link. No limit by default.
+                              format: int64
+                              minimum: 1
+                              type: integer
+                            chainId:
+                              description: The chain id of the other ledger.
+                              maxLength: 64
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a chain id is 64 of 0-9 and a-f, as in status.chainId and genesis.json
+                                rule: self.matches('^[0-9a-f]{64}$')
+                            classes:
+                              default: false
+                              description: >-
+                                Whether classes and the policy come from the other ledger, which is the first
+                                shard. False by default.
+                              type: boolean
+                            cluster:
+                              description: >-
+                                The BlockchainCluster of the other ledger, if it is in this namespace. Its
+                                validators may use this API whatever networkPolicy.apiFrom says. None by default.
+                              maxLength: 30
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            connect:
+                              description: The URLs that the validators of this object connect to. urls by default.
+                              items:
+                                maxLength: 256
+                                type: string
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              x-kubernetes-validations:
+                              - message: >-
+                                  a URL begins with http:// or https:// and has no credentials, for example
+                                  "https://ledger.example"
+                                rule: self.all(u, u.matches('^https?://[^ @?#]+$'))
+                            name:
+                              description: "Its name on this ledger: a DNS label of at most 63 characters."
+                              maxLength: 63
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a name must be a-z, 0-9 and -, without - at either end, for example "partners"
+                                rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                            recoveries:
+                              description: >-
+                                Heights of the recoveries that the other ledger had before the link is made.
+                                None by default.
+                              items:
+                                minimum: 0
+                                type: integer
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            shard:
+                              default: false
+                              description: Whether both ledgers are shards of one. False by default.
+                              type: boolean
+                            urls:
+                              description: "URLs of the other ledger's API: 1 to 32."
+                              items:
+                                maxLength: 256
+                                type: string
+                              maxItems: 32
+                              minItems: 1
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              x-kubernetes-validations:
+                              - message: >-
+                                  a URL begins with http:// or https:// and has no credentials, for example
+                                  "https://ledger.example"
+                                rule: self.all(u, u.matches('^https?://[^ @?#]+$'))
+                          required:
+                          - chainId
+                          - name
+                          - urls
+                          type: object
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "apiKey names a key of a Secret: set keysSecretName"
+                      rule: >-
+                        has(self.keysSecretName) || !has(self.ledgers) || self.ledgers.all(l,
+                        !has(l.apiKey))
+                  monitoring:
+                    default:
+                      podMonitor: false
+                      rules: false
+                    description: Objects for the Prometheus operator, if it is installed.
+                    properties:
+                      labels:
+                        additionalProperties:
+                          maxLength: 63
+                          type: string
+                        description: Labels of both, which some Prometheus installations select by. None by default.
+                        maxProperties: 32
+                        type: object
+                        x-kubernetes-validations:
+                        - message: >-
+                            keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                            operator
+                          rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                      podMonitor:
+                        default: false
+                        description: Creates a PodMonitor. False by default.
+                        type: boolean
+                      rules:
+                        default: false
+                        description: Creates a PrometheusRule. False by default.
+                        type: boolean
+                    type: object
+                  networkPolicy:
+                    default:
+                      enabled: true
+                    description: Who may connect to the validators over the network.
+                    properties:
+                      apiFrom:
+                        description: Who may use the API, as NetworkPolicyPeers. Everyone by default.
+                        items:
+                          description: >-
+                            NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain
+                            combinations of fields are allowed
+                          properties:
+                            ipBlock:
+                              description: >-
+                                ipBlock defines policy on a particular IPBlock. If this field is set then
+                                neither of the other fields can be.
+                              properties:
+                                cidr:
+                                  description: >-
+                                    cidr is a string representing the IPBlock Valid examples are "192.168.1.0/24"
+                                    or "2001:db8::/64"
+                                  maxLength: 1024
+                                  type: string
+                                except:
+                                  description: >-
+                                    except is a slice of CIDRs that should not be included within an IPBlock Valid
+                                    examples are "192.168.1.0/24" or "2001:db8::/64" Except values will be rejected
+                                    if they are outside the cidr range
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                              required:
+                              - cidr
+                              type: object
+                            namespaceSelector:
+                              description: |-
+                                namespaceSelector selects namespaces using cluster-scoped labels. This field follows standard label selector semantics; if present but empty, it selects all namespaces.
+
+                                If podSelector is also set, then the NetworkPolicyPeer as a whole selects the pods matching podSelector in the namespaces selected by namespaceSelector. Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                              properties:
+                                matchExpressions:
+                                  description: >-
+                                    matchExpressions is a list of label selector requirements. The requirements are
+                                    ANDed.
+                                  items:
+                                    description: >-
+                                      A label selector requirement is a selector that contains values, a key, and an
+                                      operator that relates the key and values.
+                                    properties:
+                                      key:
+                                        description: key is the label key that the selector applies to.
+                                        maxLength: 1024
+                                        type: string
+                                      operator:
+                                        description: >-
+                                          operator represents a key's relationship to a set of values. Valid operators
+                                          are In, NotIn, Exists and DoesNotExist.
+                                        maxLength: 1024
+                                        type: string
+                                      values:
+                                        description: >-
+                                          values is an array of string values. If the operator is In or NotIn, the values
+                                          array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                          array must be empty. This array is replaced during a strategic merge patch.
+                                        items:
+                                          maxLength: 1024
+                                          type: string
+                                        maxItems: 64
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                matchLabels:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: >-
+                                    matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                    matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                    "key", the operator is "In", and the values array contains only "value". The
+                                    requirements are ANDed.
+                                  maxProperties: 64
+                                  type: object
+                              type: object
+                            podSelector:
+                              description: |-
+                                podSelector is a label selector which selects pods. This field follows standard label selector semantics; if present but empty, it selects all pods.
+
+                                If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects the pods matching podSelector in the Namespaces selected by NamespaceSelector. Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                              properties:
+                                matchExpressions:
+                                  description: >-
+                                    matchExpressions is a list of label selector requirements. The requirements are
+                                    ANDed.
+                                  items:
+                                    description: >-
+                                      A label selector requirement is a selector that contains values, a key, and an
+                                      operator that relates the key and values.
+                                    properties:
+                                      key:
+                                        description: key is the label key that the selector applies to.
+                                        maxLength: 1024
+                                        type: string
+                                      operator:
+                                        description: >-
+                                          operator represents a key's relationship to a set of values. Valid operators
+                                          are In, NotIn, Exists and DoesNotExist.
+                                        maxLength: 1024
+                                        type: string
+                                      values:
+                                        description: >-
+                                          values is an array of string values. If the operator is In or NotIn, the values
+                                          array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                          array must be empty. This array is replaced during a strategic merge patch.
+                                        items:
+                                          maxLength: 1024
+                                          type: string
+                                        maxItems: 64
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                matchLabels:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: >-
+                                    matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                    matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                    "key", the operator is "In", and the values array contains only "value". The
+                                    requirements are ANDed.
+                                  maxProperties: 64
+                                  type: object
+                              type: object
+                          type: object
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      enabled:
+                        default: true
+                        description: >-
+                          Denies all connections except those of peers, the API, metrics and the
+                          operator. True by default.
+                        type: boolean
+                      metricsFrom:
+                        description: >-
+                          Who may read metrics on the admin port, as NetworkPolicyPeers. By default the
+                          operator, and with monitoring.podMonitor a Prometheus in this namespace or in a
+                          usual one, such as monitoring.
+                        items:
+                          description: >-
+                            NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain
+                            combinations of fields are allowed
+                          properties:
+                            ipBlock:
+                              description: >-
+                                ipBlock defines policy on a particular IPBlock. If this field is set then
+                                neither of the other fields can be.
+                              properties:
+                                cidr:
+                                  description: >-
+                                    cidr is a string representing the IPBlock Valid examples are "192.168.1.0/24"
+                                    or "2001:db8::/64"
+                                  maxLength: 1024
+                                  type: string
+                                except:
+                                  description: >-
+                                    except is a slice of CIDRs that should not be included within an IPBlock Valid
+                                    examples are "192.168.1.0/24" or "2001:db8::/64" Except values will be rejected
+                                    if they are outside the cidr range
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                              required:
+                              - cidr
+                              type: object
+                            namespaceSelector:
+                              description: |-
+                                namespaceSelector selects namespaces using cluster-scoped labels. This field follows standard label selector semantics; if present but empty, it selects all namespaces.
+
+                                If podSelector is also set, then the NetworkPolicyPeer as a whole selects the pods matching podSelector in the namespaces selected by namespaceSelector. Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                              properties:
+                                matchExpressions:
+                                  description: >-
+                                    matchExpressions is a list of label selector requirements. The requirements are
+                                    ANDed.
+                                  items:
+                                    description: >-
+                                      A label selector requirement is a selector that contains values, a key, and an
+                                      operator that relates the key and values.
+                                    properties:
+                                      key:
+                                        description: key is the label key that the selector applies to.
+                                        maxLength: 1024
+                                        type: string
+                                      operator:
+                                        description: >-
+                                          operator represents a key's relationship to a set of values. Valid operators
+                                          are In, NotIn, Exists and DoesNotExist.
+                                        maxLength: 1024
+                                        type: string
+                                      values:
+                                        description: >-
+                                          values is an array of string values. If the operator is In or NotIn, the values
+                                          array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                          array must be empty. This array is replaced during a strategic merge patch.
+                                        items:
+                                          maxLength: 1024
+                                          type: string
+                                        maxItems: 64
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                matchLabels:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: >-
+                                    matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                    matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                    "key", the operator is "In", and the values array contains only "value". The
+                                    requirements are ANDed.
+                                  maxProperties: 64
+                                  type: object
+                              type: object
+                            podSelector:
+                              description: |-
+                                podSelector is a label selector which selects pods. This field follows standard label selector semantics; if present but empty, it selects all pods.
+
+                                If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects the pods matching podSelector in the Namespaces selected by NamespaceSelector. Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                              properties:
+                                matchExpressions:
+                                  description: >-
+                                    matchExpressions is a list of label selector requirements. The requirements are
+                                    ANDed.
+                                  items:
+                                    description: >-
+                                      A label selector requirement is a selector that contains values, a key, and an
+                                      operator that relates the key and values.
+                                    properties:
+                                      key:
+                                        description: key is the label key that the selector applies to.
+                                        maxLength: 1024
+                                        type: string
+                                      operator:
+                                        description: >-
+                                          operator represents a key's relationship to a set of values. Valid operators
+                                          are In, NotIn, Exists and DoesNotExist.
+                                        maxLength: 1024
+                                        type: string
+                                      values:
+                                        description: >-
+                                          values is an array of string values. If the operator is In or NotIn, the values
+                                          array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                          array must be empty. This array is replaced during a strategic merge patch.
+                                        items:
+                                          maxLength: 1024
+                                          type: string
+                                        maxItems: 64
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  maxItems: 64
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                matchLabels:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: >-
+                                    matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                    matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                    "key", the operator is "In", and the values array contains only "value". The
+                                    requirements are ANDed.
+                                  maxProperties: 64
+                                  type: object
+                              type: object
+                          type: object
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    type: object
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    description: Labels that a validator's node must have. None by default.
+                    maxProperties: 32
+                    type: object
+                  observers:
+                    description: >-
+                      Nodes that follow and verify the chain without a vote, serve reads, and feed
+                      sinks; see docs/guides/kubernetes-observers.md. They need protocol 3. None by
+                      default.
+                    properties:
+                      config:
+                        description: "Further fields of the observers' `cairn.toml`, over accounts, api, log and traces of spec.config: `{\"observer\": {\"max_staleness_ms\": 5000}}`."
+                        properties:
+                          api:
+                            properties:
+                              keys:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              tls:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          create_keys:
+                            type: boolean
+                          data:
+                            maxLength: 1024
+                            type: string
+                          genesis:
+                            maxLength: 1024
+                            type: string
+                          listen:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          log_format:
+                            maxLength: 1024
+                            type: string
+                          member_key:
+                            maxLength: 1024
+                            type: string
+                          name:
+                            maxLength: 1024
+                            type: string
+                          order:
+                            maxLength: 1024
+                            type: string
+                          peers:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          store:
+                            maxLength: 1024
+                            type: string
+                          tikv:
+                            properties:
+                              pd:
+                                items:
+                                  maxLength: 1024
+                                  type: string
+                                maxItems: 64
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              prefix:
+                                maxLength: 1024
+                                type: string
+                              tls:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - message: "config.name is written by the operator: set spec.validators instead"
+                          rule: "!has(self.name)"
+                        - message: "config.data is written by the operator: set spec.storage instead"
+                          rule: "!has(self.data)"
+                        - message: "config.genesis is written by the operator: set spec.bootstrap instead"
+                          rule: "!has(self.genesis)"
+                        - message: "config.member_key is written by the operator: set spec.validators[].memberKeySecret instead"
+                          rule: "!has(self.member_key)"
+                        - message: "config.create_keys is written by the operator: set spec.validators[].memberKeySecret instead"
+                          rule: "!has(self.create_keys)"
+                        - message: "config.listen is written by the operator: set spec.api instead"
+                          rule: "!has(self.listen)"
+                        - message: "config.peers is written by the operator: set spec.federation.members instead"
+                          rule: "!has(self.peers)"
+                        - message: "config.order is written by the operator: set spec.order instead"
+                          rule: "!has(self.order)"
+                        - message: "config.store is written by the operator: set spec.store instead"
+                          rule: "!has(self.store)"
+                        - message: "config.log_format is written by the operator: it is always json"
+                          rule: "!has(self.log_format)"
+                        - message: "config.api.tls is written by the operator: set spec.api.tls instead"
+                          rule: "!has(self.api) || !has(self.api.tls)"
+                        - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
+                          rule: "!has(self.api) || !has(self.api.keys)"
+                        - message: "config.tikv: pd, prefix and tls are written by the operator: set spec.tikv instead; only collect_garbage can be set here"
+                          rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.tls))"
+                      egressPorts:
+                        description: >-
+                          Further TCP ports that the NetworkPolicy lets observers connect to. Open
+                          already are the ports of the addresses in this spec, 9987, and with a sink for
+                          PostgreSQL 5432 and 6432. None by default.
+                        items:
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-type: set
+                      forwardWrites:
+                        default: false
+                        description: >-
+                          Whether the observers pass transactions on to validators. A change restarts the
+                          validators of this object, one at a time, because they have to allow it. False
+                          by default.
+                        type: boolean
+                      keySecret:
+                        description: >-
+                          A Secret with the private key that all replicas share, as "cairn key new"
+                          writes it. The validators of this object admit it by themselves.
+                        properties:
+                          key:
+                            description: The key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                              rule: self.matches('^[-._a-zA-Z0-9]+$')
+                          name:
+                            description: The name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - key
+                        - name
+                        type: object
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 63
+                          type: string
+                        description: Labels that an observer's node must have. spec.nodeSelector by default.
+                        maxProperties: 32
+                        type: object
+                      peers:
+                        description: >-
+                          Validators to fetch blocks from, besides those of spec.validators and
+                          spec.federation.members. An object without validators needs at least one. None by default.
+                        items:
+                          description: A validator that observers connect to.
+                          properties:
+                            endpoint:
+                              description: Address of its mesh port as host:port, such as bob.example:9987.
+                              maxLength: 261
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  an endpoint must be host:port, for example "bob.example:9987" or
+                                  "[2001:db8::1]:9987"
+                                rule: >-
+                                  self.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
+                            name:
+                              description: Its name in the federation.
+                              maxLength: 63
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  a member's name must be 1 to 63 of a-z, 0-9 and -, without - at either end (a
+                                  DNS label), for example "bob"
+                                rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                          required:
+                          - endpoint
+                          - name
+                          type: object
+                        maxItems: 128
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      podOverrides:
+                        description: >-
+                          A PodTemplateSpec that is merged over the operator's. spec.podOverrides by
+                          default.
+                        properties:
+                          metadata:
+                            properties:
+                              annotations:
+                                additionalProperties:
+                                  maxLength: 4096
+                                  type: string
+                                maxProperties: 64
+                                type: object
+                              labels:
+                                additionalProperties:
+                                  maxLength: 63
+                                  type: string
+                                maxProperties: 32
+                                type: object
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          spec:
+                            properties:
+                              activeDeadlineSeconds:
+                                type: integer
+                              automountServiceAccountToken:
+                                type: boolean
+                              hostIPC:
+                                type: boolean
+                              hostNetwork:
+                                type: boolean
+                              hostPID:
+                                type: boolean
+                              hostname:
+                                maxLength: 1024
+                                type: string
+                              nodeName:
+                                maxLength: 1024
+                                type: string
+                              restartPolicy:
+                                maxLength: 1024
+                                type: string
+                              serviceAccount:
+                                maxLength: 1024
+                                type: string
+                              serviceAccountName:
+                                maxLength: 1024
+                                type: string
+                              subdomain:
+                                maxLength: 1024
+                                type: string
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - message: "podOverrides.metadata.labels: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                          rule: "!has(self.metadata) || !has(self.metadata.labels) || self.metadata.labels.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                        - message: "podOverrides.metadata.annotations: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                          rule: "!has(self.metadata) || !has(self.metadata.annotations) || self.metadata.annotations.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                        - message: "podOverrides.spec.restartPolicy is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.restartPolicy)"
+                        - message: "podOverrides.spec.serviceAccountName is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.serviceAccountName)"
+                        - message: "podOverrides.spec.serviceAccount is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.serviceAccount)"
+                        - message: "podOverrides.spec.automountServiceAccountToken is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.automountServiceAccountToken)"
+                        - message: "podOverrides.spec.hostNetwork is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.hostNetwork)"
+                        - message: "podOverrides.spec.hostPID is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.hostPID)"
+                        - message: "podOverrides.spec.hostIPC is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.hostIPC)"
+                        - message: "podOverrides.spec.hostname is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.hostname)"
+                        - message: "podOverrides.spec.subdomain is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.subdomain)"
+                        - message: "podOverrides.spec.nodeName is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.nodeName)"
+                        - message: "podOverrides.spec.activeDeadlineSeconds is set by the operator: remove it"
+                          rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
+                      replicas:
+                        default: 1
+                        description: "Number of pods: 0 to 32. kubectl scale and a HorizontalPodAutoscaler set it. 1 by default."
+                        maximum: 32
+                        minimum: 0
+                        type: integer
+                      resources:
+                        description: >-
+                          CPU and memory of each replica. By default spec.resources, or else requests of
+                          100m and 384Mi.
+                        properties:
+                          limits:
+                            additionalProperties:
+                              pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                              x-kubernetes-int-or-string: true
+                            description: The most that it may use, by resource. None by default.
+                            maxProperties: 16
+                            type: object
+                          requests:
+                            additionalProperties:
+                              pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                              x-kubernetes-int-or-string: true
+                            description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                            maxProperties: 16
+                            type: object
+                        type: object
+                      service:
+                        default:
+                          type: ClusterIP
+                        description: The Service of the observers that are current.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 16384
+                              type: string
+                            description: Annotations, such as those for the cloud's load balancer. None by default.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: >-
+                                keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                                operator
+                              rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                          externalTrafficPolicy:
+                            description: Which nodes forward connections from outside.
+                            enum:
+                            - Cluster
+                            - Local
+                            type: string
+                          ipFamilyPolicy:
+                            description: The IP families of a Service.
+                            enum:
+                            - SingleStack
+                            - PreferDualStack
+                            - RequireDualStack
+                            type: string
+                          loadBalancerClass:
+                            description: The implementation of the load balancer. The platform's default by default.
+                            maxLength: 253
+                            type: string
+                          loadBalancerSourceRanges:
+                            description: Networks that may use the load balancer, as in 203.0.113.0/24. All by default.
+                            items:
+                              maxLength: 64
+                              type: string
+                            maxItems: 64
+                            type: array
+                            x-kubernetes-list-type: set
+                          type:
+                            default: ClusterIP
+                            description: ClusterIP, NodePort or LoadBalancer. ClusterIP by default.
+                            enum:
+                            - ClusterIP
+                            - NodePort
+                            - LoadBalancer
+                            type: string
+                        type: object
+                      sinks:
+                        default: {}
+                        description: Where the first replica copies the ledger to. Nowhere by default.
+                        properties:
+                          nats:
+                            description: "Streams of NATS JetStream that get events, each with a unique name: at most 8. None by default."
+                            items:
+                              description: A stream of NATS JetStream.
+                              properties:
+                                caSecret:
+                                  description: >-
+                                    A Secret with the servers' certificate authorities, in PEM. The public ones by
+                                    default.
+                                  properties:
+                                    key:
+                                      description: The key in the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                        rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                    name:
+                                      description: The name of the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                        rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                filter:
+                                  description: Which events are published. Those of all committed transactions by default.
+                                  properties:
+                                    assetId:
+                                      description: Ids of assets. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    class:
+                                      description: Classes of assets. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    events:
+                                      description: Kinds of events. Those of transactions by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    include:
+                                      description: What events carry besides ids. Nothing by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    issuer:
+                                      description: Public keys of issuers, base58. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    operation:
+                                      description: Operations, such as TRANSFER. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    publicKey:
+                                      description: Public keys that a transaction names, base58. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    refused:
+                                      description: Whether refused transactions have events, too. False by default.
+                                      type: boolean
+                                  type: object
+                                from:
+                                  description: "Where the sink begins with an empty stream: start, now, or a height in quotes. start by default."
+                                  maxLength: 1024
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: must be start, now, or a height from 1
+                                    rule: self.matches('^(start|now|[1-9][0-9]{0,17})$')
+                                name:
+                                  description: A DNS label of at most 63 characters.
+                                  maxLength: 63
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name must be a-z, 0-9 and -, without - at either end, for example "bus"
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                                passwordSecret:
+                                  description: A Secret with the user's password. None by default.
+                                  properties:
+                                    key:
+                                      description: The key in the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                        rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                    name:
+                                      description: The name of the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                        rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                servers:
+                                  description: "The servers, as nats://host:port or tls://host:port: 1 to 8."
+                                  items:
+                                    maxLength: 268
+                                    type: string
+                                  maxItems: 8
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                  x-kubernetes-validations:
+                                  - message: >-
+                                      a server must be nats://host:port or tls://host:port without credentials, for
+                                      example "nats://nats:4222"
+                                    rule: >-
+                                      self.all(s,
+                                      s.matches('^(nats|tls)://([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$'))
+                                stream:
+                                  description: The stream. CAIRN by default.
+                                  maxLength: 1024
+                                  type: string
+                                subject:
+                                  description: The prefix of the subjects. cairn by default.
+                                  maxLength: 1024
+                                  type: string
+                                tlsSecretName:
+                                  description: A Secret of type kubernetes.io/tls with a client certificate. None by default.
+                                  maxLength: 253
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                tokenSecret:
+                                  description: A Secret with a token to log in with. None by default.
+                                  properties:
+                                    key:
+                                      description: The key in the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                        rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                    name:
+                                      description: The name of the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                        rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                user:
+                                  description: The user to log in as. None by default.
+                                  maxLength: 1024
+                                  type: string
+                              required:
+                              - name
+                              - servers
+                              type: object
+                              x-kubernetes-validations:
+                              - message: set user with passwordSecret, or tokenSecret, or none of them
+                                rule: >-
+                                  has(self.user) == has(self.passwordSecret) && !(has(self.user) &&
+                                  has(self.tokenSecret))
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-map-keys:
+                            - name
+                            x-kubernetes-list-type: map
+                          postgres:
+                            description: A PostgreSQL database that gets every decided transaction. None by default.
+                            properties:
+                              caSecret:
+                                description: >-
+                                  A Secret with the server's certificate authorities, in PEM. With it, sslmode is
+                                  verify-full unless the URL has another. None by default.
+                                properties:
+                                  key:
+                                    description: The key in the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                      rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                  name:
+                                    description: The name of the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                required:
+                                - key
+                                - name
+                                type: object
+                              mergeInto:
+                                description: >-
+                                  A schema with views over the schemas of all shards. A ShardedLedger sets it.
+                                  None by default.
+                                maxLength: 63
+                                minLength: 1
+                                type: string
+                              readerKeySecret:
+                                description: >-
+                                  A Secret with the file of a reader's keys. The tables have the fields that are
+                                  sealed for that reader in clear. None by default.
+                                properties:
+                                  key:
+                                    description: The key in the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                      rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                  name:
+                                    description: The name of the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                required:
+                                - key
+                                - name
+                                type: object
+                              resolve:
+                                default: false
+                                description: >-
+                                  Whether the observer also sends the outbox and settles the prepared
+                                  transactions of this database. It needs forwardWrites. False by default.
+                                type: boolean
+                              schema:
+                                description: The schema of the tables. cairn by default.
+                                maxLength: 63
+                                minLength: 1
+                                type: string
+                              tlsSecretName:
+                                description: A Secret of type kubernetes.io/tls with a client certificate. None by default.
+                                maxLength: 253
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              urlSecret:
+                                description: A Secret with the URL, such as postgresql://cairn:PASSWORD@db/ledger.
+                                properties:
+                                  key:
+                                    description: The key in the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                      rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                  name:
+                                    description: The name of the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                required:
+                                - key
+                                - name
+                                type: object
+                            required:
+                            - urlSecret
+                            type: object
+                          webhooks:
+                            description: "HTTP endpoints that get signed events, each with a unique name: at most 8. None by default."
+                            items:
+                              description: An HTTP endpoint.
+                              properties:
+                                caSecret:
+                                  description: >-
+                                    A Secret with the endpoint's certificate authorities, in PEM. The public ones
+                                    by default.
+                                  properties:
+                                    key:
+                                      description: The key in the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                        rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                    name:
+                                      description: The name of the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                        rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                filter:
+                                  description: Which events are sent. Those of all committed transactions by default.
+                                  properties:
+                                    assetId:
+                                      description: Ids of assets. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    class:
+                                      description: Classes of assets. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    events:
+                                      description: Kinds of events. Those of transactions by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    include:
+                                      description: What events carry besides ids. Nothing by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    issuer:
+                                      description: Public keys of issuers, base58. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    operation:
+                                      description: Operations, such as TRANSFER. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    publicKey:
+                                      description: Public keys that a transaction names, base58. All by default.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 64
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    refused:
+                                      description: Whether refused transactions have events, too. False by default.
+                                      type: boolean
+                                  type: object
+                                from:
+                                  description: "Where a sink without a position begins: start, now, or a height in quotes. start by default."
+                                  maxLength: 1024
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: must be start, now, or a height from 1
+                                    rule: self.matches('^(start|now|[1-9][0-9]{0,17})$')
+                                name:
+                                  description: >-
+                                    A DNS label of at most 63 characters. The position is kept under it, so a new
+                                    name begins anew.
+                                  maxLength: 63
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name must be a-z, 0-9 and -, without - at either end, for example "shop"
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                                signingSecret:
+                                  description: "A Secret with the key that signs events: whsec_ and base64, one key on each line."
+                                  properties:
+                                    key:
+                                      description: The key in the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                        rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                    name:
+                                      description: The name of the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                        rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                tokenSecret:
+                                  description: A Secret with a bearer token. None by default.
+                                  properties:
+                                    key:
+                                      description: The key in the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                        rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                    name:
+                                      description: The name of the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                        rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                url:
+                                  description: The URL that events are posted to.
+                                  maxLength: 1024
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: >-
+                                      must be an http or https URL without credentials, for example
+                                      "https://shop.example/events"
+                                    rule: self.matches('^https?://[^/?#@ ]+([/?][^ ]*)?$')
+                              required:
+                              - name
+                              - signingSecret
+                              - url
+                              type: object
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-map-keys:
+                            - name
+                            x-kubernetes-list-type: map
+                        type: object
+                      storage:
+                        description: >-
+                          The volume of each replica. Existing volumes grow, and keep their class and
+                          access mode. spec.storage.data by default.
+                        properties:
+                          accessMode:
+                            default: ReadWriteOnce
+                            description: >-
+                              ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting
+                              the volume if the class supports it. ReadWriteOnce by default. Cannot be changed.
+                            enum:
+                            - ReadWriteOnce
+                            - ReadWriteOncePod
+                            type: string
+                          size:
+                            default: 20Gi
+                            description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                            maxLength: 24
+                            type: string
+                            x-kubernetes-validations:
+                            - message: >-
+                                a size must be more than 0, with a suffix such as Ki, Mi, Gi or Ti, for example
+                                "20Gi"
+                              rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                          storageClassName:
+                            description: >-
+                              StorageClass. The default class of the Kubernetes cluster by default. Cannot be
+                              changed.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a class is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        type: object
+                      tolerations:
+                        description: Taints that the observers tolerate. spec.tolerations by default.
+                        items:
+                          description: >-
+                            The pod this Toleration is attached to tolerates any taint that matches the
+                            triple <key,value,effect> using the matching operator <operator>.
+                          properties:
+                            effect:
+                              description: >-
+                                Effect indicates the taint effect to match. Empty means match all taint
+                                effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                              maxLength: 1024
+                              type: string
+                            key:
+                              description: >-
+                                Key is the taint key that the toleration applies to. Empty means match all
+                                taint keys. If the key is empty, operator must be Exists; this combination means to
+                                match all values and all keys.
+                              maxLength: 1024
+                              type: string
+                            operator:
+                              description: >-
+                                Operator represents a key's relationship to the value. Valid operators are
+                                Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so
+                                that a pod can tolerate all taints of a particular category.
+                              maxLength: 1024
+                              type: string
+                            tolerationSeconds:
+                              description: >-
+                                TolerationSeconds represents the period of time the toleration (which must be
+                                of effect NoExecute, otherwise this field is ignored) tolerates the taint. By
+                                default, it is not set, which means tolerate the taint forever (do not evict). Zero
+                                and negative values will be treated as 0 (evict immediately) by the system.
+                              format: int64
+                              type: integer
+                            value:
+                              description: >-
+                                Value is the taint value the toleration matches to. If the operator is Exists,
+                                the value should be empty, otherwise just a regular string.
+                              maxLength: 1024
+                              type: string
+                          type: object
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    required:
+                    - keySecret
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "sinks.postgres.resolve submits transactions: set forwardWrites to true"
+                      rule: self.forwardWrites || !has(self.sinks.postgres) || !self.sinks.postgres.resolve
+                  order:
+                    default:
+                      type: Raft
+                    description: What orders the transactions. A change reaches one validator at a time.
+                    properties:
+                      type:
+                        default: Raft
+                        description: >-
+                          Raft (a log that the validators replicate), TiKV (a log in TiKV) or Direct (no
+                          log). Raft by default. Direct, and a change of the type, need a chain of protocol
+                          3.
+                        enum:
+                        - Raft
+                        - TiKV
+                        - Direct
+                        type: string
+                    type: object
+                  paused:
+                    default: false
+                    description: >-
+                      True makes the operator report the state without changing anything. False by
+                      default.
+                    type: boolean
+                  podOverrides:
+                    description: >-
+                      A PodTemplateSpec that is merged over the operator's, for settings without a
+                      field of their own.
+                    properties:
+                      metadata:
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 4096
+                              type: string
+                            maxProperties: 64
+                            type: object
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              type: string
+                            maxProperties: 32
+                            type: object
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        properties:
+                          activeDeadlineSeconds:
+                            type: integer
+                          automountServiceAccountToken:
+                            type: boolean
+                          hostIPC:
+                            type: boolean
+                          hostNetwork:
+                            type: boolean
+                          hostPID:
+                            type: boolean
+                          hostname:
+                            maxLength: 1024
+                            type: string
+                          nodeName:
+                            maxLength: 1024
+                            type: string
+                          restartPolicy:
+                            maxLength: 1024
+                            type: string
+                          serviceAccount:
+                            maxLength: 1024
+                            type: string
+                          serviceAccountName:
+                            maxLength: 1024
+                            type: string
+                          subdomain:
+                            maxLength: 1024
+                            type: string
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: "podOverrides.metadata.labels: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                      rule: "!has(self.metadata) || !has(self.metadata.labels) || self.metadata.labels.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                    - message: "podOverrides.metadata.annotations: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                      rule: "!has(self.metadata) || !has(self.metadata.annotations) || self.metadata.annotations.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                    - message: "podOverrides.spec.restartPolicy is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.restartPolicy)"
+                    - message: "podOverrides.spec.serviceAccountName is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.serviceAccountName)"
+                    - message: "podOverrides.spec.serviceAccount is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.serviceAccount)"
+                    - message: "podOverrides.spec.automountServiceAccountToken is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.automountServiceAccountToken)"
+                    - message: "podOverrides.spec.hostNetwork is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostNetwork)"
+                    - message: "podOverrides.spec.hostPID is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostPID)"
+                    - message: "podOverrides.spec.hostIPC is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostIPC)"
+                    - message: "podOverrides.spec.hostname is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostname)"
+                    - message: "podOverrides.spec.subdomain is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.subdomain)"
+                    - message: "podOverrides.spec.nodeName is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.nodeName)"
+                    - message: "podOverrides.spec.activeDeadlineSeconds is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
+                  priorityClassName:
+                    description: PriorityClass of the validators. None by default.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  proxy:
+                    description: >-
+                      An HTTP proxy for the validators' requests to an OpenID provider and a trace
+                      collector, and for buckets with backups. The mesh, TiKV and the metadata services
+                      of clouds never use it. None by default.
+                    properties:
+                      noProxy:
+                        description: >-
+                          Hosts, and domains with a leading dot, that are reached directly, in addition
+                          to localhost, .svc and .cluster.local. None by default.
+                        items:
+                          maxLength: 253
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: set
+                      url:
+                        description: Its URL with the port, such as http://proxy.example:3128.
+                        maxLength: 269
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            a proxy must be http://host:port or https://host:port without credentials, for
+                            example "http://proxy.example:3128"
+                          rule: >-
+                            self.matches('^https?://([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
+                    required:
+                    - url
+                    type: object
+                  resources:
+                    description: >-
+                      CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is
+                      created without them requests 100m and 384Mi by default; {} requests nothing.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                          x-kubernetes-int-or-string: true
+                        description: The most that it may use, by resource. None by default.
+                        maxProperties: 16
+                        type: object
+                      requests:
+                        additionalProperties:
+                          pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                          x-kubernetes-int-or-string: true
+                        description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                        maxProperties: 16
+                        type: object
+                    type: object
+                  restartedAt:
+                    description: >-
+                      Any text, such as the time. A change restarts the validators as an update does.
+                      None by default.
+                    maxLength: 64
+                    type: string
+                  retention:
+                    description: >-
+                      Lets the validators drop old blocks that a verified LedgerBackup has, or enough
+                      validators that keep all. They then keep no search index and no index of
+                      accounts; observers keep everything. See docs/guides/pruning.md. None by default.
+                    properties:
+                      age:
+                        description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
+                        maxLength: 8
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a period is a number with m, h or d, for example "36h" or "30d"
+                          rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
+                      except:
+                        description: Names of validators that keep all blocks and their indexes. None by default.
+                        items:
+                          maxLength: 20
+                          type: string
+                        maxItems: 31
+                        type: array
+                        x-kubernetes-list-type: set
+                      size:
+                        description: >-
+                          The size of the blocks that are kept, in Mi, Gi or Ti, such as 20Gi. No limit
+                          by default.
+                        maxLength: 8
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a size is a number with Mi, Gi or Ti, for example "20Gi"
+                          rule: self.matches('^[1-9][0-9]{0,5}[MGT]i$')
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set age, size, or both of them
+                      rule: has(self.age) || has(self.size)
+                  storage:
+                    default:
+                      data:
+                        accessMode: ReadWriteOnce
+                        size: 20Gi
+                      retention:
+                        whenDeleted: Retain
+                        whenRemoved: Retain
+                    description: The validators' volumes.
+                    properties:
+                      data:
+                        default:
+                          accessMode: ReadWriteOnce
+                          size: 20Gi
+                        description: The volume of each validator, with its keys, signing state, blocks and log.
+                        properties:
+                          accessMode:
+                            default: ReadWriteOnce
+                            description: >-
+                              ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting
+                              the volume if the class supports it. ReadWriteOnce by default. Cannot be changed.
+                            enum:
+                            - ReadWriteOnce
+                            - ReadWriteOncePod
+                            type: string
+                          size:
+                            default: 20Gi
+                            description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                            maxLength: 24
+                            type: string
+                            x-kubernetes-validations:
+                            - message: >-
+                                a size must be more than 0, with a suffix such as Ki, Mi, Gi or Ti, for example
+                                "20Gi"
+                              rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                          storageClassName:
+                            description: >-
+                              StorageClass. The default class of the Kubernetes cluster by default. Cannot be
+                              changed.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a class is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        type: object
+                      retention:
+                        default:
+                          whenDeleted: Retain
+                          whenRemoved: Retain
+                        description: Whether the volumes outlive this object.
+                        properties:
+                          whenDeleted:
+                            default: Retain
+                            description: >-
+                              What happens when this object is deleted. Retain keeps the volumes and the
+                              genesis, and a new object of the same name continues with them. Delete deletes them.
+                              Retain by default.
+                            enum:
+                            - Retain
+                            - Delete
+                            type: string
+                          whenRemoved:
+                            default: Retain
+                            description: >-
+                              What happens to the volume of a validator that was removed from
+                              spec.validators, once the federation has voted it out. Delete needs the value
+                              rbac.deleteVolumeClaims of the operator's chart. Retain by default.
+                            enum:
+                            - Retain
+                            - Delete
+                            type: string
+                        type: object
+                    type: object
+                  store:
+                    default:
+                      type: Embedded
+                    description: >-
+                      Where blocks and state are stored. After a change each validator copies them
+                      while it votes.
+                    properties:
+                      type:
+                        default: Embedded
+                        description: Embedded (on each validator's volume) or TiKV. Embedded by default.
+                        enum:
+                        - Embedded
+                        - TiKV
+                        type: string
+                    type: object
+                  suspend:
+                    default: false
+                    description: >-
+                      True stops all pods and keeps all volumes. paused takes precedence. False by
+                      default.
+                    type: boolean
+                  tikv:
+                    description: The TiKV cluster, if `order` or `store` uses one. The operator does not run it.
+                    properties:
+                      keyPrefix:
+                        description: "Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed."
+                        maxLength: 63
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            a key prefix must be 1 to 63 of a-z, 0-9 and -, without - at either end, for
+                            example "demo"
+                          rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                        - message: "keyPrefix is immutable: the ledger's data has this prefix"
+                          rule: self == oldSelf
+                      pdEndpoints:
+                        description: "Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the others."
+                        items:
+                          maxLength: 261
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                        x-kubernetes-validations:
+                        - message: an endpoint of PD must be host:port, for example "pd-0.pd:2379"
+                          rule: >-
+                            self.all(e,
+                            e.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$'))
+                      plaintext:
+                        default: false
+                        description: "True connects to TiKV without TLS: anyone on the network between them can read and change the data. False by default."
+                        type: boolean
+                      tls:
+                        description: TLS for connections to PD and TiKV.
+                        properties:
+                          secretName:
+                            description: A Secret of type kubernetes.io/tls with ca.crt, tls.crt and tls.key.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - secretName
+                        type: object
+                    required:
+                    - keyPrefix
+                    - pdEndpoints
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "set exactly one of tls and plaintext: true; plaintext is for networks that you trust"
+                      rule: has(self.tls) != self.plaintext
+                  tolerations:
+                    description: Taints that the validators tolerate. None by default.
+                    items:
+                      description: >-
+                        The pod this Toleration is attached to tolerates any taint that matches the
+                        triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: >-
+                            Effect indicates the taint effect to match. Empty means match all taint
+                            effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          maxLength: 1024
+                          type: string
+                        key:
+                          description: >-
+                            Key is the taint key that the toleration applies to. Empty means match all
+                            taint keys. If the key is empty, operator must be Exists; this combination means to
+                            match all values and all keys.
+                          maxLength: 1024
+                          type: string
+                        operator:
+                          description: >-
+                            Operator represents a key's relationship to the value. Valid operators are
+                            Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so
+                            that a pod can tolerate all taints of a particular category.
+                          maxLength: 1024
+                          type: string
+                        tolerationSeconds:
+                          description: >-
+                            TolerationSeconds represents the period of time the toleration (which must be
+                            of effect NoExecute, otherwise this field is ignored) tolerates the taint. By
+                            default, it is not set, which means tolerate the taint forever (do not evict). Zero
+                            and negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: >-
+                            Value is the taint value the toleration matches to. If the operator is Exists,
+                            the value should be empty, otherwise just a regular string.
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  update:
+                    default:
+                      maxLagBlocks: 3
+                      strategy: RollingUpdate
+                      timeoutSeconds: 600
+                    description: "How a new image, configuration or volume size is applied: always to one validator at a time."
+                    properties:
+                      maxLagBlocks:
+                        default: 3
+                        description: "How many blocks a validator may be behind the highest and still count as caught up: 1 to 100000. 3 by default."
+                        maximum: 100000
+                        minimum: 1
+                        type: integer
+                      strategy:
+                        default: RollingUpdate
+                        description: >-
+                          RollingUpdate changes the validators without asking. Supervised waits until the
+                          annotation cairndb.io/approve-update has the object's generation. OnDelete
+                          changes a validator when you delete its pod. RollingUpdate by default.
+                        enum:
+                        - RollingUpdate
+                        - Supervised
+                        - OnDelete
+                        type: string
+                      timeoutSeconds:
+                        default: 600
+                        description: "Seconds after which the update halts if a changed validator is not ready: 30 to 86400. 600 by default."
+                        maximum: 86400
+                        minimum: 30
+                        type: integer
+                    type: object
+                  validators:
+                    default: []
+                    description: "The validators that this object runs, each with a unique name: 1 to 31. A federation of 4 or more tolerates a faulty one; smaller ones tolerate none. An object of observers only has none."
+                    items:
+                      description: A validator that this object runs.
+                      properties:
+                        endpoint:
+                          description: >-
+                            Address of its mesh port for the validators of other organisations, as
+                            host:port. It is told to them when an election adds this validator. By default the load
+                            balancer of meshService, or else its Service inside the Kubernetes cluster.
+                          maxLength: 261
+                          type: string
+                          x-kubernetes-validations:
+                          - message: >-
+                              an endpoint must be host:port, for example "bob.example:9987" or
+                              "[2001:db8::1]:9987"
+                            rule: >-
+                              self.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
+                        image:
+                          description: Its own image, if it should differ. spec.image by default.
+                          properties:
+                            digest:
+                              description: "Digest: sha256: and 64 hexadecimal digits."
+                              maxLength: 71
+                              type: string
+                              x-kubernetes-validations:
+                              - message: "a digest is sha256: and 64 of 0-9 and a-f"
+                                rule: self.matches('^sha256:[0-9a-f]{64}$')
+                            pullPolicy:
+                              description: "When the image is pulled: IfNotPresent, Always or Never. IfNotPresent by default."
+                              enum:
+                              - IfNotPresent
+                              - Always
+                              - Never
+                              type: string
+                            pullSecrets:
+                              description: Names of Secrets with the registry's credentials. None by default.
+                              items:
+                                maxLength: 253
+                                type: string
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-type: set
+                              x-kubernetes-validations:
+                              - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                rule: self.all(n, n.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'))
+                            repository:
+                              description: Registry and name, such as registry.example/cairn.
+                              maxLength: 255
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  a repository must be registry and name without tag or digest, for example
+                                  "registry.example/cairn"
+                                rule: >-
+                                  self.matches('^([A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?(:[0-9]{1,5})?/)?[a-z0-9]([-a-z0-9._/]*[a-z0-9])?$')
+                            tag:
+                              description: Tag. If there is a digest, container runtimes ignore it.
+                              maxLength: 128
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  a tag must be 1 to 128 letters, digits, _, . and -, and begin with a letter,
+                                  digit or _, for example "0.1.0"
+                                rule: self.matches('^[A-Za-z0-9_][-A-Za-z0-9_.]*$')
+                          type: object
+                        memberKeySecret:
+                          description: >-
+                            A Secret with the member's private key. By default the validator creates the
+                            key on its volume. Another key restarts the validator, which votes again when the
+                            others have elected that key.
+                          properties:
+                            key:
+                              description: The key in the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                rule: self.matches('^[-._a-zA-Z0-9]+$')
+                            name:
+                              description: The name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          required:
+                          - key
+                          - name
+                          type: object
+                        memberKeySigner:
+                          description: >-
+                            A container that signs with a member key in a KMS or HSM. memberKeySecret then
+                            holds a signer file with the public key and the socket, see
+                            docs/guides/signers.md. None by default.
+                          properties:
+                            command:
+                              description: Its program and arguments. Those of the image by default.
+                              items:
+                                maxLength: 4096
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            egressPorts:
+                              default:
+                              - 443
+                              description: >-
+                                The TCP ports of the KMS or HSM, which the NetworkPolicies open for the
+                                validators. 443 by default.
+                              items:
+                                maximum: 65535
+                                minimum: 1
+                                type: integer
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            envSecret:
+                              description: >-
+                                A Secret whose keys become its environment variables, such as a PIN. None by
+                                default.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            filesSecret:
+                              description: A Secret whose keys become its files in /etc/cairn-signer. None by default.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            image:
+                              description: >-
+                                Its image, with tag or digest. It runs as the validator's user, and can write
+                                only to /tmp and to /run/cairn-signer, where it creates its socket.
+                              maxLength: 512
+                              minLength: 1
+                              type: string
+                            resources:
+                              description: Its CPU and memory. None requested by default.
+                              properties:
+                                limits:
+                                  additionalProperties:
+                                    pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                    x-kubernetes-int-or-string: true
+                                  description: The most that it may use, by resource. None by default.
+                                  maxProperties: 16
+                                  type: object
+                                requests:
+                                  additionalProperties:
+                                    pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                    x-kubernetes-int-or-string: true
+                                  description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                                  maxProperties: 16
+                                  type: object
+                              type: object
+                            serviceAccountAnnotations:
+                              additionalProperties:
+                                maxLength: 16384
+                                type: string
+                              description: >-
+                                Annotations of the validator's ServiceAccount, for a workload identity. None by
+                                default.
+                              maxProperties: 64
+                              type: object
+                              x-kubernetes-validations:
+                              - message: >-
+                                  keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                                  operator
+                                rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                          required:
+                          - image
+                          type: object
+                        meshService:
+                          description: >-
+                            A Service for its mesh port, at which other organisations reach it.
+                            status.members shows the address of a load balancer. None by default.
+                          properties:
+                            annotations:
+                              additionalProperties:
+                                maxLength: 16384
+                                type: string
+                              description: Annotations, such as those for the cloud's load balancer. None by default.
+                              maxProperties: 64
+                              type: object
+                              x-kubernetes-validations:
+                              - message: >-
+                                  keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the
+                                  operator
+                                rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
+                            externalTrafficPolicy:
+                              description: Which nodes forward connections from outside.
+                              enum:
+                              - Cluster
+                              - Local
+                              type: string
+                            ipFamilyPolicy:
+                              description: The IP families of a Service.
+                              enum:
+                              - SingleStack
+                              - PreferDualStack
+                              - RequireDualStack
+                              type: string
+                            loadBalancerClass:
+                              description: The implementation of the load balancer. The platform's default by default.
+                              maxLength: 253
+                              type: string
+                            loadBalancerSourceRanges:
+                              description: Networks that may use the load balancer, as in 203.0.113.0/24. All by default.
+                              items:
+                                maxLength: 64
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: set
+                            type:
+                              default: ClusterIP
+                              description: ClusterIP, NodePort or LoadBalancer. ClusterIP by default.
+                              enum:
+                              - ClusterIP
+                              - NodePort
+                              - LoadBalancer
+                              type: string
+                          type: object
+                        name:
+                          description: "Its name in the federation: a DNS label of at most 20 characters. Cannot be changed."
+                          maxLength: 20
+                          type: string
+                          x-kubernetes-validations:
+                          - message: >-
+                              a validator's name must be 1 to 20 of a-z, 0-9 and -, without - at either end
+                              (a DNS label), for example "alice"
+                            rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                          - message: "api and genesis are taken by the cluster's own Service and ConfigMap: choose another name"
+                            rule: "!(self in ['api', 'genesis'])"
+                        nodeSelector:
+                          additionalProperties:
+                            maxLength: 63
+                            type: string
+                          description: Labels that its node must have. spec.nodeSelector by default.
+                          maxProperties: 32
+                          type: object
+                        power:
+                          default: 1
+                          description: Its voting power, at least 1. 1 by default.
+                          maximum: 4294967295
+                          minimum: 1
+                          type: integer
+                        resources:
+                          description: >-
+                            CPU and memory. They replace spec.resources as a whole, limits included.
+                            spec.resources by default.
+                          properties:
+                            limits:
+                              additionalProperties:
+                                pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                x-kubernetes-int-or-string: true
+                              description: The most that it may use, by resource. None by default.
+                              maxProperties: 16
+                              type: object
+                            requests:
+                              additionalProperties:
+                                pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                x-kubernetes-int-or-string: true
+                              description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                              maxProperties: 16
+                              type: object
+                          type: object
+                        storage:
+                          description: Its volume. spec.storage.data by default.
+                          properties:
+                            accessMode:
+                              default: ReadWriteOnce
+                              description: >-
+                                ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting
+                                the volume if the class supports it. ReadWriteOnce by default. Cannot be changed.
+                              enum:
+                              - ReadWriteOnce
+                              - ReadWriteOncePod
+                              type: string
+                            size:
+                              default: 20Gi
+                              description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                              maxLength: 24
+                              type: string
+                              x-kubernetes-validations:
+                              - message: >-
+                                  a size must be more than 0, with a suffix such as Ki, Mi, Gi or Ti, for example
+                                  "20Gi"
+                                rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                            storageClassName:
+                              description: >-
+                                StorageClass. The default class of the Kubernetes cluster by default. Cannot be
+                                changed.
+                              maxLength: 253
+                              type: string
+                              x-kubernetes-validations:
+                              - message: a class is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          type: object
+                        tolerations:
+                          description: Taints that it tolerates. spec.tolerations by default.
+                          items:
+                            description: >-
+                              The pod this Toleration is attached to tolerates any taint that matches the
+                              triple <key,value,effect> using the matching operator <operator>.
+                            properties:
+                              effect:
+                                description: >-
+                                  Effect indicates the taint effect to match. Empty means match all taint
+                                  effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                                maxLength: 1024
+                                type: string
+                              key:
+                                description: >-
+                                  Key is the taint key that the toleration applies to. Empty means match all
+                                  taint keys. If the key is empty, operator must be Exists; this combination means to
+                                  match all values and all keys.
+                                maxLength: 1024
+                                type: string
+                              operator:
+                                description: >-
+                                  Operator represents a key's relationship to the value. Valid operators are
+                                  Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so
+                                  that a pod can tolerate all taints of a particular category.
+                                maxLength: 1024
+                                type: string
+                              tolerationSeconds:
+                                description: >-
+                                  TolerationSeconds represents the period of time the toleration (which must be
+                                  of effect NoExecute, otherwise this field is ignored) tolerates the taint. By
+                                  default, it is not set, which means tolerate the taint forever (do not evict). Zero
+                                  and negative values will be treated as 0 (evict immediately) by the system.
+                                format: int64
+                                type: integer
+                              value:
+                                description: >-
+                                  Value is the taint value the toleration matches to. If the operator is Exists,
+                                  the value should be empty, otherwise just a regular string.
+                                maxLength: 1024
+                                type: string
+                            type: object
+                          maxItems: 32
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: "memberKeySigner needs a signer file: name its Secret in memberKeySecret"
+                        rule: "!has(self.memberKeySigner) || has(self.memberKeySecret)"
+                    maxItems: 31
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                    x-kubernetes-validations:
+                    - message: "duplicate memberKeySecret: each validator needs its own member key"
+                      rule: >-
+                        self.all(v, !has(v.memberKeySecret) || self.exists_one(w,
+                        has(w.memberKeySecret) && w.memberKeySecret == v.memberKeySecret))
+                    - message: "a validator NAME with a meshService needs the name NAME-mesh for it: no other validator may have that name"
+                      rule: self.all(v, !has(v.meshService) || !self.exists(w, w.name == v.name + '-mesh'))
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .tikv
+                  message: "order.type or store.type is TiKV, but tikv is missing: set its pdEndpoints and keyPrefix"
+                  rule: has(self.tikv) || (self.order.type != 'TiKV' && self.store.type != 'TiKV')
+                - fieldPath: .tikv
+                  message: "tikv is used by nothing: set order.type or store.type to TiKV, or remove tikv"
+                  rule: "!has(self.tikv) || self.order.type == 'TiKV' || self.store.type == 'TiKV'"
+                - fieldPath: .federation.members
+                  message: "duplicate name: spec.federation.members must not contain validators of spec.validators"
+                  rule: "!has(self.federation) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"
+                - fieldPath: .federation.members
+                  message: "spec.validators and spec.federation.members: at most 128 together"
+                  rule: "!has(self.federation) || self.validators.size() + self.federation.members.size() <= 128"
+                - fieldPath: .fencedValidators
+                  message: each must be the name of one of spec.validators
+                  rule: "!has(self.fencedValidators) || self.fencedValidators.all(f, self.validators.exists(v, v.name == f))"
+                - fieldPath: .storage
+                  message: "size is immutable downwards: volumes can only grow"
+                  rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || !isQuantity((has(v.storage) ? v.storage.size : self.storage.data.size)) || quantity((has(v.storage) ? v.storage.size : self.storage.data.size)).compareTo(quantity((has(o.storage) ? o.storage.size : oldSelf.storage.data.size))) >= 0))"
+                - fieldPath: .validators
+                  message: "a backup has no keys: give each validator its earlier member key in memberKeySecret"
+                  rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
+                - message: each of retention.except must be the name of one of spec.validators
+                  rule: "!has(self.retention) || !has(self.retention.except) || self.retention.except.all(e, self.validators.exists(v, v.name == e))"
+                - message: "links need validators that vote for them: remove links"
+                  rule: "!has(self.links) || self.validators.size() > 0"
+                - fieldPath: .validators
+                  message: >-
+                    name at least one validator; an object of observers only needs observers.peers
+                    and bootstrap.genesisRef
+                  rule: >-
+                    self.validators.size() > 0 || (has(self.observers) && has(self.observers.peers)
+                    && self.observers.peers.size() > 0 && has(self.bootstrap.genesisRef))
+                - fieldPath: .validators
+                  message: "an object with validators keeps at least one, and one of observers only gets none: create another object"
+                  rule: (self.validators.size() > 0) == (oldSelf.validators.size() > 0)
+                - message: "federation, admittedObservers, tikv and chain.protocol need validators: remove them"
+                  rule: >-
+                    self.validators.size() > 0 || !(has(self.federation) ||
+                    has(self.admittedObservers) || has(self.tikv) || has(self.chain.protocol))
+                - fieldPath: .observers
+                  message: >-
+                    the name of a validator must not begin with observers, because the observers'
+                    objects have that name
+                  rule: "!has(self.observers) || !self.validators.exists(v, v.name.startsWith('observers'))"
+                - fieldPath: .observers.keySecret
+                  message: "this is a validator's member key: make another for the observers with cairn key new"
+                  rule: "!has(self.observers) || !self.validators.exists(v, has(v.memberKeySecret) && v.memberKeySecret.name == self.observers.keySecret.name && v.memberKeySecret.key == self.observers.keySecret.key)"
+                - fieldPath: .storage
+                  message: "storageClassName is immutable for validators that exist: their volumes cannot be moved; only new validators can have another class"
+                  rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? (has(v.storage.storageClassName) ? v.storage.storageClassName : '(default)') : (has(self.storage.data.storageClassName) ? self.storage.data.storageClassName : '(default)')) == (has(o.storage) ? (has(o.storage.storageClassName) ? o.storage.storageClassName : '(default)') : (has(oldSelf.storage.data.storageClassName) ? oldSelf.storage.data.storageClassName : '(default)'))))"
+                - fieldPath: .storage
+                  message: "accessMode is immutable for validators that exist: their volumes keep it; only new validators can have another mode"
+                  rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? v.storage.accessMode : self.storage.data.accessMode) == (has(o.storage) ? o.storage.accessMode : oldSelf.storage.data.accessMode)))"
+                - message: shards need validators
+                  rule: self.validators.size() > 0
+                - message: "shards need protocol 3: remove chain.protocol"
+                  rule: "!has(self.chain.protocol) || self.chain.protocol >= 3"
+                - message: "chain.chainId, validators[].endpoint, federation.members and links.ledgers differ between shards: set them in overrides"
+                  rule: "!has(self.chain.chainId) && self.validators.all(v, !has(v.endpoint)) && (!has(self.federation) || self.federation.members.size() == 0) && (!has(self.links) || !has(self.links.ledgers))"
+                - message: "with api.keysSecret the shards need a key to read each other: name a Secret with the key shards in links.keysSecretName"
+                  rule: "!has(self.api.keysSecret) || (has(self.links) && has(self.links.keysSecretName))"
+                - message: "the shards verify each other's certificates: set api.tls.caBundle, or api.tls.dnsNames for a public certificate"
+                  rule: "!has(self.api.tls) || has(self.api.tls.caBundle) || has(self.api.tls.dnsNames)"
+                - message: "each shard needs a host name of its own: set api.gateway.hostnames"
+                  rule: "!has(self.api.gateway) || (has(self.api.gateway.hostnames) && self.api.gateway.hostnames.size() > 0)"
+            required:
+            - shards
+            - template
+            type: object
+            x-kubernetes-validations:
+            - message: keyedShards is at most shards
+              rule: "!has(self.keyedShards) || self.keyedShards <= self.shards"
+            - message: "a backup lacks the list of shards: set keyedShards to keyed_shards of the clients' list"
+              rule: "!has(self.template.bootstrap.restore) || has(self.keyedShards)"
+            - message: "overrides name a shard that does not exist: the first has the number 0"
+              rule: "!has(self.overrides) || self.overrides.all(o, o.shard < self.shards)"
+          status:
+            default:
+              observedGeneration: -1
+            description: The state of the shards.
+            properties:
+              conditions:
+                description: The conditions Ready, Reconciling and Stalled.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status changed last.
+                      format: date-time
+                      type: string
+                    message:
+                      description: One sentence. May be empty.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The generation of the spec that this condition describes.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: The reason, in CamelCase.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: True, False, or Unknown if it could not be determined.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: The condition, in CamelCase.
+                      maxLength: 316
+                      pattern: >-
+                        ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              initialShards:
+                description: >-
+                  The number of shards that this object began with. Only they are restored from
+                  template.bootstrap.restore.
+                minimum: 0
+                type: integer
+              keyedShards:
+                description: keyed_shards of that list.
+                minimum: 0
+                type: integer
+              observedGeneration:
+                description: >-
+                  The generation of the spec that this status describes; -1 until the operator
+                  has seen the object.
+                format: int64
+                type: integer
+              publishedShards:
+                default: 0
+                description: Number of shards in the list for clients.
+                minimum: 0
+                type: integer
+              shards:
+                description: The shards, in their order.
+                items:
+                  description: A shard.
+                  properties:
+                    chainId:
+                      description: Its chain id. It never changes.
+                      type: string
+                    cluster:
+                      description: Its BlockchainCluster.
+                      type: string
+                    name:
+                      description: Its name for clients, such as shard-0.
+                      type: string
+                    reason:
+                      description: Ready, or the reason why it is not.
+                      type: string
+                  required:
+                  - cluster
+                  - name
+                  - reason
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
+            type: object
+        required:
+        - spec
+        title: ShardedLedger
+        type: object
+        x-kubernetes-validations:
+        - message: "metadata.name: 1 to 27 of a-z, 0-9 and -, beginning with a letter and not ending with -, because names of Services begin with it"
+          rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,25}[a-z0-9])?$')
+    served: true
+    storage: true
+    subresources:
+      status: {}

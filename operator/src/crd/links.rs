@@ -1,0 +1,104 @@
+//! `spec.links`: the other ledgers that assets move to and from.
+
+use kube::{KubeSchema, core::Rule};
+use serde::{Deserialize, Serialize};
+
+use super::rules;
+
+/// Links to other ledgers.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = keys_have_a_secret())]
+pub struct LinksSpec {
+    /// The links that the validators vote for, each with a unique name: at most 64. A change restarts no
+    /// validator. Removing an entry closes no link. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[schemars(length(max = 64))]
+    pub ledgers: Vec<LinkSpec>,
+    /// A Secret with API keys of the other ledgers, each with the right to read. Another name restarts the
+    /// validators, one at a time. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::object_name())]
+    pub keys_secret_name: Option<String>,
+    /// The certificate authorities of the other ledgers' APIs, in PEM. The public ones by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32_768))]
+    #[x_kube(validation = rules::only_certificates())]
+    pub ca_bundle: Option<String>,
+}
+
+/// A link. All organisations need the same values, except for connect, cluster and apiKey.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LinkSpec {
+    /// Its name on this ledger: a DNS label of at most 63 characters.
+    #[schemars(length(max = 63))]
+    #[x_kube(validation = rules::label("partners"))]
+    pub name: String,
+    /// The chain id of the other ledger.
+    #[schemars(length(max = 64))]
+    #[x_kube(validation = rules::chain_id())]
+    pub chain_id: String,
+    /// URLs of the other ledger's API: 1 to 32.
+    #[schemars(length(min = 1, max = 32), inner(length(max = 256)))]
+    #[x_kube(validation = http_urls())]
+    pub urls: Vec<String>,
+    /// The URLs that the validators of this object connect to. urls by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), inner(length(max = 256)))]
+    #[x_kube(validation = http_urls())]
+    pub connect: Vec<String>,
+    /// The BlockchainCluster of the other ledger, if it is in this namespace. Its validators may use this
+    /// API whatever networkPolicy.apiFrom says. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 30))]
+    #[x_kube(validation = rules::object_name())]
+    pub cluster: Option<String>,
+    /// The key in the Secret keysSecretName that holds the API key. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::data_key())]
+    pub api_key: Option<String>,
+    /// The most shares of each asset that may be across the link. No limit by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub cap: Option<i64>,
+    /// Whether both ledgers are shards of one. False by default.
+    #[serde(default)]
+    pub shard: bool,
+    /// Whether classes and the policy come from the other ledger, which is the first shard. False by default.
+    #[serde(default)]
+    pub classes: bool,
+    /// Heights of the recoveries that the other ledger had before the link is made. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recoveries: Vec<u64>,
+}
+
+impl super::BlockchainClusterSpec {
+    /// The links that the validators vote for.
+    #[must_use]
+    pub fn linked_ledgers(&self) -> &[LinkSpec] {
+        self.links.as_ref().map_or(&[], |links| &links.ledgers)
+    }
+}
+
+/// Elected URLs are public, so they have no credentials.
+fn http_urls() -> Rule {
+    Rule::new("self.all(u, u.matches('^https?://[^ @?#]+$'))").message(
+        "a URL begins with http:// or https:// and has no credentials, for example \"https://ledger.example\"",
+    )
+}
+
+fn keys_have_a_secret() -> Rule {
+    Rule::new(
+        "has(self.keysSecretName) || !has(self.ledgers) || self.ledgers.all(l, !has(l.apiKey))",
+    )
+    .message("apiKey names a key of a Secret: set keysSecretName")
+}
+
+pub(super) fn links_have_validators() -> Rule {
+    Rule::new("!has(self.links) || self.validators.size() > 0")
+        .message("links need validators that vote for them: remove links")
+}

@@ -1,0 +1,189 @@
+//! The custom resource `ShardedLedger`.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::{CustomResource, KubeSchema, core::Rule};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{BlockchainClusterSpec, LedgerBackupScheduleSpec, schemas};
+
+/// How many shards there are, and what each is made of.
+#[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[kube(
+    group = "cairndb.io",
+    version = "v1alpha1",
+    kind = "ShardedLedger",
+    category = "cairn",
+    namespaced,
+    doc = "Several linked ledgers of the same members, which clients use as one. Each shard is a BlockchainCluster.",
+    status = "ShardedLedgerStatus",
+    printcolumn(name = "Shards", type_ = "integer", json_path = ".spec.shards", description = "Shards that the spec wants"),
+    printcolumn(name = "Published", type_ = "integer", json_path = ".status.publishedShards", description = "Shards in the list for clients"),
+    printcolumn(name = "Status", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].reason", description = "Reason of the condition Ready"),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", description = "Message of the condition Ready", priority = "1"),
+    validation = ledger_name()
+)]
+#[x_kube(validation = keyed_shards_exist(), validation = restore_has_keyed_shards())]
+#[x_kube(validation = overridden_shards_exist())]
+#[serde(rename_all = "camelCase")]
+pub struct ShardedLedgerSpec {
+    /// Number of shards: 1 to 64. It can grow, but not shrink.
+    #[schemars(range(min = 1, max = 64))]
+    #[x_kube(validation = only_grows("shards cannot be removed, because assets stay where they were created"))]
+    pub shards: u32,
+    /// Number of shards over which clients spread creations with an idempotency key. Raise it only while no
+    /// such creation is under way. The first value of shards by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 64))]
+    #[x_kube(validation = only_grows("keyedShards can only grow"))]
+    pub keyed_shards: Option<u32>,
+    /// The spec of each shard's BlockchainCluster. Host names, prefixes and the like get the number of the
+    /// shard, see docs/guides/kubernetes-shards.md.
+    #[schemars(schema_with = "template")]
+    pub template: BlockchainClusterSpec,
+    /// What differs from the template for single shards. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["shard".into()]))]
+    pub overrides: Vec<ShardOverride>,
+    /// The URLs of the shards from outside, with {shard} for the name: https://{shard}.ledger.example. Links
+    /// are elected with them, so all organisations need the same. Those inside the Kubernetes cluster by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), inner(length(max = 250)))]
+    #[x_kube(validation = url_patterns())]
+    pub external_urls: Vec<String>,
+    /// The spec of a LedgerBackupSchedule for each shard, without backup.cluster. A url gets /shard-N, and a
+    /// claimName -N. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "backup_schedule")]
+    pub backup_schedule: Option<Value>,
+}
+
+/// The differences of one shard.
+#[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ShardOverride {
+    /// The number of the shard, from 0.
+    pub shard: u32,
+    /// Fields of a BlockchainCluster's spec, which are merged over the template as they are. A list replaces
+    /// that of the template.
+    #[schemars(schema_with = "any_object")]
+    pub spec: Value,
+}
+
+/// The state of the shards.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ShardedLedgerStatus {
+    /// The generation of the spec that this status describes; -1 until the operator has seen the object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// The number of shards that this object began with. Only they are restored from template.bootstrap.restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initial_shards: Option<u32>,
+    /// Number of shards in the list for clients.
+    #[serde(default)]
+    pub published_shards: u32,
+    /// keyed_shards of that list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keyed_shards: Option<u32>,
+    /// The shards, in their order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<ShardStatus>,
+    /// The conditions Ready, Reconciling and Stalled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "schemas::conditions")]
+    pub conditions: Vec<Condition>,
+}
+
+/// A shard.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ShardStatus {
+    /// Its name for clients, such as shard-0.
+    pub name: String,
+    /// Its BlockchainCluster.
+    pub cluster: String,
+    /// Its chain id. It never changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chain_id: Option<String>,
+    /// Ready, or the reason why it is not.
+    pub reason: String,
+}
+
+/// What a template needs besides the rules of a BlockchainCluster.
+const TEMPLATE_RULES: [(&str, &str); 6] = [
+    ("self.validators.size() > 0", "shards need validators"),
+    (
+        "!has(self.chain.protocol) || self.chain.protocol >= 3",
+        "shards need protocol 3: remove chain.protocol",
+    ),
+    (
+        "!has(self.chain.chainId) && self.validators.all(v, !has(v.endpoint)) \
+         && (!has(self.federation) || self.federation.members.size() == 0) && (!has(self.links) || !has(self.links.ledgers))",
+        "chain.chainId, validators[].endpoint, federation.members and links.ledgers differ between shards: set them in overrides",
+    ),
+    (
+        "!has(self.api.keysSecret) || (has(self.links) && has(self.links.keysSecretName))",
+        "with api.keysSecret the shards need a key to read each other: name a Secret with the key shards in links.keysSecretName",
+    ),
+    (
+        "!has(self.api.tls) || has(self.api.tls.caBundle) || has(self.api.tls.dnsNames)",
+        "the shards verify each other's certificates: set api.tls.caBundle, or api.tls.dnsNames for a public certificate",
+    ),
+    (
+        "!has(self.api.gateway) || (has(self.api.gateway.hostnames) && self.api.gateway.hostnames.size() > 0)",
+        "each shard needs a host name of its own: set api.gateway.hostnames",
+    ),
+];
+
+fn template(generator: &mut SchemaGenerator) -> Schema {
+    let mut schema = BlockchainClusterSpec::json_schema(generator);
+    let rules = schema.get_mut("x-kubernetes-validations").and_then(Value::as_array_mut);
+    let further = TEMPLATE_RULES.map(|(rule, message)| json!(Rule::new(rule).message(message)));
+    rules.expect("the spec has rules").extend(further);
+    schema
+}
+
+fn backup_schedule(generator: &mut SchemaGenerator) -> Schema {
+    let mut schema = LedgerBackupScheduleSpec::json_schema(generator);
+    let backup = schema.pointer_mut("/properties/backup").expect("a schedule has the field");
+    backup["properties"].as_object_mut().expect("a backup has fields").remove("cluster");
+    backup["required"] = json!(["to"]);
+    schema
+}
+
+fn any_object(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true })
+}
+
+fn ledger_name() -> Rule {
+    Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]{0,25}[a-z0-9])?$')").message(
+        "metadata.name: 1 to 27 of a-z, 0-9 and -, beginning with a letter and not ending with -, because names of Services begin with it",
+    )
+}
+
+fn only_grows(message: &str) -> Rule {
+    Rule::new("self >= oldSelf").message(message)
+}
+
+fn keyed_shards_exist() -> Rule {
+    Rule::new("!has(self.keyedShards) || self.keyedShards <= self.shards")
+        .message("keyedShards is at most shards")
+}
+
+fn restore_has_keyed_shards() -> Rule {
+    Rule::new("!has(self.template.bootstrap.restore) || has(self.keyedShards)").message(
+        "a backup lacks the list of shards: set keyedShards to keyed_shards of the clients' list",
+    )
+}
+
+fn overridden_shards_exist() -> Rule {
+    Rule::new("!has(self.overrides) || self.overrides.all(o, o.shard < self.shards)")
+        .message("overrides name a shard that does not exist: the first has the number 0")
+}
+
+fn url_patterns() -> Rule {
+    Rule::new("self.all(u, u.matches('^https?://[^ @?#]+$') && u.contains('{shard}'))")
+        .message("a URL needs {shard}, for example \"https://{shard}.ledger.example\"")
+}

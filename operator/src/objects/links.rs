@@ -1,0 +1,26 @@
+//! The file of links, which validators read beside that of the desired members.
+
+use serde_json::json;
+
+use super::{config::text_of, pod::mounts, unless_empty};
+use crate::{check::Checked, names::LINKS_CA_KEY};
+
+/// The text of `links.toml`, if the spec has links.
+pub(super) fn list(checked: &Checked) -> Option<String> {
+    let links = checked.spec.links.as_ref().filter(|it| !it.ledgers.is_empty())?;
+    let mut file = json!({});
+    for link in &links.ledgers {
+        file["links"][&link.name] = json!({
+            "chain": link.chain_id,
+            "urls": link.urls,
+            "shard": link.shard,
+            "classes": link.classes,
+            "cap": link.cap,
+            "recoveries": unless_empty(&link.recoveries),
+            "connect": unless_empty(&link.connect),
+            "api_key_file": link.api_key.as_ref().map(|key| format!("{}/{key}", mounts::LINK_KEYS)),
+            "ca_file": links.ca_bundle.as_ref().map(|_| LINKS_CA_KEY),
+        });
+    }
+    Some(text_of(file))
+}

@@ -1,0 +1,92 @@
+//! The commands for a ShardedLedger as a whole.
+
+use std::{ffi::OsString, fs, io::Write};
+
+use kube::ResourceExt;
+use serde_json::Value;
+
+use super::{advice::next_step, cairn, forward_api, kubectl::Kubectl, program};
+use crate::{
+    clock,
+    crd::{BlockchainCluster, ShardedLedger},
+    names::{LABEL_SHARDED_LEDGER, shard_list},
+    shards::ShardList,
+};
+
+/// The ledgers of the namespace, or that of this name. Their CRD may be missing.
+pub(super) fn find(kubectl: &Kubectl, name: Option<&str>) -> Vec<ShardedLedger> {
+    let mut all: Vec<ShardedLedger> = kubectl.list("shardedledgers").unwrap_or_default();
+    all.retain(|it| {
+        name.is_none_or(|name| it.name_any() == name.trim_start_matches("shardedledger/"))
+    });
+    all
+}
+
+/// The ledger that a cluster is a shard of.
+pub(super) fn parent(cluster: &BlockchainCluster) -> Option<&String> {
+    cluster.labels().get(LABEL_SHARDED_LEDGER)
+}
+
+pub(super) fn is_ready(ledger: &ShardedLedger) -> bool {
+    let current =
+        ledger.status.iter().filter(|it| it.observed_generation == ledger.metadata.generation);
+    current.flat_map(|it| &it.conditions).any(|it| it.type_ == "Ready" && it.status == "True")
+}
+
+/// A line for each shard, and the next step.
+pub(super) fn screen(ledger: &ShardedLedger) -> String {
+    let place =
+        format!("{} in namespace {}", ledger.name_any(), ledger.namespace().unwrap_or_default());
+    let status = ledger.status.clone().unwrap_or_default();
+    let Some(ready) = status.conditions.iter().find(|it| it.type_ == "Ready") else {
+        return format!(
+            "{place}: no status\n  The operator has not seen it. Does it run, in a version with shards?\n"
+        );
+    };
+    let (published, wanted) = (status.published_shards, ledger.spec.shards);
+    let mut text = format!("{place}: {}, {published} of {wanted} shards published\n", ready.reason);
+    for shard in &status.shards {
+        let chain = shard.chain_id.as_deref().unwrap_or("-");
+        text += &format!(
+            "  {:<8}  bcc/{}  {chain:<12.12}  {}\n",
+            shard.name, shard.cluster, shard.reason
+        );
+    }
+    if ready.status != "True" {
+        let shard = status.shards.iter().find(|it| it.reason == ready.reason);
+        let step = shard.map(|it| format!("kubectl cairn status {}", it.cluster));
+        let step =
+            step.or_else(|| Some(next_step(&ready.reason)?.replace("LEDGER", &ledger.name_any())));
+        text += &format!("\n  {}\n    -> {}\n", ready.message, step.unwrap_or_default());
+    }
+    text
+}
+
+/// Runs a command of `cairn` with a forwarded port for each published shard.
+pub(super) fn run(kubectl: &Kubectl, ledger: &str, command: &[OsString]) -> Result<u8, String> {
+    let text = kubectl.output(&[
+        "get",
+        "configmap",
+        &shard_list(ledger),
+        "--ignore-not-found",
+        "--output=json",
+    ])?;
+    let config_map: Value = serde_json::from_slice(&text).unwrap_or_default();
+    let mut list = ShardList::of_config_map(&config_map).ok_or_else(|| {
+        format!("{ledger} has published no shard yet: kubectl cairn status {ledger}")
+    })?;
+    let mut forwards = Vec::new();
+    for (number, shard) in list.shards.iter_mut().enumerate() {
+        let forward = forward_api(kubectl, &kubectl.ledger(&format!("{ledger}-{number}"))?)?;
+        shard.urls = vec![format!("http://127.0.0.1:{}", forward.port)];
+        forwards.push(forward);
+    }
+    let path = std::env::temp_dir().join(format!("cairn-shards-{:016x}.json", clock::random()));
+    let written =
+        fs::File::create_new(&path).and_then(|mut file| file.write_all(list.text().as_bytes()));
+    written.map_err(|error| format!("{}: {error}", path.display()))?;
+    let code = cairn(program().args(command).env_remove("CAIRN_URL").env("CAIRN_SHARDS", &path));
+    // Ignore errors: the file has no secret.
+    let _ = fs::remove_file(&path);
+    code
+}

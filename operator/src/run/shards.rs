@@ -1,0 +1,190 @@
+//! The controller of ShardedLedgers. A pass reads one namespace from the API server, and carries out what
+//! [`crate::shards`] plans. The controller of clusters runs the shards.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{
+    Api, Client, Resource, ResourceExt,
+    api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams},
+    core::ApiResource,
+};
+use serde_json::{Value, json};
+use tracing::{info, warn};
+
+use super::{
+    Settings,
+    namespaces::{NamespaceChanges, api},
+};
+use crate::{
+    clock,
+    crd::{BlockchainCluster, LedgerBackupSchedule, ShardedLedger, ShardedLedgerStatus},
+    events::EventPublisher,
+    metrics::Metrics,
+    names::{FIELD_MANAGER, LABEL_SHARDED_LEDGER, shard_list},
+    report::ConditionEvent,
+    shards::{ObservedShards, Obstacle, ShardPlan, plan, status},
+};
+
+/// Not the manager of the clusters' statuses, whose fields are apart from these.
+const SPEC_MANAGER: &str = "cairn-operator-shards";
+
+/// Reconciles ShardedLedgers until it is dropped. It only waits while their CRD is missing.
+pub(super) async fn run(client: Client, metrics: Arc<Metrics>, settings: Settings) {
+    let label = || Some(LABEL_SHARDED_LEDGER.to_owned());
+    let kinds = [
+        (ApiResource::erase::<ShardedLedger>(&()), None),
+        (ApiResource::erase::<BlockchainCluster>(&()), label()),
+        (ApiResource::erase::<ConfigMap>(&()), label()),
+    ];
+    let mut changes = NamespaceChanges::watch(&client, &settings, &kinds).await;
+    let events = EventPublisher::new(client.clone(), &settings.identity);
+    let mut in_use = BTreeSet::new();
+    loop {
+        for namespace in changes.due(in_use.clone()).await {
+            let pass = ShardPass { client: &client, events: &events, namespace: &namespace };
+            let is_due_again = pass.run().await.unwrap_or_else(|error| {
+                warn!(namespace, %error, "the pass over shards failed");
+                metrics.errors.with_label_values(&["trouble"]).inc();
+                true
+            });
+            in_use.remove(&namespace);
+            in_use.extend(is_due_again.then_some(namespace));
+        }
+    }
+}
+
+struct ShardPass<'a> {
+    client: &'a Client,
+    events: &'a EventPublisher,
+    namespace: &'a str,
+}
+
+impl ShardPass<'_> {
+    /// Returns whether the namespace has a ledger.
+    async fn run(&self) -> Result<bool, kube::Error> {
+        let mut ledgers = self.list::<ShardedLedger>().await?;
+        ledgers.retain(|it| it["metadata"]["deletionTimestamp"].is_null());
+        if ledgers.is_empty() {
+            return Ok(false);
+        }
+        let clusters = self.list::<BlockchainCluster>().await?;
+        let schedules = self.list::<LedgerBackupSchedule>().await?;
+        let mut result = Ok(());
+        for ledger in ledgers {
+            // A ledger that fails does not hold up the others.
+            result = result.and(self.reconcile(ledger, &clusters, &schedules).await);
+        }
+        result.map(|()| true)
+    }
+
+    async fn reconcile(
+        &self,
+        ledger: Value,
+        clusters: &[Value],
+        schedules: &[Value],
+    ) -> Result<(), kube::Error> {
+        let ledger: &ShardedLedger =
+            &serde_json::from_value(ledger).map_err(kube::Error::SerdeError)?;
+        let list = self
+            .api::<ConfigMap>()
+            .get_opt(&shard_list(&ledger.name_any()))
+            .await?
+            .map(|it| json!(it));
+        let observed =
+            ObservedShards { now: clock::now(), ledger, clusters, schedules, list: list.as_ref() };
+        let status = match plan(&observed) {
+            Ok(plan) => status(&observed, Some(&plan), self.carry_out(&plan).await?),
+            Err(obstacle) => status(&observed, None, Some(obstacle)),
+        };
+        self.publish(ledger, status).await
+    }
+
+    /// Returns the first refusal of the API server. The other objects are written nevertheless.
+    async fn carry_out(&self, plan: &ShardPlan) -> Result<Option<Obstacle>, kube::Error> {
+        let mut refused = None;
+        for object in &plan.applies {
+            let [kind, name] = [&object["kind"], &object["metadata"]["name"]]
+                .map(|it| it.as_str().unwrap_or_default());
+            let api = match kind {
+                "ConfigMap" => self.api::<ConfigMap>(),
+                "LedgerBackupSchedule" => self.api::<LedgerBackupSchedule>(),
+                _ => self.api::<BlockchainCluster>(),
+            };
+            match api
+                .patch(name, &PatchParams::apply(SPEC_MANAGER).force(), &Patch::Apply(object))
+                .await
+            {
+                Ok(_) => info!(
+                    namespace = self.namespace,
+                    kind, name, "wrote an object of a sharded ledger"
+                ),
+                Err(kube::Error::Api(answer)) => {
+                    let message = format!("the {kind} {name} is refused: {:.1000}", answer.message);
+                    let is_stalled = [400, 403, 422].contains(&answer.code);
+                    refused.get_or_insert(Obstacle {
+                        reason: "ApplyRefused".into(),
+                        message,
+                        is_stalled,
+                    });
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        for name in &plan.dropped_schedules {
+            self.api::<LedgerBackupSchedule>().delete(name, &DeleteParams::background()).await?;
+        }
+        Ok(refused)
+    }
+
+    /// Writes a status that has changed, with Events for published shards and for a new reason to stall.
+    async fn publish(
+        &self,
+        ledger: &ShardedLedger,
+        status: ShardedLedgerStatus,
+    ) -> Result<(), kube::Error> {
+        let before = ledger.status.clone().unwrap_or_default();
+        if status == before {
+            return Ok(());
+        }
+        let patch = Patch::Apply(json!({
+            "apiVersion": ShardedLedger::api_version(&()), "kind": ShardedLedger::kind(&()),
+            "metadata": { "uid": ledger.uid() }, "status": status,
+        }));
+        let parameters = PatchParams::apply(FIELD_MANAGER).force();
+        self.api::<ShardedLedger>().patch_status(&ledger.name_any(), &parameters, &patch).await?;
+        self.events.publish_about(&ledger.object_ref(&()), events(&before, &status)).await;
+        Ok(())
+    }
+
+    async fn list<K: Resource<DynamicType = ()>>(&self) -> Result<Vec<Value>, kube::Error> {
+        Ok(self.api::<K>().list(&ListParams::default()).await?.iter().map(|it| json!(it)).collect())
+    }
+
+    fn api<K: Resource<DynamicType = ()>>(&self) -> Api<DynamicObject> {
+        api(self.client, &ApiResource::erase::<K>(&()), Some(self.namespace))
+    }
+}
+
+fn events(before: &ShardedLedgerStatus, after: &ShardedLedgerStatus) -> Vec<ConditionEvent> {
+    let event = |warning, reason: &str, note| ConditionEvent {
+        warning,
+        reason: reason.into(),
+        action: "Shards".into(),
+        note,
+    };
+    let published = after
+        .shards
+        .iter()
+        .take(after.published_shards as usize)
+        .skip(before.published_shards as usize);
+    let stalled = after.conditions.iter().filter(|it| {
+        it.type_ == "Stalled"
+            && it.status == "True"
+            && before.conditions.iter().all(|was| was.reason != it.reason)
+    });
+    published
+        .map(|it| event(false, "ShardPublished", format!("{} is in the list for clients", it.name)))
+        .chain(stalled.map(|it| event(true, &it.reason, it.message.clone())))
+        .collect()
+}

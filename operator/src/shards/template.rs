@@ -1,0 +1,119 @@
+//! Derives the specs of one shard. A name that two shards must not share gets the shard's number.
+
+use serde_json::{Value, json};
+
+use super::{initial_shards, shard_name};
+use crate::{
+    crd::{ApiSpec, BackupPlace, BlockchainClusterSpec, ShardedLedger, SinksSpec},
+    names::ClusterName,
+    objects::{client_url, merge},
+};
+
+/// The spec of a shard's cluster, and the URL of its API. The spec stays JSON, so that the API server refuses an
+/// unknown field of an override.
+pub(super) fn cluster_spec(
+    ledger: &ShardedLedger,
+    number: u32,
+    cluster: &ClusterName,
+) -> Result<(Value, String), String> {
+    let mut spec = json!(numbered(ledger, number));
+    // Unless the template sets them, a person may set them for one shard.
+    let is_unset =
+        |field: &str, value: &Value| ["paused", "suspend"].contains(&field) && *value == false;
+    spec.as_object_mut()
+        .expect("a spec is an object")
+        .retain(|field, value| !is_unset(field, value));
+    for own in ledger.spec.overrides.iter().filter(|it| it.shard == number) {
+        merge(&mut spec, &own.spec);
+    }
+    let typed: BlockchainClusterSpec = serde_json::from_value(spec.clone())
+        .map_err(|error| format!("its override is invalid: {error}"))?;
+    if let Some(federation) = &typed.federation {
+        if federation.members.is_empty() && typed.bootstrap.genesis_ref.is_none() {
+            return Err("it would begin without the other organisations: list their validators in its override, or set bootstrap.genesisRef".into());
+        }
+        if ledger.spec.external_urls.is_empty() {
+            return Err(
+                "all organisations have to vote for links with the same URLs: set externalUrls"
+                    .into(),
+            );
+        }
+    }
+    Ok((spec, client_url(cluster, &typed.api)))
+}
+
+/// The spec of a shard's LedgerBackupSchedule, if the ledger has one.
+pub(super) fn backup_schedule(ledger: &ShardedLedger, number: u32, cluster: &str) -> Option<Value> {
+    let mut spec = ledger.spec.backup_schedule.clone()?;
+    let mut place = serde_json::from_value(spec["backup"]["to"].take()).unwrap_or_default();
+    number_place(&mut place, number);
+    (spec["backup"]["to"], spec["backup"]["cluster"]) = (json!(place), cluster.into());
+    Some(spec)
+}
+
+fn numbered(ledger: &ShardedLedger, number: u32) -> BlockchainClusterSpec {
+    let mut spec = ledger.spec.template.clone();
+    append_number(spec.chain.name.as_mut(), number);
+    append_number(spec.tikv.as_mut().map(|it| &mut it.key_prefix), number);
+    append_number(spec.bootstrap.genesis_ref.as_mut().map(|it| &mut it.name), number);
+    // A shard that is added after a restore has no backup.
+    spec.bootstrap.restore.take_if(|_| number >= initial_shards(ledger));
+    if let Some(restore) = &mut spec.bootstrap.restore {
+        number_place(&mut restore.from, number);
+    }
+    number_hosts(&mut spec.api, number);
+    if let Some(observers) = &mut spec.observers {
+        number_sinks(&mut observers.sinks, number);
+    }
+    let links = spec.links.get_or_insert_default();
+    let own = spec.api.tls.as_ref().and_then(|tls| tls.ca_bundle.clone());
+    links.ca_bundle =
+        own.into_iter().chain(links.ca_bundle.take()).reduce(|own, more| format!("{own}\n{more}"));
+    spec
+}
+
+fn append_number(name: Option<&mut String>, number: u32) {
+    if let Some(name) = name {
+        *name = format!("{name}-{number}");
+    }
+}
+
+fn number_place(place: &mut BackupPlace, number: u32) {
+    append_number(place.claim_name.as_mut(), number);
+    if let Some(url) = &mut place.url {
+        *url = format!("{}/{}", url.trim_end_matches('/'), shard_name(number));
+    }
+}
+
+fn number_hosts(api: &mut ApiSpec, number: u32) {
+    // A wildcard in a certificate covers all shards as it is.
+    let certified =
+        api.tls.iter_mut().flat_map(|it| &mut it.dns_names).filter(|it| !it.starts_with('*'));
+    let of_gateway = api.gateway.iter_mut().flat_map(|it| &mut it.hostnames);
+    for host in api.ingress.iter_mut().map(|it| &mut it.host).chain(of_gateway).chain(certified) {
+        *host = format!("{}.{}", shard_name(number), host.trim_start_matches("*."));
+    }
+    // cert-manager would write the certificates of all shards into one Secret.
+    if let Some(ingress) = &mut api.ingress
+        && ingress
+            .annotations
+            .keys()
+            .any(|it| it.starts_with("cert-manager.io/") || it == "kubernetes.io/tls-acme")
+    {
+        append_number(ingress.tls_secret_name.as_mut(), number);
+    }
+}
+
+fn number_sinks(sinks: &mut SinksSpec, number: u32) {
+    if let Some(postgres) = &mut sinks.postgres {
+        let schema = postgres.schema.take().unwrap_or_else(|| "cairn".into());
+        postgres.schema = Some(format!("{schema}_{number}"));
+        postgres.merge_into.get_or_insert(schema);
+    }
+    // The last message of a stream is the position of its sink.
+    for nats in &mut sinks.nats {
+        nats.stream = Some(format!("{}_{number}", nats.stream.as_deref().unwrap_or("CAIRN")));
+        nats.subject =
+            Some(format!("{}.{}", nats.subject.as_deref().unwrap_or("cairn"), shard_name(number)));
+    }
+}

@@ -1,0 +1,22 @@
+---
+# Source: cairn-cluster/templates/blockchaincluster.yaml
+apiVersion: cairndb.io/v1alpha1
+kind: ShardedLedger
+metadata:
+  name: demo
+  namespace: charts
+  labels:
+    helm.sh/chart: cairn-cluster-0.1.0
+spec:
+  shards: 2
+  template:
+    storage:
+      data:
+        size: 2Gi
+      retention:
+        whenDeleted: Delete
+    validators:
+    - name: alice
+    - name: bob
+    - name: carol
+    - name: dave

@@ -1,0 +1,83 @@
+//! Tests changes of `spec.store`. A validator reports the store that the test gives it.
+
+use serde_json::{Value, json};
+
+use super::{
+    orders::{FOUR, config_of, edit, ready, restarts, running},
+    simulation::Simulation,
+};
+
+/// Sets the store to TiKV with this prefix, or else to the embedded one. Returns the number of restarts.
+fn set_store(simulation: &mut Simulation, prefix: Option<&str>) -> usize {
+    let tikv =
+        prefix.map(|it| json!({ "pdEndpoints": ["pd:2379"], "keyPrefix": it, "plaintext": true }));
+    edit(simulation, "/store/type", prefix.map_or("Embedded", |_| "TiKV"));
+    edit(simulation, "/tikv", &json!(tikv).to_string());
+    restarts(simulation).split_whitespace().count()
+}
+
+fn report(simulation: &mut Simulation, validators: &[&str], store: &str) {
+    simulation.stores.extend(validators.iter().map(|name| ((*name).to_owned(), store.to_owned())));
+    restarts(simulation);
+}
+
+/// Store and prefix of alice, `status.store`, and the reason of `Ready`.
+fn state(simulation: &Simulation) -> Value {
+    let (config, status) =
+        (config_of(simulation, "alice"), simulation.cluster.status.as_ref().unwrap());
+    json!([config["store"], config["tikv"]["prefix"], status.store, status.conditions[0].reason])
+}
+
+#[test]
+fn an_image_that_cannot_copy_its_blocks_keeps_its_store() {
+    let mut simulation = running(&FOUR, 3, "Raft");
+    assert_eq!(set_store(&mut simulation, Some("a")), 0);
+    assert_eq!(state(&simulation), json!(["embedded", null, null, "StoreChangeHeld"]));
+    report(&mut simulation, &FOUR, "embedded");
+    assert_eq!(state(&simulation), json!(["tikv", "a", "Mixed", "ChangingStore"]));
+    report(&mut simulation, &FOUR, "tikv");
+    assert_eq!(state(&simulation), json!(["tikv", "a", "TiKV", "Ready"]));
+}
+
+#[test]
+fn validators_keep_their_tikv_until_the_last_one_has_left_it() {
+    let mut simulation = running(&FOUR, 3, "Raft");
+    report(&mut simulation, &FOUR, "embedded");
+    assert_eq!(set_store(&mut simulation, Some("a")), 4);
+    report(&mut simulation, &["alice"], "tikv");
+    assert_eq!(set_store(&mut simulation, None), 4, "the change is taken back half-way");
+    assert_eq!(state(&simulation), json!(["embedded", "a", "Mixed", "ChangingStore"]));
+
+    assert_eq!(set_store(&mut simulation, Some("b")), 0);
+    assert!(ready(&simulation).contains("still under the prefix a"), "{}", ready(&simulation));
+    set_store(&mut simulation, None);
+    edit(&mut simulation, "/fencedValidators", r#"["alice"]"#);
+    restarts(&mut simulation);
+    assert_eq!([&state(&simulation)[1], &state(&simulation)[2]], ["a", "Mixed"]);
+
+    edit(&mut simulation, "/fencedValidators", "[]");
+    report(&mut simulation, &["alice"], "embedded");
+    assert_eq!(state(&simulation), json!(["embedded", null, "Embedded", "Ready"]));
+}
+
+#[test]
+fn a_restore_into_tikv_has_the_configuration_and_its_files() {
+    let mut simulation = Simulation::new(json!({
+        "validators": [{ "name": "alice", "memberKeySecret": { "name": "m", "key": "a" } }],
+        "bootstrap": { "restore": { "from": { "claimName": "b" } } },
+        "store": { "type": "TiKV" },
+        "tikv": { "pdEndpoints": ["pd:2379"], "keyPrefix": "a", "tls": { "secretName": "t" } },
+    }));
+    simulation.pass(usize::MAX);
+    let container = super::backup_pods::template_of(&simulation, "alice")["spec"]["initContainers"]
+        [0]
+    .to_string();
+    for expected in [
+        "--config=/etc/cairn/cairn.toml",
+        "\"/etc/cairn\"",
+        "/etc/cairn-tikv-tls",
+        "\"name\":\"backup\"",
+    ] {
+        assert!(container.contains(expected), "{expected}: {container}");
+    }
+}
