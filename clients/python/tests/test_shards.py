@@ -177,6 +177,20 @@ def test_a_class_has_its_home_and_seals_on_every_shard(shards):
     assert shards.transfer(Transfer(made.value.asset, retire=1), key).shard == "shard-1"
 
 
+def test_shares_under_way_to_their_owner_are_no_shortage(shards, monkeypatch):
+    key, asset = account(shards)
+    [moved] = shards.move(Move(asset, to_ledger="shard-1", to=key.public, amount=1), key)
+    still_open, send = {"items": [shards.first.move_report(moved.id)]}, httpx.Client.send
+
+    def answer(client, request, **settings):
+        is_list = request.url.path.endswith("/moves")
+        return httpx.Response(200, json=still_open) if is_list else send(client, request, **settings)
+
+    monkeypatch.setattr(httpx.Client, "send", answer)
+    with pytest.raises(Transient, match="under way"):
+        shards.transfer(Transfer(asset, retire=101), key)
+
+
 def test_a_wrong_list_gives_no_sum(shards):
     a, b, c = json.loads(LIST.read_text())["shards"]
     for entries, error, text in (

@@ -77,7 +77,7 @@ function confirmedClass(client: Client, name: string): Promise<ClassDefinition> 
     await at.currentHeight()
     const { id, fields, terms } = await at.transaction((await at.class(name)).id)
     const current = fields.asset?.data as ClassDefinition | undefined
-    if (String(terms.declares) === 'delivery')
+    if (terms.declares === 'delivery')
       throw new PaymentError(`${name} changes on the first shard`, { code: 'CLASS_SHARD' })
     if (terms.declares !== 'class' || current?.name !== name) throw new InvalidAnswer(`${id} does not declare ${name}`)
     return current

@@ -12,8 +12,8 @@ export type IdempotencyKey = Api['IdempotencyTerm']
 /** Times are in milliseconds since 1970. The hash of a group is null while it is computed. */
 export interface Terms extends Omit<Api['Terms'], 'group' | 'salt' | 'move' | 'arrival' | 'refund'> {
   move?: MoveTerm
-  arrival?: Payout
-  refund?: Payout
+  arrival?: { move: MoveRecord }
+  refund?: { move: MoveRecord }
   salt?: string
   group?: Omit<Api['GroupTerm'], 'hash'> & { hash: string | null }
 }
@@ -33,8 +33,14 @@ export interface MoveTerm {
   tally?: Tally
 }
 
-interface Payout {
-  move: { from: string; to: string; lock: string; home: string; asset: string }
+export interface MoveRecord {
+  from: string
+  to: string
+  lock: string
+  home: string
+  asset: string
+  receiver: Condition
+  refund: Condition
 }
 
 export type Metadata = { $cairn?: Terms; [name: string]: unknown } | null

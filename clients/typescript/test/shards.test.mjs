@@ -99,6 +99,15 @@ test('a class has its home, and seals on every shard', async () => {
   assert.equal((await wallet.transfer({ asset, retire: 1n })).shard, 'shard-1')
 })
 
+test('shares under way to their owner are no shortage', async () => {
+  const { key, wallet, owner, asset } = await account('shard-0')
+  const [{ id }] = await wallet.move({ asset, toLedger: 'shard-1', to: owner, amount: 1n })
+  const items = [await (await fetch(`${list.shards[0].urls[0]}/api/v2/moves/${id}`)).json()]
+  const stillOpen = async (url, init) => (url.includes('/moves?') ? Response.json({ items }) : fetch(url, init))
+  const payer = new ShardedWallet(new Shards(list, { fetch: stillOpen }), key)
+  await assert.rejects(payer.transfer({ asset, retire: 101n }), /Transient.*under way/)
+})
+
 test('a wrong list gives no sum', async () => {
   const [a, b, c] = list.shards
   const read = async (...entries) => new Shards({ shards: entries }).balances(newOwner())

@@ -1,7 +1,9 @@
 // What some keys can spend of an asset on each shard.
-import { PaymentError, ShardError } from '../errors.js'
+import { canSpend, uriOf } from '../conditions.js'
+import { PaymentError, ShardError, Transient } from '../errors.js'
 import type { PublicKey } from '../keys.js'
 import { Payment } from '../payment.js'
+import type { MoveRecord } from '../terms.js'
 import { sum } from '../transaction.js'
 import { idOn, locate } from './finding.js'
 import { needed, type Shard, type ShardSet } from './list.js'
@@ -35,10 +37,24 @@ export class Holdings {
   /** The amount of a call, by default everything. Throws if all shards together have less. */
   async wanted(spread: Spread, amount?: bigint): Promise<bigint> {
     const held = sum(spread)
-    if (!amount || amount > held) await this.set.checkComplete()
+    if (!amount || amount > held) await this.#checkAtRest()
     if (held >= (amount ?? 1n)) return amount ?? held
     const message = `${this.keys.join(', ')} can spend ${held} of ${this.asset} on all shards, not ${amount ?? 'any'}`
     throw new PaymentError(message, { code: 'INSUFFICIENT' })
+  }
+
+  /** Throws if the keys may have more: on an unlisted shard, or under way to themselves. */
+  async #checkAtRest(): Promise<void> {
+    await this.set.checkComplete()
+    const [[, asset], chains] = [await locate(this.set, this.asset), await this.set.chains()]
+    for (const shard of this.set.all) {
+      for await (const { record } of shard.openMoves({ limit: 1000 })) {
+        const it = record as unknown as MoveRecord | null
+        if (it?.asset !== asset || !chains.has(it.to) || uriOf(it.receiver) !== uriOf(it.refund)) continue
+        if (canSpend(it.receiver, this.keys))
+          throw new Transient(`the keys have shares under way, locked by ${it.lock}: try again`)
+      }
+    }
   }
 }
 

@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from .. import links, moves
+from ..canonical import Json
 from ..conditions import checked_condition, uri
 from ..effects import Flow
 from ..errors import CairnError, Insufficient, MoveError, OutcomeUnknown, Rejected, ShardError, Transient
@@ -12,6 +13,7 @@ from ..idempotency import has_used
 from ..keys import Signer
 from ..moves import Move, Moved, together
 from ..payments import Transfer, shares_of
+from ..response import answer_of
 from ..wallet import Wallet, total
 from .finding import id_on, locate
 from .listing import OnShard, Shard, ShardSet
@@ -70,7 +72,7 @@ def gather(
     # Only now has the validator every block.
     if (yield from is_paid()):
         return target.answered(local)
-    missing = (yield from _wanted(shards, spread, amount)) - spread.get(target, 0)
+    missing = (yield from _wanted(shards, spread, amount, (asset, list(keys)))) - spread.get(target, 0)
     parts = []
     for source, key in ((it, key) for it in spread if it is not target for key in keys):
         if missing > 0 and (part := min(missing, (yield from _spendable(source, [key], asset)))):
@@ -159,7 +161,7 @@ def _source(home: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Shard]:
     for shard in sorted(shards.all, key=lambda it: it is home):
         if shard.shard != move.to_ledger and (yield from has_run(shard)):
             return shard
-    yield from _wanted(shards, spread, move.amount)
+    yield from _wanted(shards, spread, move.amount, (move.asset, owners))
     if not (away := {it: held for it, held in spread.items() if it.shard != move.to_ledger}):
         raise _already_there(move)
     enough = [it for it, held in away.items() if held >= (move.amount or sum(away.values()))]
@@ -169,13 +171,36 @@ def _source(home: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Shard]:
     return enough[0]
 
 
-def _wanted(shards: ShardSet, spread: Spread, amount: int | None) -> Flow[int]:
+def _wanted(
+    shards: ShardSet, spread: Spread, amount: int | None, account: tuple[str, list[str]]
+) -> Flow[int]:
     held = sum(spread.values())
     if not amount or amount > held:
-        yield from shards.check_complete()
+        yield from _check_at_rest(shards, *account)
     if held < (amount or 1):
         raise Insufficient(f"the keys have only {held} on all shards, and {amount or 1} are needed")
     return amount or held
+
+
+def _check_at_rest(shards: ShardSet, asset: str, keys: list[str]) -> Flow[None]:
+    """Fails if the keys may have more: on an unlisted shard, or under way to themselves."""
+    chains, (_, id) = (yield from shards.check_complete()), (yield from locate(shards, asset))
+
+    def is_own(owner: str | Json) -> bool:
+        return owner in keys if isinstance(owner, str) else all(map(is_own, owner["of"]))
+
+    for shard in shards.all:
+        page: Json = {}
+        while not page or page.get("next_cursor"):
+            page = yield from shard.read("moves", limit=1000, cursor=page.get("next_cursor"))
+            with answer_of(shard.url):
+                for it in filter(None, (row["record"] for row in page["items"])):
+                    if (
+                        (it["asset"], it["refund"]) == (id, it["receiver"])
+                        and it["to"] in chains
+                        and is_own(it["receiver"])
+                    ):
+                        raise Transient(f"the keys have shares under way, locked by {it['lock']}: try again")
 
 
 def _scattered(spread: Spread) -> ShardError:
