@@ -9,9 +9,12 @@ use std::{
 };
 
 use cairn_ledger::{
-    ids::{OutputReference, TransactionId},
+    condition::Condition,
+    ids::{ChainId, OutputReference, TransactionId},
     json::Strictness,
+    link::{MOVE_MS_MAX, MoveTerm},
     signature::SigningKey,
+    terms::Terms,
     transaction::{
         build::{Share, Spend, create, transfer},
         parse,
@@ -19,7 +22,7 @@ use cairn_ledger::{
 };
 use sha3::{Digest, Sha3_256};
 
-use crate::progress;
+use crate::{clock, progress};
 
 /// One signed transaction.
 #[derive(Clone)]
@@ -151,7 +154,22 @@ impl Holding {
         self.spent(note, bytes).0
     }
 
+    /// Moves the first output to the next key on another ledger.
+    pub(crate) fn lock(&self, from: ChainId, to: ChainId) -> Signed {
+        let until = clock::unix_ms() + MOVE_MS_MAX / 2;
+        let refund = Condition::Ed25519(key(self.key).public());
+        let lock =
+            MoveTerm { to, output: 0, until, refund, home_asset: None, class: None, tally: None };
+        let terms = Terms { chain: Some(from), lock: Some(Box::new(lock)), ..Terms::default() };
+        self.spent_with(&terms.add_to("null").expect("null takes terms")).0
+    }
+
     fn spent(&self, note: &str, bytes: usize) -> (Signed, Self) {
+        let padding = noise(self.key as u64, bytes.saturating_sub(TRANSFER_BYTES + note.len()));
+        self.spent_with(&format!("{{\"note\":\"{note} {padding}\"}}"))
+    }
+
+    fn spent_with(&self, metadata: &str) -> (Signed, Self) {
         let owners: Vec<&SigningKey> = (0..self.count).map(|at| key(self.key + at)).collect();
         let spend = |(at, owner): (usize, &&SigningKey)| {
             let output =
@@ -161,9 +179,7 @@ impl Holding {
         let spends: Vec<Spend> = owners.iter().enumerate().map(spend).collect();
         let shares: Vec<Share> =
             (0..self.count).map(|at| Share::to(key(self.key + at + 1).public(), 1)).collect();
-        let filler = noise(self.key as u64, bytes.saturating_sub(TRANSFER_BYTES + note.len()));
-        let metadata = format!("{{\"note\":\"{note} {filler}\"}}");
-        let made = transfer(self.asset, &metadata, &spends, &shares, &owners);
+        let made = transfer(self.asset, metadata, &spends, &shares, &owners);
         let signed = signed(made.expect("the keys are the owners'"));
         let moved = Self { transaction: signed.id, first: 0, key: self.key + 1, ..*self };
         (signed, moved)

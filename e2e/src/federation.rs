@@ -64,15 +64,15 @@ impl Federation {
         base_port: u16,
         kinds: &Kinds,
     ) -> anyhow::Result<Self> {
-        Self::start_observed(cairn, data, base_port, (kinds, 0)).await
+        Self::start_with(cairn, data, base_port, (kinds, None)).await
     }
 
-    /// The same with so many observers.
-    pub(crate) async fn start_observed(
+    /// The same with a further flag of `cairn dev`.
+    pub(crate) async fn start_with(
         cairn: &Path,
         data: &Path,
         base_port: u16,
-        (kinds, observers): (&Kinds, u16),
+        (kinds, flag): (&Kinds, Option<String>),
     ) -> anyhow::Result<Self> {
         let Kinds { validators, order, store, pd, search_on_one } = kinds;
         let validators = *validators;
@@ -81,7 +81,7 @@ impl Federation {
         let mut child = Command::new(cairn)
             .args(["dev", "--validators", &validators.to_string()])
             .args(["--order", order, "--store", store])
-            .args((observers > 0).then(|| format!("--observers={observers}")))
+            .args(flag)
             .args(pd.iter().flat_map(|pd| ["--pd", pd]))
             .args(["--base-port", &base_port.to_string()])
             .envs(search_on_one.then_some(("CAIRN_SEARCH_ON", "validator-0")))

@@ -36,8 +36,10 @@ Examples:
   cairn-bench --cairn ./new --against ./old --rounds 5 --workload W3 --per-request 100
   cairn-bench --against ./old --against-defaults --search one --order direct
   cairn-bench --memory 5000,100000
+  cairn-bench --shards 1,2,4 --rounds 3             as root
   cairn-bench --erase 1000000
   cairn-bench --prune 2000000 --validators 2
+  cairn-bench --restore 5000000 --pd 127.0.0.1:23790
   cairn-bench --signers 1 --per-request 100         one key signs everything
   cairn-bench --grow validators,payload --workload ''
   cairn-bench --links sites,rtt:30,slow,cut,dead,drop --workload W1 --per-request 100
@@ -91,7 +93,7 @@ pub(crate) struct Flags {
     /// Transactions of the largest ledger on its growth curve [default: 100000; 1000000 with --full].
     #[arg(long, value_name = "N")]
     grow_ledger: Option<usize>,
-    /// Approximate length of a window in seconds [default: 5; 1 with --smoke, 8 with --full].
+    /// Approximate length of a window in seconds [default: 5; 1 with --smoke, 8 with --full, 10 with --shards].
     #[arg(long)]
     seconds: Option<f64>,
     /// No window is started after this many minutes [default: 2 with --smoke, 30 otherwise].
@@ -128,13 +130,26 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "TRANSFERS")]
     #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report"])]
     pub(crate) prune: Option<usize>,
+    /// Measures nothing but the transfers of so many shards, without and with 5 % moves. Control groups hold each
+    /// shard to the same share of the processor.
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..=16))]
+    #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "erase", "prune", "workload", "per_request", "loads"])]
+    pub(crate) shards: Vec<u16>,
+    /// That share, in cores [default: four fifths of the machine, divided by the most shards].
+    #[arg(long, value_name = "CORES", requires = "shards")]
+    pub(crate) shard_cores: Option<f64>,
+    /// Measures nothing but time and peak memory of verifying and restoring a backup of so many transactions;
+    /// with --pd also into TiKV. --live-outputs is 100000 by default.
+    #[arg(long, value_name = "TRANSACTIONS")]
+    #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "erase", "prune"])]
+    pub(crate) restore: Option<usize>,
     /// Number of validators.
     #[arg(long, default_value_t = 4)]
     pub(crate) validators: u16,
     /// Outputs that exist, at least, before each window of TRANSFERs; the spent ones are spread
     /// over all of them.
     #[arg(long, default_value_t = 0, value_name = "N")]
-    live_outputs: usize,
+    pub(crate) live_outputs: usize,
     /// Keys that sign and own outputs, in turns: 1 is like an import; 100000 are more than a
     /// validator caches.
     #[arg(long, default_value_t = crate::corpus::SIGNERS, value_name = "N")]
@@ -309,7 +324,8 @@ impl Flags {
             return Err(format!("--per-request: {number} is not between 1 and 1000"));
         }
         let all = "W1,W2,W3,W4,W5,W6";
-        let seconds = self.seconds.unwrap_or(self.by_mode(5.0, 0.5, 8.0));
+        let usual_seconds = if self.shards.is_empty() { 5.0 } else { 10.0 };
+        let seconds = self.seconds.unwrap_or(self.by_mode(usual_seconds, 0.5, 8.0));
         let minutes = self.minutes.unwrap_or(self.by_mode(30.0, 2.0, 30.0));
         let (seconds_fit, minutes_fit) =
             ((0.1..=600.0).contains(&seconds), (0.0..=600.0).contains(&minutes));

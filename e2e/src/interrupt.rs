@@ -38,6 +38,7 @@ pub(crate) fn watch(data: PathBuf) -> anyhow::Result<()> {
         }
         eprintln!("\ninterrupted: ending all validators");
         end_all();
+        crate::shards::quota::remove_all();
         let _ = std::fs::remove_dir_all(&data);
         std::process::exit(ENDED_BY_INTERRUPT);
     });
@@ -72,7 +73,10 @@ pub(crate) fn end_script(leader: u32) {
 /// Kills the validators of a federation and the process that started them.
 pub(crate) fn end(parent: u32, data: &Path) {
     // The parent first: otherwise it would report the death of each validator.
-    for process in pid(parent).into_iter().chain(validators(data)) {
+    let shards =
+        (1..).map(|shard| data.join(format!("shard-{shard}"))).take_while(|it| it.exists());
+    let later = shards.flat_map(|shard| validators(&shard));
+    for process in pid(parent).into_iter().chain(validators(data)).chain(later) {
         let _ = kill_process(process, Signal::KILL);
     }
 }

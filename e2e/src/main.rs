@@ -36,6 +36,8 @@ mod probe;
 mod progress;
 mod pruning;
 mod report;
+mod restoring;
+mod shards;
 mod suite;
 mod usage;
 mod verdict;
@@ -94,6 +96,13 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
         }
         if let Some(transfers) = flags.prune {
             return pruning::measure(flags, &plan, &data, transfers).await.map(|()| None);
+        }
+        if !flags.shards.is_empty() {
+            return shards::measure(flags, &plan, &data).await.map(|()| None);
+        }
+        if let Some(transactions) = flags.restore {
+            let measure = || restoring::measure(flags, &plan, &data, transactions);
+            return tokio::task::block_in_place(measure).map(|()| None);
         }
         if !flags.memory.is_empty() {
             return memory::measure(flags, plan, &data).await.map(|()| None);

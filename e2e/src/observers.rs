@@ -48,13 +48,13 @@ pub(crate) async fn measure(
     );
     let mut results = Vec::new();
     for row @ (workload, per_request) in plan.rows() {
-        let once = async |observers, transactions| {
+        let once = async |observers: u16, transactions| {
             let (home, kinds) = (data.join("observed"), &plan.kinds);
-            let started = Federation::start_observed(
+            let started = Federation::start_with(
                 &flags.cairn,
                 &home,
                 flags.base_port,
-                (kinds, observers),
+                (kinds, (observers > 0).then(|| format!("--observers={observers}"))),
             );
             let federation = started.await?;
             let observed = observe(&federation, plan, (row, transactions), observers).await?;
