@@ -3,6 +3,7 @@
 use cairn_ledger::{block::Place, ids::Height};
 
 mod findings;
+pub mod retrying;
 mod snapshot;
 mod traits;
 

@@ -25,7 +25,6 @@ mod pending;
 pub mod pool;
 mod pruned;
 mod recent;
-pub mod retrying;
 mod rows;
 pub mod sorted;
 mod threads;

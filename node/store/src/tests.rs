@@ -1,3 +1,4 @@
 //! The tests that all stores share.
 
 pub(crate) mod contract;
+mod retrying;

@@ -41,7 +41,7 @@ pub(super) const DIRECTORY: &str = "rows";
 /// The directory in which it is built from a snapshot.
 pub(super) const DRAFT: &str = "rows-partial";
 /// The number of rows that are written together while it is built, which have about ten megabytes.
-pub(super) const ROWS_TOGETHER: usize = 100_000;
+pub(super) const ROWS_TOGETHER: usize = if cfg!(test) { 150 } else { 100_000 };
 /// The size of the block cache.
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;
 /// The size of a family's letter and the hash of a subject. It excludes collisions.

@@ -73,6 +73,24 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
 }
 
 #[test]
+fn rows_of_a_snapshot_and_of_its_owners_are_written_in_several_parts() {
+    let (scratches, federation, owner) =
+        ([Scratch::new(), Scratch::new()], Federation::newest(1), key(1));
+    let [source, joined] =
+        [0, 1].map(|at| open(&MemoryKeys::new(), &scratches[at].0, &federation.genesis).unwrap());
+    let assets = (0..=crate::tikv::index::ROWS_TOGETHER)
+        .map(|it| create(&owner, &it.to_string(), &[(&[owner.public()], 1)]).bytes);
+    federation.commit(&source, &assets.collect::<Vec<_>>());
+    let last = federation.commit(&source, &[]);
+    joined
+        .install(&last, source.tip().0.state_root, &mut parts_of(&source, 2).into_iter())
+        .unwrap();
+    joined.prune(Height(1)).unwrap();
+    let owned = |store: &TikvStore| store.outputs_of(&owner.public(), Spent::No, 999).unwrap();
+    assert_eq!((owned(&joined), joined.output_count()), (owned(&source), source.output_count()));
+}
+
+#[test]
 fn the_history_follows_a_snapshot_also_across_restarts() {
     let (source, keys) = (Source::new(), MemoryKeys::new());
     let (open, blocks) = (source.opener(&keys), &source.0.blocks);
