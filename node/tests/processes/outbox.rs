@@ -7,7 +7,7 @@ use cairn_client::{
     Client, Create, ErrorCode, SigningKey, Transfer,
     outbox::{EntryState, OutboxError},
 };
-use cairn_sink::DevSql;
+use cairn_sink::{DevSink, DevSql};
 use tokio_postgres::NoTls;
 
 use super::federation::{Federation, free_ports, until};
@@ -31,7 +31,9 @@ fn the_library_does_the_work_once_and_only_with_its_transaction() {
     federation.nodes[0].commits();
     let client = Client::new([format!("http://127.0.0.1:{}", federation.nodes[0].api)]).unwrap();
     let [port, ..] = free_ports::<6>();
-    let postgres = DevSql::start(&federation.scratch.0, port).unwrap();
+    let directory = federation.scratch.0.clone();
+    let ledger = DevSink { directory, base_port: port, urls: Vec::new(), cluster: String::new() };
+    let postgres = DevSql::start(vec![ledger], false).unwrap();
     let mut sink = Command::new(env!("CARGO_BIN_EXE_cairn"));
     sink.args(["sink", "postgres", "--url", client.url(), "--database", postgres.url()]);
     let _sink = Sink(sink.stderr(Stdio::null()).spawn().unwrap());
