@@ -284,6 +284,13 @@ impl<'a> Creation<'a> {
             let secret = made.secret.ok_or(SealingError::NeedsSecret)?;
             let mut derived = made.protection.repeatable(&made.draft()?, &[secret], 0)?;
             derived.keys.extend(unsalted_key);
+            if client.1.is_some() && terms == Terms::default() && key.is_none() {
+                // A call without shards has named no chain.
+                let draft = Self::given(asset, issuer, None)?.draft()?;
+                let earlier = made.protection.repeatable(&draft, &[secret], 0)?;
+                derived.ids.extend(earlier.ids);
+                derived.keys.extend(earlier.keys);
+            }
             made.derived = Some(derived);
         }
         Ok(made)

@@ -47,7 +47,9 @@ pub(crate) fn show(
     let mut fields = described(&found.link);
     fields.push(("open moves", found.status.open_moves.to_string()));
     fields.extend(found.status.problem.clone().map(|why| ("problem", why)));
-    for (name, direction) in [("went out", Direction::Out), ("came in", Direction::In)] {
+    for (name, direction) in
+        [("went out", Direction::Out), ("came in, or was refunded", Direction::In)]
+    {
         fields.extend(found.tallies.map(|it| (name, it.total(direction).to_string())));
     }
     Ok(Printed::fields(&fields, json!(found)))

@@ -100,6 +100,13 @@ pub(crate) struct Arguments {
     connection: Connection,
 }
 
+/// On a shard each asset names its chain, or anybody could copy it to another.
+fn terms_of(class: Option<&TargetClass>, client: Option<&Client>) -> Result<Terms, Failure> {
+    let shard = client.map(Client::library).filter(|it| it.shard_name().is_some());
+    let chain = shard.map(|it| it.chain_for_terms()).transpose().map_err(failure)?;
+    Ok(class.map_or(Terms { chain, ..Terms::default() }, |it| it.terms(it.rules.version)))
+}
+
 /// A repeated import must meet its first run, so only a class with unique fields finds its shard.
 fn target(arguments: &Arguments, context: &Context) -> Result<Client, Failure> {
     let ledgers = Ledgers::open(&arguments.connection, context)?;
@@ -129,7 +136,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     // A dry run without a key checks the rows with any key.
     let mut issuer = Issuer::new(key.unwrap_or_else(|| SigningKey::from_seed([1; 32])), arguments)?;
     protect(&mut issuer, (&plan, arguments), class.as_ref(), client)?;
-    let terms = class.as_ref().map(|it| it.terms(it.rules.version)).unwrap_or_default();
+    let terms = terms_of(class.as_ref(), client)?;
     let survey = Survey {
         issuer: &issuer,
         class: class.as_ref(),

@@ -103,6 +103,8 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
     for (from, to) in [(0, 1), (0, 2), (1, 0), (2, 0), (1, 2), (2, 1)] {
         ledgers.link(from, to, if to == 0 { "--as-first-shard" } else { "--as-shard" });
     }
+    let same = r#"asset create --idempotent --data {"a":1}"#;
+    let unsharded = ledgers.market.run(same)["asset_id"].clone();
     ledgers.list(2, 1);
     ledgers.market.refuses("balance", "lacks `s2`");
     let create = |market: &Market| {
@@ -114,6 +116,7 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
     let before = create(&ledgers.market);
     let (shards, market) = (ledgers.list(3, 3), &ledgers.market);
     assert_eq!(create(market), before, "more shards repeat no creation");
+    assert_eq!(market.run(same)["asset_id"], unsharded);
 
     market.run("class create stone --unique serial --home s2");
     assert_eq!(market.run(r#"asset create --class stone --data {"serial":1}"#)["shard"], "s2");
