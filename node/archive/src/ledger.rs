@@ -28,6 +28,9 @@ pub use self::{
 use self::{read_ahead::ReadAhead, scratch_state::ScratchState};
 use crate::{Error, Monitor, Trusted, error::LedgerFault, monitor::check_interrupt};
 
+/// Free memory is returned after this many bytes of blocks. Otherwise the heap of each thread keeps its own peak.
+const TRIM_BYTES: u64 = 16 << 20;
+
 /// Verifies every certificate, signature and rule of a ledger. The state of a large one is kept in a temporary
 /// directory in `scratch`, by default on a disk of the system.
 pub fn verify(
@@ -88,6 +91,7 @@ fn walk(
 ) -> Result<Audit, Error> {
     let (mut audit, name) = (Audit::new(Arc::clone(trusted.genesis())), source.name.clone());
     let (mut blocks, mut unproven) = (ReadAhead::new(source), HashSet::new());
+    let mut trimmed_at = 0;
     loop {
         check_interrupt(monitor)?;
         let height = audit.tip().height.next();
@@ -113,6 +117,10 @@ fn walk(
         unproven.extend(trusted.ahead.false_marks(&block).map(|it| (height, it.place.index)));
         trusted.ahead.set.apply(&mut block);
         replica.commit(block, &changes)?;
+        if blocks.source.bytes >= trimmed_at + TRIM_BYTES {
+            trimmed_at = blocks.source.bytes;
+            cairn_heap::trim();
+        }
         monitor.progress(blocks.source.bytes, blocks.source.size);
     }
 }

@@ -53,17 +53,19 @@ fn used_ticks() -> Option<u64> {
     after_name.split_whitespace().skip(11).take(2).map(|it| it.parse::<u64>().ok()).sum()
 }
 
+/// Returns the free pages now.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[expect(unsafe_code, reason = "malloc_trim(3) takes no pointer, and any thread may call it")]
-fn trim() {
+pub fn trim() {
     unsafe extern "C" {
         safe fn malloc_trim(pad: usize) -> std::ffi::c_int;
     }
     malloc_trim(0);
 }
 
+/// Does nothing without glibc.
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
-fn trim() {}
+pub fn trim() {}
 
 #[cfg(all(test, target_env = "gnu"))]
 mod tests {

@@ -1,7 +1,7 @@
 //! Reads the blocks of a backup as one exported stream.
 
 use std::{
-    io::{self, Cursor, Read, Write},
+    io::{self, BufReader, Cursor, Read, Write},
     sync::Arc,
 };
 
@@ -26,27 +26,25 @@ pub(super) struct BackupReader {
     place: Arc<Place>,
     manifest: Manifest,
     next: usize,
-    part: Cursor<Vec<u8>>,
+    part: Box<dyn Read>,
     ended: bool,
 }
 
 impl BackupReader {
     pub(super) fn new(place: Arc<Place>, manifest: Manifest) -> Self {
-        Self { place, manifest, next: 0, part: Cursor::default(), ended: false }
+        Self { place, manifest, next: 0, part: Box::new(io::empty()), ended: false }
     }
 
     /// The next part of the stream; `None` at its end.
-    fn part(&mut self) -> io::Result<Option<Vec<u8>>> {
+    fn part(&mut self) -> io::Result<Option<Box<dyn Read>>> {
         let Some(file) = self.manifest.files.get(self.next) else {
             // An empty record and the last height, as the first page of this crate describes it.
             let end = [&[0; 4][..], &self.manifest.height.to_be_bytes()].concat();
-            return Ok((!std::mem::replace(&mut self.ended, true)).then_some(end));
+            return Ok((!std::mem::replace(&mut self.ended, true))
+                .then(|| Box::new(Cursor::new(end)) as _));
         };
         self.next += 1;
-        let mut records = content(&self.place, file).map_err(io::Error::other)?;
-        if file.last > self.manifest.height {
-            keep_blocks(&mut records, self.manifest.height + 1 - file.first);
-        }
+        let records = stream(&self.place, file, self.manifest.height).map_err(io::Error::other)?;
         Ok(Some(records))
     }
 }
@@ -58,10 +56,10 @@ impl Read for BackupReader {
             if count > 0 || to.is_empty() {
                 return Ok(count);
             }
-            // Frees this file before the next one is unpacked.
-            self.part = Cursor::default();
+            // Frees this file before the next one is read.
+            self.part = Box::new(io::empty());
             match self.part()? {
-                Some(part) => self.part = Cursor::new(part),
+                Some(part) => self.part = part,
                 None => return Ok(0),
             }
         }
@@ -99,6 +97,40 @@ pub(super) fn content(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error
         return Err(damaged(place, file, Defect::Changed));
     }
     Ok(records)
+}
+
+/// The same up to the block at `height`. It unpacks the file twice, so that only the packed form is in memory.
+fn stream(place: &Place, file: &BlocksFile, height: u64) -> Result<Box<dyn Read>, Error> {
+    let fail = |defect| damaged(place, file, defect);
+    let packed = place.get(&file.name)?.ok_or_else(|| fail(Defect::Missing))?.content;
+    let mut rest = &*packed;
+    let scanned = scan(BufReader::new(GzDecoder::new(&mut rest).take(FILE_BYTES_MAX)));
+    let (ends, sha256) = scanned.map_err(|error| fail(Defect::Compression(error)))?;
+    if ends.len() as u64 != file.last - file.first + 1 || sha256 != file.sha256 || !rest.is_empty()
+    {
+        return Err(fail(Defect::Changed));
+    }
+    let end =
+        if height < file.last { ends[(height - file.first) as usize] } else { FILE_BYTES_MAX };
+    Ok(Box::new(BufReader::new(GzDecoder::new(Cursor::new(packed)).take(end))))
+}
+
+/// The offset after each block with its certificate, and the hash of [`summary`].
+fn scan(mut records: impl Read) -> io::Result<(Vec<u64>, String)> {
+    let (mut ends, mut hash, mut pair) = (Vec::new(), Sha256::new(), Vec::new());
+    loop {
+        pair.clear();
+        for _ in 0..2 {
+            records.by_ref().take(4).read_to_end(&mut pair)?;
+            let length = pair.last_chunk().copied().map_or(0, u32::from_be_bytes);
+            records.by_ref().take(length.into()).read_to_end(&mut pair)?;
+        }
+        let Some((chain, _)) = pairs(&pair).next() else {
+            return Ok((ends, hex::encode(hash.finalize())));
+        };
+        hash.update(chain);
+        ends.push(ends.last().unwrap_or(&0) + pair.len() as u64);
+    }
 }
 
 /// The records of a file, if it has as many blocks as its name says.

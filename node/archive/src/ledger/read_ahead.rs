@@ -21,8 +21,8 @@ use rayon::prelude::*;
 use super::LedgerReader;
 use crate::error::LedgerFault;
 
-/// No further block is read while the waiting ones have this size, or this number.
-const WAITING_BYTES: usize = 2 * BLOCK_BYTES_MAX;
+/// No further block is read while the waiting ones have this size, or this number. Two full blocks fit.
+const WAITING_BYTES: usize = BLOCK_BYTES_MAX * 5 / 4;
 const WAITING_BLOCKS: usize = 256;
 
 pub(super) struct ReadAhead<'a> {
