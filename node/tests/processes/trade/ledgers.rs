@@ -4,6 +4,7 @@ use cairn_client::{Query, ShardList, Shards};
 use serde_json::{Value, json};
 
 use super::{Federation, Market, text, words};
+use crate::federation::copy_directory;
 
 /// A market on the first of several ledgers, which are named `s0`, `s1` and so on.
 struct Ledgers {
@@ -64,6 +65,11 @@ impl Ledgers {
 #[test]
 fn shares_cross_a_link_once_and_a_check_finds_an_arrival_that_is_gone() {
     let mut ledgers = Ledgers::start("trade-links", 2);
+    let node = &mut ledgers.others[0].nodes[0];
+    node.stop();
+    copy_directory(&node.data(), &node.directory.join("old"));
+    node.start_and_serve();
+    node.commits();
     let (market, south) = (&ledgers.market, ledgers.url(1));
     let id = text(&market.run("asset create --data {} --amount 100"), "asset_id").to_owned();
     let away = format!("asset move {id} 30 --to-ledger S1 --to b");
@@ -89,6 +95,7 @@ fn shares_cross_a_link_once_and_a_check_finds_an_arrival_that_is_gone() {
     let node = &mut ledgers.others[0].nodes[0];
     node.kill();
     std::fs::remove_dir_all(node.data()).unwrap();
+    std::fs::rename(node.directory.join("old"), node.data()).unwrap();
     node.start_and_serve();
     node.commits();
     let checked = ledgers.market.shell.run(&words("link check s1"));
@@ -105,6 +112,8 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
     }
     let same = r#"asset create --idempotent --data {"a":1}"#;
     let unsharded = ledgers.market.run(same)["asset_id"].clone();
+    ledgers.market.write("rows.csv", "n\n1\n");
+    ledgers.market.list("asset import rows.csv");
     ledgers.list(2, 1);
     ledgers.market.refuses("balance", "lacks `s2`");
     let create = |market: &Market| {
@@ -117,6 +126,8 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
     let (shards, market) = (ledgers.list(3, 3), &ledgers.market);
     assert_eq!(create(market), before, "more shards repeat no creation");
     assert_eq!(market.run(same)["asset_id"], unsharded);
+    let imported = market.shell.says(&words("asset import rows.csv --shard s0"));
+    assert!(imported.contains("was there already"), "{imported}");
 
     market.run("class create stone --unique serial --home s2");
     assert_eq!(market.run(r#"asset create --class stone --data {"serial":1}"#)["shard"], "s2");

@@ -73,7 +73,14 @@ impl<'a> Issuer<'a> {
             (clear.map_err(|why| failed(why.to_string()))?, self.key_of_copy(*copy));
         let made =
             self.protection.repeatable(&clear, &[again.as_ref().unwrap_or(&self.key)], *copy);
-        made.map_err(|error| failed(failure(error).message))
+        let mut write = made.map_err(|error| failed(failure(error).message))?;
+        if terms.class.is_none() && terms.chain.is_some() {
+            // An import without shards has named no chain.
+            let earlier = self.sign(draft, &Terms::default())?;
+            write.ids.extend(earlier.ids);
+            write.keys.extend(earlier.keys);
+        }
+        Ok(write)
     }
 
     /// Without salt, only the signature tells equal rows apart.

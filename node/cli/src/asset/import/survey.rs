@@ -102,12 +102,6 @@ impl Survey<'_> {
 
     fn write(&self, draft: &Draft<'_>) -> Result<Repeatable, Failure> {
         let mut write = self.issuer.sign(draft, self.terms)?;
-        if self.class.is_none() && self.terms.chain.is_some() {
-            // An import without shards has named no chain.
-            let earlier = self.issuer.sign(draft, &Terms::default())?;
-            write.ids.extend(earlier.ids);
-            write.keys.extend(earlier.keys);
-        }
         if let Some(class) =
             self.class.filter(|it| it.rules.unique.is_empty() && !self.seals(draft))
         {
