@@ -39,13 +39,15 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
         (clients, moving.join().expect("moves do not panic"))
     });
     let records: Vec<_> = clients?.into_iter().map(Client::stop).collect();
-    mover.check(scenario, moved?)?;
+    let moved = moved?;
+    mover.check(scenario, moved)?;
     for (number, (record, silence)) in records.iter().enumerate() {
         scenario.check_record(&shard(number), record, *silence)?;
     }
     scenario.until("the ledger is ready", || scenario.plugin(&["status", "market"]))?;
     let balance = scenario.plugin(&["balance", "--owner", &mover.receiver.public().to_string()])?;
-    ensure!(balance.contains("shard-2"), "the command has not read all shards");
+    let total = moved.iter().sum::<u64>().to_string();
+    ensure!(balance.split_whitespace().any(|it| it == total), "the balance is not {total}");
     Ok(())
 }
 
