@@ -42,6 +42,9 @@ const ROUNDS_MAX: usize = 3;
 /// The least time for a request that brings nothing.
 const FRUITLESS_PAUSE: Duration = Duration::from_millis(100);
 
+/// Sweeps that find work repeat at one source for so long. It may give some moves only to withhold others.
+const STAY_MAX: Duration = Duration::from_secs(5);
+
 /// The longest pause after sweeps whose transactions were refused.
 const BACKOFF_MAX: Duration = Duration::from_secs(32);
 
@@ -111,6 +114,7 @@ impl Carrier {
         let mut open_from = vec![Height(0); self.sources.len()];
         // All validators begin at once, and would all deliver the classes of a new link.
         sleep(TICK * self.duty.rank).await;
+        let mut at_source = Stopwatch::start();
         loop {
             let begins = self.rank() == 0 && self.following.borrow().is_none();
             let age_ms = if begins { 0 } else { self.overdue_after_ms() };
@@ -131,7 +135,10 @@ impl Carrier {
                         Duration::ZERO
                     };
                     if has_worked {
-                        continue;
+                        if at_source.elapsed() < STAY_MAX {
+                            continue;
+                        }
+                        pause = Duration::ZERO;
                     }
                 }
                 None if self.counterpart.health.lock().source_errors.contains(&None) => {
@@ -143,6 +150,7 @@ impl Carrier {
             let mut following = self.following.subscribe();
             sleep(backoff.max(FRUITLESS_PAUSE)).await;
             let _ = timeout(pause, following.changed()).await;
+            at_source = Stopwatch::start();
         }
     }
 
@@ -321,7 +329,13 @@ impl Carrier {
             sleep(self.duty.interval * (self.rank() + 1)).await;
             let before_ms = unix_ms().saturating_sub(self.overdue_after_ms());
             let problem = match self.linker.blocking(move |it| it.refund(chain, before_ms)).await {
-                Ok(submitted) => decided(submitted).await.problem,
+                Ok((submitted, left)) => {
+                    decided(submitted).await.problem.or((left > 0).then(|| {
+                        format!(
+                            "{left} of its moves get no refund: their shares have come home before"
+                        )
+                    }))
+                }
                 Err(error) => Some(error.to_string()),
             };
             let before =

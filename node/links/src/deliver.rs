@@ -30,9 +30,6 @@ use crate::{LOG_TARGET, Linker, index::Topic};
 /// How often a page is planned again after a refusal.
 const RETRIES_MAX: usize = 3;
 
-/// Maximum number of refunds in a round over a closed link.
-const REFUNDS_MAX: usize = 512;
-
 /// Why a page of notices was not carried.
 #[derive(Debug, thiserror::Error)]
 pub enum CarryError {
@@ -179,8 +176,8 @@ impl Linker {
             let Carried { transactions, problem } = decided(submitted).await;
             has_failed = problem.is_some();
             carried.transactions += transactions;
-            carried.problem = problem.or((waiting > 0).then(|| {
-                format!("{waiting} of its notices wait: the cap is reached, more shares would come home than are away, or a class is missing or required")
+            carried.problem = problem.or(waiting.first().map(|first| {
+                format!("{} of its notices wait: {}", waiting.len(), obstacle(link, first))
             }));
             if !has_failed {
                 break;
@@ -199,13 +196,13 @@ impl Linker {
         Ok(Delivered { carried, was_contested, has_failed })
     }
 
-    /// Submits a round. Also returns the number of notices that have to wait.
+    /// Submits a round. Also returns the notices that have to wait.
     fn plan(
         &self,
         link: &Link,
         evidence: &[Evidence],
         is_retry: bool,
-    ) -> Result<(Submitted, usize), CarryError> {
+    ) -> Result<(Submitted, Vec<Notice>), CarryError> {
         if is_retry && self.link_to(link.chain)?.as_ref() != Some(link) {
             return Ok(Default::default());
         }
@@ -235,7 +232,7 @@ impl Linker {
         }
         let submitted = self.submit(transactions)?;
         rounds.push(Arc::downgrade(&submitted.entries));
-        Ok((submitted, waiting.len()))
+        Ok((submitted, waiting))
     }
 
     /// An expiry leaves no entry in the state, so a plan would announce it each time.
@@ -260,22 +257,19 @@ impl Linker {
     }
 
     /// Gives back the shares that are locked for a closed link, and whose deadline is before a time.
-    pub(crate) fn refund(&self, chain: ChainId, before_ms: u64) -> Result<Submitted, CarryError> {
+    /// Also returns the number of moves that the rules do not refund.
+    pub(crate) fn refund(
+        &self,
+        chain: ChainId,
+        before_ms: u64,
+    ) -> Result<(Submitted, usize), CarryError> {
         let index = self.index.lock();
         let due = index.open_to(chain).map(|(_, it)| &it.record).filter(|it| it.until < before_ms);
-        let mut due: Vec<_> = due.take(REFUNDS_MAX).cloned().collect();
+        let due: Vec<_> = due.cloned().collect();
         drop(index);
-        let (key, mut tallies) = (self.key(), HashMap::new());
-        self.submit(self.in_registry(|registry, view| {
-            due.retain(|it| registry.move_state(view, it.id()).is_open());
-            let refunds = due.iter().map(|record| {
-                let asset = record.asset_on(self.chain);
-                let tallies =
-                    tallies.entry(asset).or_insert_with(|| registry.tallies(view, chain, asset));
-                key.author().refund_closed(record, tallies)
-            });
-            refunds.collect()
-        })?)
+        let Plan { transactions, waiting, .. } =
+            self.in_registry(|registry, _| self.key().author().refund_all(&due, registry))?;
+        Ok((self.submit(transactions)?, waiting.len()))
     }
 
     /// Submits transactions ahead of those of clients.
@@ -345,4 +339,22 @@ pub(crate) async fn decided(Submitted { outcomes, entries: _until_decided }: Sub
         carried.problem = carried.problem.or(problem);
     }
     carried
+}
+
+/// What can keep a notice waiting on an open link.
+fn obstacle(link: &Link, notice: &Notice) -> String {
+    let Some(record) = notice.record() else {
+        return "a class or a policy does not follow the version on this shard".to_owned();
+    };
+    let class = match (&record.class, link.shard) {
+        (Some(class), true) => Some(format!("needs the class {} from the first shard", class.name)),
+        (None, false) => Some("lacks a class that the policy demands".to_owned()),
+        (Some(_), false) | (None, true) => None,
+    };
+    let cap = link.cap.map(|cap| format!("exceeds this ledger's cap of {cap}"));
+    let why = match record.home == link.chain {
+        true => cap.into_iter().chain(class).collect::<Vec<_>>().join(", or "),
+        false => "brings more shares home than are away".to_owned(),
+    };
+    format!("move {} with {} of asset {} {why}", record.id(), record.amount, record.asset)
 }

@@ -2,10 +2,10 @@
 //!
 //! A request with the right to read causes this, so whatever a reader could cause without end has a rate.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use cairn_base::clock::{Stopwatch, unix_ms};
-use cairn_ledger::link::Notice;
+use cairn_ledger::{ids::Height, link::Notice};
 
 use crate::{Linker, deliver::decided};
 
@@ -13,17 +13,22 @@ use crate::{Linker, deliver::decided};
 const NOTICES_PER_SECOND: f64 = 16.0;
 const NOTICES_AT_ONCE: f64 = 4096.0;
 
+/// The pause between two renewals doubles from the first to the second.
+const RENEWAL_PAUSE_MIN: Duration = Duration::from_secs(10);
+const RENEWAL_PAUSE_MAX: Duration = Duration::from_secs(3600);
+
 /// A true fact that a request needs in a later block.
 pub(crate) struct Restatement {
     pub(crate) notice: Notice,
-    /// Whether only the height in the request excludes its block.
-    pub(crate) is_provable: bool,
+    /// Its block, if only the height in the request excludes that.
+    pub(crate) proven_at: Option<Height>,
 }
 
 impl Restatement {
     /// The others are bounded by the moves under way and the classes.
     fn is_limited(&self) -> bool {
-        self.is_provable || matches!(&self.notice, Notice::Arrived(it) if it.until < unix_ms())
+        self.proven_at.is_some()
+            || matches!(&self.notice, Notice::Arrived(it) if it.until < unix_ms())
     }
 }
 
@@ -32,9 +37,37 @@ pub(crate) struct Allowance {
     is_announcing: bool,
     used: f64,
     since: Option<Stopwatch>,
+    /// Facts that blocks up to this one prove are announced again for any request.
+    renewed_to: Height,
+    renewed: Option<Stopwatch>,
+    renewal_pause: Duration,
 }
 
 impl Allowance {
+    /// The notices that may be announced now, each once. `tip` is the last block.
+    fn grant(&mut self, mut facts: Vec<Restatement>, tip: Height) -> Vec<Notice> {
+        let mut seen = HashSet::new();
+        facts.retain(|it| {
+            seen.insert(it.notice.encode())
+                && it.proven_at.is_none_or(|height| self.renews(height, tip))
+                && (!it.is_limited() || self.take())
+        });
+        facts.into_iter().map(|it| it.notice).collect()
+    }
+
+    /// A link that was elected with a checkpoint needs later blocks, and any reader can claim to have such a link.
+    /// A renewal covers all blocks so far, so it serves every true link, whoever has caused it.
+    fn renews(&mut self, height: Height, tip: Height) -> bool {
+        if height > self.renewed_to
+            && self.renewed.is_none_or(|it| it.elapsed() >= self.renewal_pause)
+        {
+            (self.renewed_to, self.renewed) = (tip, Some(Stopwatch::start()));
+            self.renewal_pause =
+                (2 * self.renewal_pause).clamp(RENEWAL_PAUSE_MIN, RENEWAL_PAUSE_MAX);
+        }
+        height <= self.renewed_to
+    }
+
     fn take(&mut self) -> bool {
         let seconds = self.since.replace(Stopwatch::start()).map_or(0.0, |it| it.seconds());
         self.used = (self.used - seconds * NOTICES_PER_SECOND).max(0.0);
@@ -51,9 +84,11 @@ impl Linker {
         if facts.is_empty() || allowance.is_announcing || !self.can_write() {
             return;
         }
-        let allowed = facts.into_iter().filter(|it| !it.is_limited() || allowance.take());
-        let (notices, linker): (Vec<_>, _) =
-            (allowed.map(|it| it.notice).collect(), Arc::clone(self));
+        let (notices, linker) =
+            (allowance.grant(facts, self.node.query.height()), Arc::clone(self));
+        if notices.is_empty() {
+            return;
+        }
         allowance.is_announcing = true;
         tokio::spawn(async move {
             let announce = move |it: &Self| it.submit(it.key().author().announce(&notices));
@@ -63,5 +98,29 @@ impl Linker {
             }
             linker.allowance.lock().is_announcing = false;
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_gets_a_proven_fact_announced_once_in_each_renewal() {
+        let granted = |allowance: &mut Allowance, proven_at: Option<u64>, tip| {
+            let fact = || Restatement {
+                notice: Notice::Class(Vec::new()),
+                proven_at: proven_at.map(Height),
+            };
+            allowance.grant(vec![fact(), fact()], Height(tip)).len()
+        };
+        let mut allowance = Allowance { renewal_pause: RENEWAL_PAUSE_MAX, ..Allowance::default() };
+        for (proven_at, tip, count) in
+            [(Some(3), 9, 1), (Some(10), 10, 0), (Some(9), 10, 1), (None, 11, 1)]
+        {
+            assert_eq!(granted(&mut allowance, proven_at, tip), count, "{proven_at:?}");
+        }
+        allowance.renewal_pause = Duration::ZERO;
+        assert_eq!(granted(&mut allowance, Some(10), 12), 1);
     }
 }

@@ -198,8 +198,11 @@ impl<'a> PageBuilder<'a> {
         is_wanted: impl Fn(&Notice) -> bool,
     ) -> Result<usize, StoreError> {
         let Some(all) = self.linker.evidence_at(height)? else { return Ok(0) };
+        // Anybody can fill a block with copies of one notice, which would exceed the size of a page.
+        let mut seen = HashSet::new();
+        let wanted = all.notices.iter().filter(|it| is_wanted(&it.notice));
         let notices: Vec<_> =
-            all.notices.iter().filter(|it| is_wanted(&it.notice)).cloned().collect();
+            wanted.filter(|it| seen.insert(it.notice.encode())).cloned().collect();
         let count = notices.len();
         self.page
             .evidence
@@ -208,7 +211,7 @@ impl<'a> PageBuilder<'a> {
     }
 
     fn end_part(&mut self) {
-        for (height, topics) in std::mem::take(&mut self.wanted).into_iter().take(PART_BLOCKS_MAX) {
+        for (height, topics) in std::mem::take(&mut self.wanted) {
             // A block that cannot be read holds up no other. Another node has it.
             let _ =
                 self.add_block(height, |it| Topic::of(it).is_some_and(|it| topics.contains(&it)));
@@ -311,6 +314,8 @@ impl<'a> PageBuilder<'a> {
     }
 
     /// Chooses the last block that states a topic. If that proves nothing any more, `notice` gives the fact.
+    ///
+    /// A full part keeps the topics that were wanted first: the next version of a class can be in its latest block.
     fn want(
         &mut self,
         topic: Topic,
@@ -321,11 +326,11 @@ impl<'a> PageBuilder<'a> {
         let Some(last) = first.max(self.linker.index.lock().announced(topic)) else {
             return Ok(());
         };
-        if last > self.void_to.max(self.request.height) {
+        if last <= self.void_to.max(self.request.height) {
+            let proven_at = (last > self.void_to).then_some(last);
+            self.unproven.extend(notice(last).map(|notice| Restatement { notice, proven_at }));
+        } else if self.wanted.len() < PART_BLOCKS_MAX || self.wanted.contains_key(&last) {
             self.wanted.entry(last).or_default().insert(topic);
-        } else {
-            let is_provable = last > self.void_to;
-            self.unproven.extend(notice(last).map(|notice| Restatement { notice, is_provable }));
         }
         Ok(())
     }

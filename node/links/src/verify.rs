@@ -38,6 +38,9 @@ impl SeenHeaders {
             let height = block.header.height;
             match self.0.get(&height) {
                 Some(seen) if seen == block => {}
+                _ if height == Height(u64::MAX) => {
+                    return Err(CarryError::Page(format!("no chain reaches its block {height}")));
+                }
                 _ if !block.holds() => {
                     return Err(CarryError::Page(format!(
                         "its certificate of block {height} is false"

@@ -109,7 +109,8 @@ impl Linker {
                 "no node of the other ledger proves its validators; node 1: {why}"
             ));
         };
-        if !answers.iter().flatten().all(|it| longest.starts_with(it)) {
+        // A node can leave out the changes between two equal sets of validators.
+        if !answers.iter().flatten().flatten().all(|step| longest.contains(step)) {
             return Err("nodes of the other ledger prove different validators: ask its members, and use `cairn link vote`".to_owned());
         }
         let recoveries = longest.windows(2).filter(|it| it[0].1.recoveries != it[1].1.recoveries);
@@ -136,7 +137,9 @@ impl Linker {
             let page: NoticePage =
                 decoded(chain, &source.notices(&request).await?).map_err(|it| it.to_string())?;
             for proof in &page.changes {
+                // Every block proves the validators after it. If each counted, one node could choose the height.
                 if let LinkProof::Change { block, validators, rest } = proof
+                    && (*validators != lineage.voters || is_recovery(&block.header))
                     && block
                         .header
                         .federation

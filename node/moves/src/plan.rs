@@ -26,6 +26,9 @@ const TALLY_BYTES: usize = 80;
 /// How many moves a delivery settles in a retry. It is refused if another carrier has settled one of them.
 const RETRIED_SETTLEMENTS_MAX: usize = 4;
 
+/// Maximum number of refunds in a plan for a closed link.
+const REFUNDS_MAX: usize = 512;
+
 /// The circumstances of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attempt {
@@ -88,6 +91,29 @@ impl Author<'_> {
                 .for_each(|it| planner.carry(it));
         }
         planner.plan
+    }
+
+    /// Plans up to 512 refunds over a closed link, for moves past their deadlines. A move whose shares have come home
+    /// waits for ever: its refund would be refused, and would void the tallies of those after it.
+    pub fn refund_all(&self, records: &[Move], state: &mut impl State) -> Plan {
+        let (mut plan, mut tallies) = (Plan::default(), HashMap::<_, Tallies>::new());
+        for record in records {
+            if plan.transactions.len() == REFUNDS_MAX {
+                break;
+            }
+            if !state.move_state(record).is_open() {
+                continue;
+            }
+            let (other, asset) = (record.to, record.asset_on(self.chain));
+            let tallies =
+                tallies.entry((other, asset)).or_insert_with(|| state.tallies(other, asset));
+            if record.counted && tallies.excess(Direction::Out) < u128::from(record.amount) {
+                plan.waiting.push(Notice::Locked(record.clone()));
+            } else {
+                plan.transactions.push(self.refund_closed(record, tallies));
+            }
+        }
+        plan
     }
 }
 
@@ -174,8 +200,9 @@ impl Planner<'_> {
     fn import(&mut self, mut texts: Vec<Item<'_>>) {
         texts.sort_by_cached_key(|(_, it)| self.versions_of(&it.notice).map(|(own, _)| own));
         for (block, proven) in texts {
+            let is_taken = matches!(&proven.notice, Notice::Class(text) if Class::parse(text).is_ok_and(|it| self.state.has_own_class(&it.name)));
             match self.versions_of(&proven.notice) {
-                Some((own, current)) if own - 1 == *current => {
+                Some((own, current)) if own - 1 == *current && !is_taken => {
                     *current = own;
                     self.deliver(block, vec![proven.clone()], Vec::new());
                 }
@@ -225,7 +252,10 @@ impl Planner<'_> {
             return self.is_away(record);
         }
         let is_allowed = match (&record.class, self.link.shard) {
-            (Some(class), true) => class.version <= *self.class_version(&class.name),
+            (Some(class), true) => {
+                class.version <= *self.class_version(&class.name)
+                    && !self.state.has_own_class(&class.name)
+            }
             (None, false) => {
                 !self.policy.classes_only || self.state.has_voucher(record.asset_on(record.to))
             }

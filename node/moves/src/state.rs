@@ -4,7 +4,7 @@ use cairn_ledger::{
     ids::{ChainId, TransactionId},
     link::{Move, MoveState, Tallies},
     policy::Policy,
-    registry::Registry,
+    registry::{Registry, class_key},
     rules::View,
 };
 
@@ -20,6 +20,10 @@ pub trait State {
     fn has_voucher(&mut self, id: TransactionId) -> bool;
     /// The current version of a class; 0 if there is none.
     fn class_version(&mut self, name: &str) -> u32;
+    /// Whether the ledger has declared a class of this name before it became a later shard.
+    fn has_own_class(&mut self, _name: &str) -> bool {
+        false
+    }
     /// The policy in force.
     fn policy(&mut self) -> Policy;
 }
@@ -39,6 +43,10 @@ impl State for Registry<'_> {
     }
     fn class_version(&mut self, name: &str) -> u32 {
         self.version(&View::default(), name)
+    }
+    fn has_own_class(&mut self, name: &str) -> bool {
+        let (view, first) = (View::default(), class_key(name, 1));
+        !self.is_shared_class(&view, first) && self.get(&view, first).is_some()
     }
     fn policy(&mut self) -> Policy {
         Policy::clone(&Registry::policy(self, &View::default()))

@@ -6,19 +6,20 @@ use axum::response::IntoResponse;
 use cairn_base::clock::unix_ms;
 use cairn_client::{
     Move, Moved,
-    api::links::{NoticePage, NoticeRequest},
+    api::links::{KnownClasses, NoticePage, NoticeRequest},
 };
 use cairn_ledger::{
     ids::{ChainId, Height, TransactionId},
-    link::{Link, LinkState, Move as Record, MoveState, Tallies, voucher_id},
+    link::{Link, LinkProof, LinkState, Move as Record, MoveState, Notice, Tallies, voucher_id},
     policy::Policy,
     signature::SigningKey,
+    terms::{Declares, Terms},
     transaction::build::{self, Share},
     vote::{VoteKind, vote_sign_bytes},
 };
 use cairn_moves::{Attempt, Author, State};
 use cairn_node::keys;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     client::{Client, id_of},
@@ -179,6 +180,21 @@ fn validators_carry_moves_past_faulty_sources_and_carriers() {
     home.reaches(&waiting, "settled");
     assert_eq!((away.link().number, home.balance(asset), away.balance(voucher)), (2, 75, 25));
 
+    // One source passes off the last block as a change of the validators.
+    let late = Ledger::start("moves-late", 1);
+    let mut page = home.notices(&NoticeRequest::default());
+    let mut unchanged = page.changes[0].clone();
+    let LinkProof::Change { block, .. } = &mut unchanged else { panic!("no change") };
+    *block = page.heads[0].clone();
+    page.changes.push(unchanged);
+    let trust = home.get("trust").unwrap().to_string();
+    let invents = MockServer::start(move |path| match path.ends_with("trust") {
+        true => trust.clone().into_response(),
+        false => page.encode().into_response(),
+    });
+    late.lists(0, &home, &[&invents.url, &home.url]);
+    assert_eq!(late.link().height, away.link().height);
+
     assert!(home.federation.nodes[0].stop().success());
     [home, away].iter().for_each(|it| it.federation.nothing_alarming());
 }
@@ -229,6 +245,8 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     let mut forged = page.clone();
     forged.evidence[0].block.certificate.signatures[0].1[0] ^= 1;
     assert!(away.deliver(&forged)["detail"].as_str().unwrap().contains("is false"));
+    forged.evidence[0].block.header.height = Height(u64::MAX);
+    assert!(away.deliver(&forged)["detail"].as_str().unwrap().contains("no chain reaches"));
     assert_eq!([&page, &page].map(|it| away.deliver(it)["transactions"].take()), [2, 0]);
     home.reaches(&third, "settled");
 
@@ -248,4 +266,24 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     home.elect(&Link { number: 3, state: LinkState::Closed, ..link });
     home.reaches(&stranded, "refunded");
     assert_eq!((home.balance(asset), away.balance(voucher_id(home.chain, asset))), (91, 9));
+}
+
+#[test]
+fn a_stranger_who_repeats_a_notice_neither_hides_it_nor_fills_the_page() {
+    let ledger = Ledger::start("repeated", 1);
+    let metadata = Terms::declaring(Declares::Class, ledger.chain).add_to("null").unwrap();
+    for version in 1..=NoticePage::BLOCKS_MAX / 4 + 1 {
+        let keys = [owner().public()];
+        let class =
+            json!({"name": "coin", "version": version, "administrators": keys, "issuers": keys});
+        ledger.commit(&build::statement(&class.to_string(), &metadata, &owner()).unwrap());
+    }
+    let request = NoticeRequest { classes: Some(KnownClasses::default()), ..Default::default() };
+    let served = || -> Vec<Notice> {
+        let evidence = ledger.notices(&request).evidence;
+        evidence.into_iter().flat_map(|it| it.notices).map(|it| it.notice).collect()
+    };
+    let copies = vec![until("the class is served", || served().first().cloned()); 3];
+    ledger.commit(&Author::new(ledger.chain, &owner()).announce(&copies)[0]);
+    assert_eq!(served().iter().filter(|it| **it == copies[0]).count(), 1);
 }

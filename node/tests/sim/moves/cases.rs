@@ -342,6 +342,28 @@ fn a_class_from_before_the_link_does_not_pass_for_that_of_the_shards() {
     assert_eq!(b.try_draft(b.lock_of(asset, &a, 1)), "CLASS_SHARD");
     assert_eq!(b.try_draft(of_class("coin", 1, &[]).to(&owner(), 1)), "CLASS_SHARD");
     assert_eq!(b.force(a.last()), ["CLASS_VERSION"]);
+    a.elect(&Link { shard: true, ..b.as_link(1) });
+    let shared = a.make(of_class("coin", 2, &[]));
+    a.send(shared, &b, 1);
+    let plan = b.plan(a.chain(), &a.evidence, [true, false]);
+    assert_eq!((plan.transactions.len(), plan.waiting.len()), (0, 2));
+}
+
+#[test]
+fn a_move_whose_shares_came_home_holds_up_no_refund_over_a_closed_link() {
+    let [mut a, mut b] = linked(false, Some(9));
+    let asset = a.make(plain(10));
+    let returned = a.send(asset, &b, 4);
+    b.receive(&a);
+    b.send(returned.asset_on(b.chain()), &a, 4);
+    assert_eq!(a.force(b.last()), [OK; 2]);
+    let stranded = a.send(asset, &b, 1);
+    a.elect(&Link { state: LinkState::Closed, ..b.as_link(2) });
+    a.clock_ms = stranded.until;
+    let due = [returned, stranded];
+    let plan = a.sign(false, |author, own| own.read(|it, _| author.refund_all(&due, it)));
+    a.commit(&plan.transactions);
+    assert_eq!((a.shares(asset), plan.waiting.len()), (10, 1));
 }
 
 #[test]
