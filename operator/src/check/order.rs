@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     Checked, Refusal, image,
-    written::{config, config_hash, named, template},
+    written::{config, config_hash, config_text, named, template},
 };
 use crate::{
     crd::{BlockchainClusterSpec, OrderKind, StoreKind, TikvSpec, TikvTlsSpec, ValidatorSpec},
@@ -199,7 +199,17 @@ pub(super) fn present_backends(
 ) -> BTreeMap<String, Backend> {
     let names = checked.spec.validators.iter().map(|validator| &validator.name);
     let own: Vec<_> = names.map(|name| (name, configured(checked, name, observed))).collect();
-    let last = || Some(Backend { order: completed?, ..Backend::of(&checked.spec) });
+    // Between the writes of a file and of its pod template, only that file names a TiKV that is being left.
+    let left_tikv = || {
+        own.iter().find_map(|(name, _)| {
+            let config: Value = toml::from_str(config_text(checked, name, observed)?).ok()?;
+            tikv_in(&config, template(checked, name, observed)?)
+        })
+    };
+    let last = || {
+        let tikv = checked.spec.tikv.clone().or_else(left_tikv);
+        Some(Backend { order: completed?, store: checked.spec.store.kind, tikv })
+    };
     let fallback = own.iter().find_map(|(_, backend)| backend.clone()).or_else(last);
     let known = |(name, own): (&String, Option<Backend>)| {
         Some((name.clone(), own.or_else(|| fallback.clone())?))
@@ -212,20 +222,22 @@ fn configured(checked: &Checked, validator: &str, observed: &Observed) -> Option
     let template = template(checked, validator, observed)?;
     let config = config(checked, validator, observed)?;
     let order = OrderKind::ALL.into_iter().find(|order| config["order"] == order.in_config())?;
-    let tikv = config.get("tikv").and_then(|tikv| {
-        let secret = named(&template["spec"]["volumes"], VOLUME_TIKV_TLS)
-            .and_then(|volume| volume["secret"]["secretName"].as_str());
-        Some(TikvSpec {
-            pd_endpoints: serde_json::from_value(tikv["pd"].clone()).ok()?,
-            key_prefix: tikv["prefix"].as_str()?.to_owned(),
-            tls: secret.map(|name| TikvTlsSpec { secret_name: name.to_owned() }),
-            plaintext: secret.is_none(),
-        })
-    });
     let store = [StoreKind::Embedded, StoreKind::TiKV]
         .into_iter()
         .find(|it| config["store"] == it.in_config())?;
-    Some(Backend { order, store, tikv })
+    Some(Backend { order, store, tikv: tikv_in(&config, template) })
+}
+
+fn tikv_in(config: &Value, template: &Value) -> Option<TikvSpec> {
+    let tikv = config.get("tikv")?;
+    let secret = named(&template["spec"]["volumes"], VOLUME_TIKV_TLS)
+        .and_then(|volume| volume["secret"]["secretName"].as_str());
+    Some(TikvSpec {
+        pd_endpoints: serde_json::from_value(tikv["pd"].clone()).ok()?,
+        key_prefix: tikv["prefix"].as_str()?.to_owned(),
+        tls: secret.map(|name| TikvTlsSpec { secret_name: name.to_owned() }),
+        plaintext: secret.is_none(),
+    })
 }
 
 fn image_in(template: &Value) -> Option<&str> {

@@ -73,6 +73,14 @@ fn step(
         );
         return (has.clone(), Some(why));
     }
+    // Log and store share one prefix, and a validator keeps its log while a change of the order is held.
+    if let Some((old, new)) = has.tikv.as_ref().zip(wanted.tikv.as_ref())
+        && old.key_prefix != new.key_prefix
+        && [has.order, wanted.order] == [OrderKind::TiKV; 2]
+    {
+        let why = format!("their log is still under the prefix {}", old.key_prefix);
+        return (has.clone(), Some(why));
+    }
     let held = obstacle.filter(|_| has.store != wanted.store).map(str::to_owned);
     let store = if held.is_some() { has.store } else { wanted.store };
     let needs_tikv =
@@ -97,7 +105,12 @@ fn state(
     let common = StoreState::from(first.store);
     let reports =
         |name: &String| running(observed).any(|it| it.validator == *name && it.store.is_some());
-    if recorded.is_some_and(|it| it != common) && !present.keys().all(reports) {
+    // A status can be lost. The files then show a change by a TiKV that neither order nor store names.
+    let is_leaving = |it: &Backend| {
+        it.tikv.is_some() && it.store != StoreKind::TiKV && it.order != OrderKind::TiKV
+    };
+    let was_changing = recorded.map_or_else(|| present.values().any(is_leaving), |it| it != common);
+    if was_changing && !present.keys().all(reports) {
         return Some(StoreState::Mixed);
     }
     match running(observed).next() {

@@ -12,12 +12,21 @@ use crate::{
 /// A validator's `cairn.toml`. `None` if the file is missing, or is not the one that the operator wrote with
 /// the pod template.
 pub(super) fn config(checked: &Checked, validator: &str, observed: &Observed) -> Option<Value> {
-    let live = observed.objects.get(&(Kind::ConfigMap, checked.name.validator(validator)))?;
-    let text = live["data"][CONFIG_KEY].as_str()?;
+    let text = config_text(checked, validator, observed)?;
     if config_hash(template(checked, validator, observed)?)? != short_hash(text.as_bytes()) {
         return None;
     }
     toml::from_str(text).ok()
+}
+
+/// The text of a validator's `cairn.toml`, whoever wrote it.
+pub(super) fn config_text<'a>(
+    checked: &Checked,
+    validator: &str,
+    observed: &'a Observed,
+) -> Option<&'a str> {
+    let live = observed.objects.get(&(Kind::ConfigMap, checked.name.validator(validator)))?;
+    live["data"][CONFIG_KEY].as_str()
 }
 
 /// The pod template of a validator's StatefulSet.

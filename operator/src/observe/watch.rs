@@ -152,7 +152,9 @@ impl Watches {
                     );
                 }
                 self.metrics.crd_outdated.set(outdated.into());
-                let other = if outdated { crds.get(&name).await.ok() } else { None };
+                let other = if outdated { crds.get_opt(&name).await } else { Ok(None) };
+                // After an error the last known schema stays in use.
+                let Ok(other) = other else { return };
                 let pointer = "/spec/versions/0/schema/openAPIV3Schema/properties/status";
                 *self.other_status_schema.lock().unwrap_or_else(PoisonError::into_inner) =
                     other.and_then(|crd| crd.data.pointer(pointer).cloned());

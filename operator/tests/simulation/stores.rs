@@ -54,10 +54,39 @@ fn validators_keep_their_tikv_until_the_last_one_has_left_it() {
     edit(&mut simulation, "/fencedValidators", r#"["alice"]"#);
     restarts(&mut simulation);
     assert_eq!([&state(&simulation)[1], &state(&simulation)[2]], ["a", "Mixed"]);
+    simulation.cluster.status.as_mut().unwrap().store = None;
+    restarts(&mut simulation);
+    assert_eq!(state(&simulation)[2], "Mixed", "the files remember the change");
 
     edit(&mut simulation, "/fencedValidators", "[]");
     report(&mut simulation, &["alice"], "embedded");
     assert_eq!(state(&simulation), json!(["embedded", null, "Embedded", "Ready"]));
+}
+
+#[test]
+fn a_single_validator_keeps_its_tikv_when_the_operator_is_killed_between_writes() {
+    let mut simulation = running(&["alice"], 3, "Raft");
+    report(&mut simulation, &["alice"], "embedded");
+    set_store(&mut simulation, Some("a"));
+    report(&mut simulation, &["alice"], "tikv");
+    edit(&mut simulation, "/store/type", "Embedded");
+    edit(&mut simulation, "/tikv", "null");
+    for _ in 0..10 {
+        simulation.pass(1);
+        simulation.tick();
+    }
+    restarts(&mut simulation);
+    assert_eq!(state(&simulation), json!(["embedded", "a", "Mixed", "ChangingStore"]));
+}
+
+#[test]
+fn the_prefix_of_a_new_store_takes_no_validator_off_its_log() {
+    let mut simulation = running(&FOUR, 2, "TiKV");
+    report(&mut simulation, &FOUR, "embedded");
+    edit(&mut simulation, "/order/type", "Raft");
+    assert_eq!(set_store(&mut simulation, None), 0);
+    assert_eq!(set_store(&mut simulation, Some("b")), 0);
+    assert_eq!(state(&simulation)[1], "a");
 }
 
 #[test]
