@@ -17,6 +17,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("names",    &[]),
     ("crd",      &["names"]),
     ("backup",   &["crd", "health", "manifest", "names", "objects", "observe"]),
+    ("shards",   &["check", "crd", "manifest", "names", "objects"]),
 ];
 
 /// What pure modules must not use: no I/O, no waiting, no time but `Observed::now`.

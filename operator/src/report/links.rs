@@ -1,12 +1,12 @@
 //! The condition `LinksOpen`. `Ready` does not depend on it: a ledger serves while another one is down.
 
-use cairn_ledger::link::LinkState;
+use cairn_ledger::{link::LinkState, quorum};
 
 use super::{
     ReportInput,
     conditions::{ConditionStatus, Finding},
 };
-use crate::{check::newest_report, crd::LinkSpec, health::one_line, observe::NodeReport};
+use crate::{crd::LinkSpec, health::one_line, observe::NodeReport};
 
 const NAME: &str = "LinksOpen";
 
@@ -27,17 +27,23 @@ pub(super) fn open(input: &ReportInput<'_>) -> Vec<String> {
     wanted.filter(|link| obstacle(input, link).is_none()).map(|link| link.name.clone()).collect()
 }
 
-/// The chain's recoveries, which a new link to it has to name.
+/// The chain's recoveries, which a new link to it has to name, if most of the object's power reports the same.
 pub(super) fn recoveries(input: &ReportInput<'_>) -> Option<Vec<u64>> {
-    input.cluster.spec.links.as_ref()?;
-    newest_report(input.observed).filter(|it| it.ready).map(|it| it.recoveries.clone())
+    let spec = &input.cluster.spec;
+    spec.links.as_ref()?;
+    let total: u64 = spec.validators.iter().map(|it| u64::from(it.power)).sum();
+    let voters = ready_voters(input);
+    let has_majority = |heights: &&Vec<u64>| {
+        let same = voters.iter().filter(|(report, _)| report.recoveries == **heights);
+        2 * same.map(|(_, power)| power).sum::<u64>() > total
+    };
+    voters.iter().map(|(report, _)| &report.recoveries).find(has_majority).cloned()
 }
 
-/// A link counts once every voting validator that is ready can use it.
+/// The worst obstacle that remains without the reports of less than a third of the ready power, which may be lies.
 fn obstacle(input: &ReportInput<'_>, link: &LinkSpec) -> Option<Finding> {
-    let mut reports =
-        input.observed.nodes.values().flatten().filter(|it| it.ready && it.voting).peekable();
-    if reports.peek().is_none() {
+    let voters = ready_voters(input);
+    if voters.is_empty() {
         return Some(Finding::new(
             NAME,
             ConditionStatus::Unknown,
@@ -45,9 +51,28 @@ fn obstacle(input: &ReportInput<'_>, link: &LinkSpec) -> Option<Finding> {
             "no validator is ready",
         ));
     }
-    let (reason, why) = reports.find_map(|report| obstacle_at(report, link))?;
+    let tolerated = quorum::tolerated(voters.iter().map(|(_, power)| power).sum());
+    let mut obstacles: Vec<_> = voters
+        .iter()
+        .filter_map(|(report, power)| Some((obstacle_at(report, link)?, *power)))
+        .collect();
+    obstacles.sort_by_key(|((reason, _), _)| (*reason == "Linking", *reason == "LinkFailing"));
+    let mut reporting = 0;
+    let ((reason, why), _) = obstacles.into_iter().find(|(_, power)| {
+        reporting += *power;
+        reporting > tolerated
+    })?;
     let message = format!("the link {} {}", link.name, one_line(&why));
     Some(Finding::new(NAME, ConditionStatus::False, reason, message))
+}
+
+/// The reports of the validators that are ready and vote. Each has its power in the spec, which no report changes.
+fn ready_voters<'a>(input: &ReportInput<'a>) -> Vec<(&'a NodeReport, u64)> {
+    let (nodes, validators) = (&input.observed.nodes, input.cluster.spec.validators.iter());
+    validators
+        .filter_map(|it| Some((nodes.get(&it.name)?.as_ref().ok()?, u64::from(it.power))))
+        .filter(|(report, _)| report.ready && report.voting)
+        .collect()
 }
 
 fn obstacle_at(report: &NodeReport, wanted: &LinkSpec) -> Option<(&'static str, String)> {

@@ -26,6 +26,10 @@ pub(super) fn cluster_spec(
     for own in ledger.spec.overrides.iter().filter(|it| it.shard == number) {
         merge(&mut spec, &own.spec);
     }
+    // The plan adds fields to these, and serde would also read a struct from a list.
+    if let Some(field) = ["chain", "links"].into_iter().find(|it| spec[*it].is_array()) {
+        return Err(format!("its override is invalid: {field} has fields, and is no list"));
+    }
     let typed: BlockchainClusterSpec = serde_json::from_value(spec.clone())
         .map_err(|error| format!("its override is invalid: {error}"))?;
     if let Some(federation) = &typed.federation {
@@ -37,6 +41,10 @@ pub(super) fn cluster_spec(
                 "all organisations have to vote for links with the same URLs: set externalUrls"
                     .into(),
             );
+        }
+        // The default differs for an organisation that joins after a shard was added.
+        if ledger.spec.keyed_shards.is_none() {
+            return Err("the clients of all organisations have to send a creation to the same shard: set keyedShards, to keyed_shards of their list if one exists".into());
         }
     }
     Ok((spec, client_url(cluster, &typed.api)))

@@ -132,6 +132,27 @@ fn no_foreign_cluster_is_taken_over_and_no_shard_founded_without_the_other_organ
 }
 
 #[test]
+fn a_list_in_place_of_the_fields_of_an_override_is_refused() {
+    for field in ["chain", "links"] {
+        let overrides = json!([{ "shard": 0, "spec": { field: [] } }]);
+        let namespace = Namespace::of(json!({ "shards": 1, "overrides": overrides }));
+        assert_eq!(namespace.reason(), "ShardInvalid", "{field}");
+    }
+}
+
+#[test]
+fn an_organisation_that_joins_has_to_name_the_keyed_shards() {
+    let bootstrap = json!({ "genesisRef": { "name": "g", "key": "genesis.json" } });
+    let template = json!({ "federation": {}, "bootstrap": bootstrap });
+    let mut namespace = Namespace::of(
+        json!({ "shards": 3, "externalUrls": ["https://{shard}"], "template": template }),
+    );
+    assert_eq!((namespace.pass(), namespace.reason()), (0, "ShardInvalid"));
+    namespace.ledger.spec.keyed_shards = Some(2);
+    assert_eq!(namespace.pass(), 3);
+}
+
+#[test]
 fn shards_share_no_prefix_host_schema_stream_or_backup() {
     let secret = json!({ "name": "a", "key": "b" });
     let mut namespace = Namespace::of(json!({
@@ -216,4 +237,18 @@ fn a_link_restarts_no_validator_and_counts_only_when_it_works() {
     let policy = &simulation.objects[&(Kind::NetworkPolicy, "demo-links".into())]["spec"];
     assert_eq!(policy["egress"], json!([{ "ports": [{ "protocol": "TCP", "port": 443 }] }]));
     assert!(policy["ingress"].is_null());
+    for (reporting, expected) in [(1, (1, 0)), (2, (0, 0)), (3, (0, 1))] {
+        let mut observed = simulation.observe();
+        for report in observed.nodes.values_mut().flatten().take(reporting) {
+            (report.height, report.recoveries) = (101, vec![7]);
+            report.links[0].state = LinkState::Frozen;
+        }
+        simulation.pass_over(observed, usize::MAX);
+        let status = simulation.cluster.status.as_ref().unwrap();
+        assert_eq!(
+            (status.open_links.len(), status.recoveries.len()),
+            expected,
+            "{reporting} of 4"
+        );
+    }
 }
