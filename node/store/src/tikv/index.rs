@@ -115,6 +115,7 @@ impl Index {
             let why = match catch_unwind(AssertUnwindSafe(|| Self::try_open(path, binding))) {
                 Ok(Ok(index)) if index.height() <= tip => return Ok(index),
                 Ok(Ok(index)) => format!("it is of block {}, above the tip", index.height()),
+                Ok(Err(full @ StoreError::Full { .. })) => return Err(full),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "it cannot be read".to_owned(),
             };
@@ -126,6 +127,37 @@ impl Index {
             fs::remove_file(&note).map_err(io_error("removing", &note))?;
         }
         Self::try_open(path, binding)
+    }
+
+    /// Opens the index of a pruned store, whose height must be one of `heights`. Nothing can rebuild it, so it stays
+    /// after any error.
+    pub(super) fn open_pruned(
+        path: &Path,
+        binding: &IndexBinding,
+        heights: RangeInclusive<Height>,
+        checks_files: bool,
+    ) -> Result<Self, StoreError> {
+        let open = || {
+            let index = Self::try_open(path, binding)?;
+            if checks_files {
+                sorted::check(&*index.rows()?, &Pace::at_once())
+                    .map_err(io_error("reading", path))?;
+            }
+            Ok(index)
+        };
+        let why = match catch_unwind(AssertUnwindSafe(open)) {
+            Ok(Ok(_)) if damage_note(path).exists() => "a read has found damage".to_owned(),
+            Ok(Ok(index)) if heights.contains(&index.height()) => return Ok(index),
+            Ok(Ok(index)) => format!("it is of block {}", index.height()),
+            Ok(Err(full @ StoreError::Full { .. })) => return Err(full),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "it cannot be read".to_owned(),
+        };
+        let pruned = heights.start();
+        let what = format!(
+            "{why}, and the blocks up to {pruned} are pruned: mend the cause, or {START_ANEW}"
+        );
+        Err(corrupt(path, 0, what))
     }
 
     fn try_open(path: &Path, binding: &IndexBinding) -> Result<Self, StoreError> {
@@ -331,9 +363,11 @@ impl Index {
         self.damaged(error.to_string())
     }
 
-    /// The error for a failed read. The index is rebuilt at the next start.
+    /// The error for a failed read. After damage, the index is rebuilt at the next start.
     fn unreadable(&self, error: fjall::Error) -> StoreError {
-        let _ = fs::write(damage_note(&self.path), b"");
+        if sorted::is_damaged(&error) {
+            let _ = fs::write(damage_note(&self.path), b"");
+        }
         failed("reading", &self.path, error)
     }
 }

@@ -33,7 +33,7 @@ use super::{
 };
 use crate::{
     Findings, Problem, StoreError,
-    files::{Directory, corrupt, io_error},
+    files::{Directory, io_error},
     threads::Workers,
 };
 use cairn_base::clock::Stopwatch;
@@ -119,15 +119,18 @@ impl Opened {
         let (path, binding) = (directory.join(index::DIRECTORY), tikv.binding());
         Index::resolve_draft(&path, &binding, stored.tip.height)?;
         let open_index = || Index::open(&path, &binding, stored.tip.height, findings);
-        let mut index = open_index()?;
+        let mut index = match pruned {
+            Height(0) => open_index()?,
+            _ => Index::open_pruned(
+                &path,
+                &binding,
+                pruned..=stored.tip.height,
+                findings.are_recorded(),
+            )?,
+        };
         if findings.are_recorded() && pruned == Height(0) && index.check_files().is_err() {
             drop(index);
             index = open_index()?;
-        }
-        if index.height() < pruned {
-            let what =
-                format!("it is lost, and the blocks up to {pruned} are pruned: {START_ANEW}");
-            return Err(corrupt(&path, 0, what));
         }
         let state =
             State { tip: stored.tip.clone(), hash: stored.state, overlay: Overlay::new(settled) };

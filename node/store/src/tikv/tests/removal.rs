@@ -74,4 +74,9 @@ fn a_pruned_store_frees_tikv_and_does_not_open_without_its_keys_or_rows() {
         let store = open().unwrap();
         assert_eq!(store.scrub().unwrap(), ScrubReport { blocks: 1, ..ScrubReport::default() });
     }
+    // An index that cannot be opened now is still there afterwards.
+    let in_use = crate::sorted::open(&scratch.0.join("rows"), 1 << 20).unwrap();
+    assert!(open().is_err());
+    drop(in_use);
+    assert_eq!(open().unwrap().pruned_to(), Height(2));
 }
