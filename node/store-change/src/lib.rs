@@ -194,6 +194,10 @@ impl ChangingStore {
             Some(copy) => Arc::clone(copy),
             None => Arc::clone(slot.insert(self.plan.backends.open(self.plan.wanted)?)),
         };
+        // The source may need pruning to become complete, and pruning would wait for this copy.
+        if source.snapshot_height().is_some() && copy.tip().0.height > Height(0) {
+            return Err(Setback::Restart("the node has joined from a snapshot".to_owned()));
+        }
         self.check_can_copy(&*source).map_err(Setback::Wait)?;
         let copier = Copier { source: &*source, copy: &*copy, kind: self.plan.wanted };
         self.report(&copier.progress());
@@ -223,7 +227,11 @@ impl ChangingStore {
         let damaged =
             source.damaged().first().map(|it| format!("its block {it} waits for a repair"));
         source.incomplete_because().or(damaged).map_or(Ok(()), Err)?;
-        // The rest of the disk is for the active store.
+        self.check_room()
+    }
+
+    /// The rest of the disk is for the active store.
+    fn check_room(&self) -> Result<(), String> {
         let least = 4 * RESERVE_BYTES;
         check_room(&self.plan.directory, least)
             .map_err(|_| format!("its volume has less than {} MiB free", least >> 20))

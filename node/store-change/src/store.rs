@@ -147,12 +147,13 @@ impl Maintenance for ChangingStore {
         active.erase(heights, edit)
     }
 
-    /// Keeps the last block of the copy, and those that it lacks.
+    /// Keeps the last block of the copy, and those that it lacks, unless the volume is nearly full.
     fn prune(&self, to: Height) -> Result<Height, StoreError> {
         let slot = self.copy.try_lock_for(STEP_WITHIN);
         let most = match slot.as_deref() {
             None => Height(0),
             _ if self.record().other != Other::Copy || !self.has_other_store() => to,
+            _ if self.check_room().is_err() => to,
             Some(Some(copy)) if copy.tip().0.height == Height(0) => to,
             Some(Some(copy)) => Height(next_needed(&**copy).0.saturating_sub(2)),
             Some(None) => Height(0),

@@ -4,10 +4,12 @@ use std::fs;
 
 use cairn_ledger::{erasure::Mark, genesis::Genesis, ids::TransactionId};
 use cairn_store::{
-    DamagedBlocks, Maintenance, Spent, StoreReader,
+    DamagedBlocks, Maintenance, Snapshots, Spent, StoreReader,
     embedded::Embedded,
     memory::MemoryStore,
+    snapshot_parts,
     testing::{Federation, Signed, create, key, transfer},
+    with_changes,
 };
 
 use super::*;
@@ -162,4 +164,20 @@ fn a_store_that_lacks_blocks_is_not_left_and_a_pruned_one_is_copied_from_its_sna
     node.finish(&store);
     assert_eq!(store.block(Height(3)).unwrap(), node.model.block(Height(3)).unwrap());
     assert_eq!(store.pruned_to(), Height(2));
+}
+
+#[test]
+fn a_node_that_joins_from_pruned_peers_begins_the_copy_again() {
+    let node = Node::new();
+    let store = node.start(NEW);
+    (0..2).for_each(|_| store.step().unwrap());
+    (0..3).for_each(|_| _ = node.federation.commit(&node.model, &[]));
+    let block = |height| node.model.block(Height(height)).unwrap().unwrap();
+    let peer = Folders(node.folders.0.join("peer"), Arc::clone(&node.folders.1)).open(NEW).unwrap();
+    peer.commit_all(&with_changes(&*peer, (1..=7).map(block).collect()).unwrap()).unwrap();
+    let mut parts = snapshot_parts(copy::snapshots(&*peer), Height(7)).map(Result::unwrap);
+    store.install(&block(7), peer.tip().0.state_root, &mut parts).unwrap();
+    assert!(store.step().unwrap_err().contains("begins again"));
+    assert_eq!(store.prune(Height(6)).unwrap(), Height(6));
+    node.finish(&store);
 }
