@@ -210,6 +210,26 @@ impl TikvStore {
         directory.join(SECRET).exists()
     }
 
+    /// Checks that TiKV has keys of the store in a directory. With a wrong prefix or name it has none.
+    ///
+    /// # Errors
+    /// [`StoreError::Foreign`] if it has none; [`StoreError::Unreachable`] when TiKV does not respond.
+    pub fn check_present(
+        space: &Space,
+        directory: &Path,
+        validator: &str,
+    ) -> Result<(), StoreError> {
+        if !Self::is_in(directory) || !directory.join(index::DIRECTORY).exists() {
+            return Ok(());
+        }
+        let volume = Secret::read_or_make(&directory.join(SECRET))?.volume();
+        let keys = TikvKeys::new(space_of(validator, space).below(&volume));
+        if keys.scan(vec![0]..vec![0xFF], 1, false)?.is_empty() {
+            return Err(StoreError::Foreign(format!("TiKV has no keys below {}", keys.name())));
+        }
+        Ok(())
+    }
+
     /// Deletes a store that is not open. Without `space`, its keys stay in TiKV.
     ///
     /// # Errors

@@ -78,7 +78,11 @@ fn needs_tikv_to_leave_it(node: &mut Node, backend: &Backend) {
     let config = fs::read(node.config()).unwrap();
     node.kill();
     set_store(node, "embedded");
-    edit(node, &backend.section, "");
+    let wrong = backend.section.replace("prefix = \"", "prefix = \"wrong-");
+    edit(node, &backend.section, &wrong);
+    let said = node.fails().said;
+    assert!(said.contains("TiKV has no keys below wrong-"), "{said}");
+    edit(node, &wrong, "");
     let said = node.fails().said;
     assert!(said.contains("are in TiKV, and [tikv] is missing"), "{said}");
     fs::write(node.config(), config).unwrap();

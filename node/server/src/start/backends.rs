@@ -13,7 +13,7 @@ use cairn_store::{
 use cairn_store_change::{Backends, ChangingStore, Plan, Record};
 use cairn_telemetry::metrics::Metrics;
 
-use super::Tikv;
+use super::{Tikv, tikv::KEEP_SETTINGS};
 use crate::{
     CannotStart, LOG_TARGET,
     config::{Config, OrderKind, StoreKind},
@@ -44,7 +44,7 @@ pub fn open_store_in(
     if config.store == StoreKind::Embedded {
         return Ok(Arc::new(location.open_embedded(DamagedBlocks::Refuse, findings)?));
     }
-    let mut store = location.open_tikv(findings)?;
+    let mut store = location.open_tikv(DamagedBlocks::Refuse, findings)?;
     store.spare_other_volumes();
     Ok(Arc::new(store))
 }
@@ -71,6 +71,8 @@ pub(super) struct StoreLocation {
     path: PathBuf,
     validator: String,
     record: Record,
+    /// The store that the configuration names.
+    wanted: StoreKind,
     genesis: Arc<Genesis>,
     metrics: Arc<Metrics>,
     /// Set if the log or a store is in TiKV.
@@ -91,7 +93,15 @@ impl StoreLocation {
         let cluster = config.tikv.as_ref().filter(|_| is_used);
         let tikv = cluster.map(|it| Tikv::open(it, genesis.chain(), &metrics)).transpose()?;
         let (path, validator) = (path.to_owned(), config.name.clone());
-        Ok(Self { path, validator, record, genesis: Arc::clone(genesis), metrics, tikv })
+        Ok(Self {
+            path,
+            validator,
+            record,
+            wanted: config.store,
+            genesis: Arc::clone(genesis),
+            metrics,
+            tikv,
+        })
     }
 
     /// Opens the active store, which locks the directory.
@@ -106,7 +116,7 @@ impl StoreLocation {
                 (store.directory(), Arc::new(store))
             }
             StoreKind::Tikv => {
-                let store = self.open_tikv(findings)?;
+                let store = self.open_tikv(damaged, findings)?;
                 (store.directory(), Arc::new(store))
             }
         };
@@ -117,13 +127,20 @@ impl StoreLocation {
         Ok((store, LockedStores { location: self, directory }))
     }
 
-    fn open_tikv(&self, findings: &Findings) -> Result<TikvStore, CannotStart> {
+    fn open_tikv(
+        &self,
+        damaged: DamagedBlocks,
+        findings: &Findings,
+    ) -> Result<TikvStore, CannotStart> {
         let tikv = self.tikv.as_ref().ok_or_else(|| {
             let why =
                 format!("the blocks of {} are in TiKV, and [tikv] is missing", self.path.display());
-            Failure::new(ExitCode::Config, why)
-                .advise("keep that section until the change of the store is complete")
+            Failure::new(ExitCode::Config, why).advise(KEEP_SETTINGS)
         })?;
+        // A change would destroy the keys of the real store, and without peers nothing fills an empty one.
+        if self.wanted != StoreKind::Tikv || damaged == DamagedBlocks::Refuse {
+            tikv.check_has_store(&self.path, &self.validator)?;
+        }
         tikv.store(&self.path, &self.genesis, &self.validator, findings)
     }
 

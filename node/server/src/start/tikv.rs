@@ -10,7 +10,7 @@ use cairn_ledger::{
 };
 use cairn_tikv::{CallError, Called, ClaimError, Client, Settings, Space, TlsFiles};
 
-use crate::{CannotStart, config::TikvConfig};
+use crate::{CannotStart, config::TikvConfig, store_failure};
 use cairn_base::clock::Stopwatch;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_mesh::{Channel, Mesh, Peer};
@@ -35,6 +35,10 @@ const PAUSE: Duration = Duration::from_millis(500);
 const COLLECT_EVERY: Duration = Duration::from_secs(600);
 /// Versions younger than this stay: no read takes longer.
 const COLLECT_AFTER: Duration = Duration::from_secs(600);
+
+/// The advice for a node that does not find its blocks in TiKV.
+pub(super) const KEEP_SETTINGS: &str = "keep name and [tikv] as they were, also during a change of the store; \
+    if TiKV is lost for good and peers have the blocks, move tikv.*, tip.pinned, rows and store-change.json out of the data directory";
 
 /// The keys of this federation's chain in a TiKV cluster.
 #[derive(Clone, Debug)]
@@ -118,26 +122,33 @@ impl Tikv {
         findings: &Findings,
     ) -> Result<TikvStore, CannotStart> {
         let space = self.claim()?;
-        let (started, mut said) = (Stopwatch::start(), false);
-        loop {
-            match TikvStore::open_recording(
+        let opened = wait_for(|| {
+            TikvStore::open_recording(
                 space.clone(),
                 directory,
                 Arc::clone(genesis),
                 validator,
                 findings,
-            ) {
-                Ok(store) => return Ok(store),
-                Err(StoreError::Unreachable(why)) if started.elapsed() < START_TIMEOUT => {
-                    if !std::mem::replace(&mut said, true) {
-                        tracing::warn!(target: LOG_TARGET, why, "waits for TiKV");
-                    }
-                    // What is known to be away answers at once.
-                    std::thread::sleep(PAUSE);
-                }
-                Err(error) => return Err(error.into()),
-            }
+            )
+        });
+        if let Err(StoreError::Corrupt { .. }) = opened {
+            // A pruned store under a wrong prefix seems lost, and the advice for that destroys its keys.
+            self.check_has_store(directory, validator)?;
         }
+        Ok(opened?)
+    }
+
+    /// Refuses a store of which TiKV has no key. It would be opened as an empty one.
+    pub(super) fn check_has_store(&self, directory: &Path, validator: &str) -> Result<(), Failure> {
+        let space = self.claim()?;
+        wait_for(|| TikvStore::check_present(&space, directory, validator)).map_err(|error| {
+            match error {
+                StoreError::Foreign(why) => {
+                    Failure::new(ExitCode::Config, why).advise(KEEP_SETTINGS)
+                }
+                other => store_failure(other),
+            }
+        })
     }
 
     /// The log, served on the mesh. `blocks` is its last position in this validator's blocks, or
@@ -188,6 +199,23 @@ impl Tikv {
                     has_failed = true;
                 }
             }
+        }
+    }
+}
+
+/// Repeats a call of the start while TiKV does not answer.
+fn wait_for<T>(call: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError> {
+    let (started, mut said) = (Stopwatch::start(), false);
+    loop {
+        match call() {
+            Err(StoreError::Unreachable(why)) if started.elapsed() < START_TIMEOUT => {
+                if !std::mem::replace(&mut said, true) {
+                    tracing::warn!(target: LOG_TARGET, why, "waits for TiKV");
+                }
+                // What is known to be away answers at once.
+                std::thread::sleep(PAUSE);
+            }
+            done => return done,
         }
     }
 }
