@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use cairn_archive::{
     backup::{self, Listing, Manifest, Place},
-    ledger::was_imported,
+    ledger::{finish_import, was_imported},
 };
 use cairn_base::{clock::Stopwatch, exit::Failure};
 use clap::{Args, Subcommand};
@@ -140,6 +140,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Verify { source, scratch, report } => verify(source, scratch, report),
         Command::Restore { source, data, config, unless_exists } => {
             let to = destination(config.as_deref(), data.as_deref())?;
+            finish_import(to.directory()).map_err(failure)?;
             if *unless_exists && was_imported(to.directory()) {
                 return restore::keep(source, to.directory());
             }

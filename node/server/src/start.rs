@@ -71,6 +71,13 @@ fn check_not_importing(data: &Path) -> Result<(), Failure> {
         let remedy = "wait for it, run it again, or empty the directory";
         return Err(Failure::new(ExitCode::DataDirectory, why).advise(remedy));
     }
+    // The draft for a directory that did not exist lies beside it.
+    let beside = format!("{}.importing", data.components().as_path().display());
+    if !has("store.json") && Path::new(&beside).join("importing").exists() {
+        let why = format!("{beside} has a restore or an import that has not ended");
+        let remedy = "wait for it, run it again, or remove that directory";
+        return Err(Failure::new(ExitCode::DataDirectory, why).advise(remedy));
+    }
     Ok(())
 }
 

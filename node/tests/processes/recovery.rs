@@ -159,6 +159,10 @@ fn a_federation_comes_back_from_its_backup() {
         let data = node.data().display().to_string();
         let restore = ["backup", "restore", "copy", "--data", &data, "--unless-exists"];
         assert!(shell.value(&restore)["blocks"].as_u64() >= Some(1));
+        // As after a kill before the last file was moved.
+        let draft = node.data().join(".importing");
+        fs::create_dir(&draft).and_then(|()| fs::write(draft.join("moving"), "")).unwrap();
+        fs::rename(node.data().join("store.json"), draft.join("store.json")).unwrap();
         assert_eq!(shell.value(&restore)["kept"], data.as_str());
         let text = fs::read_to_string(node.config()).unwrap();
         let text = text.replace("[listen]", "federation.recover = \"automatic\"\n[listen]");

@@ -69,6 +69,9 @@ fn a_ledger_returns_to_tikv_whole_or_not_at_all() {
     killed.kill().and_then(|()| killed.wait()).unwrap();
     let ended = node.fails();
     assert!(ended.code == Some(12) && ended.said.contains("has not ended"), "{}", ended.said);
+    fs::rename(node.data().join(".importing"), home.join("data.importing")).unwrap();
+    fs::remove_dir(node.data()).unwrap();
+    assert!(node.fails().said.contains("data.importing has a restore"));
 
     for _ in 0..2 {
         run(node, 0, &format!("{RESTORE} --unless-exists"));

@@ -15,6 +15,15 @@ pub fn was_imported(directory: &Path) -> bool {
     directory.join(LAST).exists() && directory.join(IMPORTED).exists()
 }
 
+/// Finishes an import or a restore that was killed while it moved its complete files into place.
+pub fn finish_import(directory: &Path) -> Result<(), Error> {
+    let inside = directory.join(INSIDE);
+    if inside.join(MOVING).exists() {
+        move_up(&inside, directory).map_err(|error| Error::unwritable(directory, error))?;
+    }
+    Ok(())
+}
+
 /// A data directory that is being written. The next import removes one that was neither published nor removed.
 ///
 /// It is beside the directory, or inside if that exists: a volume cannot be replaced by another directory.
@@ -43,10 +52,8 @@ impl DraftDirectory {
         directory: &Path,
         discard: impl FnOnce(&Path) -> Result<(), Error>,
     ) -> Result<Self, Error> {
+        finish_import(directory)?;
         let inside = directory.join(INSIDE);
-        if inside.join(MOVING).exists() {
-            move_up(&inside, directory).map_err(|error| Error::unwritable(directory, error))?;
-        }
         let path = match fs::read_dir(directory) {
             Ok(entries) => {
                 let mut names = entries.flatten().map(|entry| entry.file_name());
