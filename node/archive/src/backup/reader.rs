@@ -126,6 +126,8 @@ fn scan(mut records: impl Read) -> io::Result<(Vec<u64>, String)> {
             records.by_ref().take(length.into()).read_to_end(&mut pair)?;
         }
         let Some((chain, _)) = pairs(&pair).next() else {
+            // Bytes after the last block change the hash, so that this file counts as the damaged one.
+            hash.update(&pair);
             return Ok((ends, hex::encode(hash.finalize())));
         };
         hash.update(chain);
@@ -181,4 +183,15 @@ pub(super) fn pairs(mut records: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> 
         };
         Some((record()?, record()?))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::scan;
+
+    #[test]
+    fn bytes_after_the_last_block_change_the_hash() {
+        let records = b"\0\0\0\x01a\0\0\0\x01b\0\0";
+        assert_ne!(scan(&records[..10]).unwrap().1, scan(&records[..]).unwrap().1);
+    }
 }
