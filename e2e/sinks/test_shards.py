@@ -193,6 +193,7 @@ def test_histories_pages_and_receipts_follow_the_asset_across(story: Story, tmp_
         (0, "transactions", "delivered 1 notice from shard-1"),
         (0, f"keys/{story.bob}/statement.csv", "eur (voucher)"),
         (2, "classes/usd", "declared on shard-0"),
+        (0, f"keys/{story.bob}", "There may be more on shard-1, shard-2."),
     ]:
         assert expected in re.sub("<[^>]*>", "", story.page(shard, path))
     for shard, step, expected in [

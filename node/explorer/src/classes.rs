@@ -15,7 +15,7 @@ use cairn_search::{Label, Mark, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, data, erased, filters, layout, lines, lists, moves,
+    Page, data, erased, filters, layout, lines, links, lists, moves,
     reader::{self, Reader},
     respond, schema,
 };
@@ -138,6 +138,7 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError
                     a href={ "/explorer/classes/" (name) } { "version " (shown.current_version) } " says who may issue now."
                 }
             }
+            (links::shards_of(reader, &class, &format!("/classes/{name}"))?)
             (rules(reader, &class, &moves::declarer(reader, &shown.id)?))
             (schema::table(&shown, "data_schema", "Data of an asset"))
             (schema::table(&shown, "metadata_schema", "Metadata of each transaction"))

@@ -30,7 +30,7 @@ use crate::{
     PATH, Page, data,
     event::Events,
     layout::count,
-    lines,
+    lines, links,
     reader::{self, Reader},
     respond,
 };
@@ -91,6 +91,7 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
     let class = reader.query().class(&asked.to_lowercase(), None, height)?;
     let content = html! {
         h1 { "Search" }
+        (on_other_shards(reader, &asked)?)
         p {
             @match found.len() {
                 some if !is_complete => {
@@ -117,6 +118,16 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
         }
     };
     Ok(Page { asked, ..Page::new("Search", height, content) })
+}
+
+fn on_other_shards(reader: &Reader, asked: &str) -> Result<Markup, ApiError> {
+    let escaped = Vec::from_iter(asked.bytes().map(|byte| format!("%{byte:02X}")));
+    let path = format!("/search?q={}", escaped.concat());
+    let name = asked.split('/').next().unwrap_or_default().to_lowercase();
+    match reader.query().class(&name, None, reader.height)?.and_then(|it| it.parse().ok()) {
+        Some(class) => links::shards_of(reader, &class, &path),
+        None => links::other_shards(reader, &path),
+    }
 }
 
 fn block_named(asked: &str, tip: Height) -> Option<Height> {

@@ -19,7 +19,7 @@ use cairn_search::{Label, Mark, Row, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, attestations, effect, filters, holdings, layout, movements,
+    Page, attestations, effect, filters, holdings, layout, links, movements,
     reader::{self, Reader},
     respond,
 };
@@ -75,6 +75,7 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
     let indexed = reader::available(indexed.await)?;
     reader::page(api, height, move |reader| {
         let content = html! {
+            (links::other_shards(reader, &format!("/keys/{owner}"))?)
             h2 { "Balances" }
             @if let Some((balances, open, latest)) = &indexed {
                 (holdings::of_key(reader, &owner, balances)?)

@@ -11,6 +11,7 @@ use cairn_api::{
 use cairn_api_types::links::LinkStatus;
 use cairn_base::text::bare;
 use cairn_ledger::{
+    class::Class,
     ids::ChainId,
     link::{Link, LinkState},
 };
@@ -76,6 +77,33 @@ pub(super) fn remote(
             Some(url) => a.remote href={ (url.trim_end_matches('/')) "/explorer" (path) } rel="external" { (text) },
             None => (text),
         }
+    })
+}
+
+/// Says that a page has only the part of this shard, with hyperlinks to the same page of the others.
+pub(super) fn other_shards(reader: &Reader, path: &str) -> Result<Markup, ApiError> {
+    let mut links = reader.query().in_registry(|registry, view| registry.links(view))?;
+    links.retain(|link| link.shard && link.state != LinkState::Closed);
+    links.sort_by(|left, right| left.name.cmp(&right.name));
+    Ok(html! {
+        @if !links.is_empty() {
+            p.notice {
+                "This page shows one shard. There may be more on "
+                @for (at, link) in links.iter().enumerate() { @if at > 0 { ", " } (remote(reader, link.chain, path, &link.name)?) } "."
+            }
+        }
+    })
+}
+
+/// A hyperlink to a page of the shard that creates all assets of a class, or else [`other_shards`].
+pub(super) fn shards_of(reader: &Reader, class: &Class, path: &str) -> Result<Markup, ApiError> {
+    let links = reader.query().in_registry(|registry, view| registry.links(view))?;
+    let home = links.iter().find(|link| class.home.map_or(link.classes, |it| it == link.chain));
+    let Some(home) = home.filter(|_| !class.unique.is_empty()) else {
+        return other_shards(reader, path);
+    };
+    Ok(html! {
+        p.notice { "The assets of the class " (class.name) " and their data are on " (remote(reader, home.chain, path, &home.name)?) "." }
     })
 }
 
