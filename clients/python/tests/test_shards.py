@@ -18,6 +18,7 @@ from test_answers import new_session, play
 
 from cairn_client import (
     AsyncShards,
+    Client,
     Create,
     Insufficient,
     Move,
@@ -189,6 +190,41 @@ def test_shares_under_way_to_their_owner_are_no_shortage(shards, monkeypatch):
     monkeypatch.setattr(httpx.Client, "send", answer)
     with pytest.raises(Transient, match="under way"):
         shards.transfer(Transfer(asset, retire=101), key)
+
+
+def test_a_copy_on_another_shard_is_not_added(shards):
+    key, [url] = SigningKey.generate(), json.loads(LIST.read_text())["shards"][0]["urls"]
+    with Client(url, retries=100) as plain:
+        id = plain.create(Create(), key).id
+        shards.shard("shard-1").send(httpx.get(f"{url}/api/v1/transactions/{id}").content)
+    assert shards.balances(key.public).total == {f"{id}@shard-0": 1, f"{id}@shard-1": 1}
+
+
+def test_one_validator_does_not_decide_where_a_creation_has_run(shards):
+    key, listed = SigningKey.generate(), json.loads(LIST.read_text())
+    text = next(it for it in map(str, range(1000)) if 1 in candidates(key.public, it, 3))
+    listed["shards"][0]["urls"].append(f"http://127.0.0.1:{int(os.environ['BASE_PORT']) + 79}")
+    with pytest.raises(Transient, match="no second validator"), Shards(listed, retries=0) as alone:
+        alone.create(Create(idempotency_key=text), key)
+
+
+def test_a_repeated_lock_reports_its_refund(shards):
+    key, asset = account(shards)
+    move = Move(asset, to_ledger="shard-1", to=key.public, amount=1, idempotency_key="late")
+    target = int(Path("cairn-shards/shard-1/validator-0/pid").read_text())
+    os.kill(target, signal.SIGSTOP)
+    try:
+        moved = shards.first.lock(replace(move, until=int(time.time() * 1000) + 2000), key)
+        time.sleep(2)
+    finally:
+        os.kill(target, signal.SIGCONT)
+    for call in (lambda: shards.first.await_move(moved), lambda: shards.first.lock(move, key)):
+        with pytest.raises(MoveError, match="has expired"):
+            call()
+    key.write("late.key")
+    flags = f"--to {key.public} --idempotency-key late --key late.key --no-wait"
+    with pytest.raises(subprocess.CalledProcessError):
+        cairn(f"asset move {asset} 1 --to-ledger shard-1 {flags}")
 
 
 def test_a_wrong_list_gives_no_sum(shards):

@@ -128,12 +128,12 @@ async function nextTally(client: Reads, { asset, amount, toLedger }: Move, keys:
 }
 
 async function described(client: Reads, known: Omit<Moved, 'id' | 'amount'>): Promise<Moved> {
-  try {
-    const [{ id }, signed] = await Promise.all([client.moveReport(known.lock.id), client.transaction(known.lock.id)])
-    return { ...known, id, amount: signed.output(0).amount, from: client.http.state.shard?.name }
-  } catch (cause) {
-    throw underWay(known, cause)
-  }
+  const reads = Promise.all([client.moveReport(known.lock.id), client.transaction(known.lock.id)])
+  const [{ id, state }, signed] = await reads.catch((cause) => Promise.reject(underWay(known, cause)))
+  const moved = { ...known, id, amount: signed.output(0).amount, from: client.http.state.shard?.name }
+  // The lock is that of an earlier call. This confirms the refund, and throws it.
+  if (state === 'refunded') await awaitMove(client, moved, 0)
+  return moved
 }
 
 function underWay(moved: Pick<Moved, 'lock' | 'idempotencyKey'>, cause: unknown): MoveError {

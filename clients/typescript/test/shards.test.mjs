@@ -108,6 +108,23 @@ test('shares under way to their owner are no shortage', async () => {
   await assert.rejects(payer.transfer({ asset, retire: 101n }), /Transient.*under way/)
 })
 
+test('a copy on another shard is not added', async () => {
+  const key = SigningKey.generate()
+  await writeKeyFile('copied.key', key)
+  const made = await cairn(`asset create --data {} --key copied.key --url ${list.shards[0].urls[0]} -o json`)
+  const id = JSON.parse(made).asset_id
+  await shards.shard('shard-1').send(await shards.first.transaction(id))
+  assert.deepEqual((await shards.balances(key.publicKey)).total, { [`${id}@shard-0`]: 1n, [`${id}@shard-1`]: 1n })
+})
+
+test('one validator does not decide where a creation has run', async () => {
+  const [key, alone] = [SigningKey.generate(), structuredClone(list)]
+  const idempotencyKey = [...Array(1000).keys()].map(String).find((it) => candidates(key.publicKey, it, 3).length > 1)
+  alone.shards[0].urls.push(`http://127.0.0.1:${sparePort + 39}`)
+  const wallet = new ShardedWallet(new Shards(alone, { retries: 0 }), key)
+  await assert.rejects(wallet.create({ idempotencyKey }), /no second validator/)
+})
+
 test('a wrong list gives no sum', async () => {
   const [a, b, c] = list.shards
   const read = async (...entries) => new Shards({ shards: entries }).balances(newOwner())

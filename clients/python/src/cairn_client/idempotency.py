@@ -40,6 +40,17 @@ def has_used(session: Session, payer: str, text: str | None) -> Flow[bool]:
     return text is not None and bool((yield from _use_of(session, {"payer": payer, "key": key_of(text)})))
 
 
+def has_run(session: Session, payer: str, text: str | None, *, is_current: bool) -> Flow[bool]:
+    """The same by the word of two validators. One could hide the transaction, or show that of another shard."""
+
+    def ask(at: Session) -> Flow[bool]:
+        if is_current:
+            yield from at.current_height()
+        return (yield from has_used(at, payer, text))
+
+    return (yield from session.agreed(ask, "whether this has run before"))
+
+
 @dataclass
 class Once:
     """One use of an idempotency key. `is_same` compares all but data and metadata."""

@@ -87,10 +87,14 @@ def lock(session: Session, move: Move, owner: Signer, *more: Signer) -> Flow[Mov
     try:
         with answer_of(session.url):
             amount = move.amount or (yield from reads.transaction(session, sent.id)).outputs[0].amount
-            id = (yield from links.move_report(session, sent.id))["id"]
+            report = yield from links.move_report(session, sent.id)
+            moved = Moved(report["id"], sent, amount, session.shard, name, move.idempotency_key)
     except CairnError as error:
         raise _under_way(sent, move.idempotency_key, error) from error
-    return Moved(id, sent, amount, session.shard, name, move.idempotency_key)
+    if report.get("state") == "refunded":
+        # The lock is that of an earlier call. This confirms the refund, and raises it.
+        yield from await_move(session, moved, 0)
+    return moved
 
 
 def await_move(session: Session, moved: Moved, timeout: float = 60) -> Flow[None]:

@@ -117,14 +117,20 @@ export class Shards {
       for await (const page of this.#pages(shard, (it, asset_id) => it.balances(key, { asset_id }), asset)) {
         part.height = page.as_of
         for (const { home, asset_id, own } of page.items.filter((it) => it.own > 0n)) {
-          // An outside ledger can have another asset with the same id.
-          const id = asset ?? (home && chains.has(home.chain_id) ? home.asset_id : asset_id)
+          // An outside ledger or another shard can have another asset with the same id.
+          const isOfShard = home && chains.has(home.chain_id)
+          const { name } = isOfShard ? await this.set.ofChain(home.chain_id) : shard
+          const id = asset ?? `${isOfShard ? home.asset_id : asset_id}@${name}`
           for (const amounts of [total, part.value]) amounts[id] = (amounts[id] ?? 0n) + own
         }
       }
       return part
     })
-    return { total, shards: answers.map((it) => it.value) }
+    const [idOf, homes] = [(name: string) => name.split('@')[0] as string, new Map<string, number>()]
+    for (const id of Object.keys(total).map(idOf)) homes.set(id, (homes.get(id) ?? 0) + 1)
+    const named = (amounts: Amounts): Amounts =>
+      Object.fromEntries(Object.entries(amounts).map(([it, own]) => [homes.get(idOf(it)) === 1 ? idOf(it) : it, own]))
+    return { total: named(total), shards: answers.map(({ value: part }) => ({ ...part, value: named(part.value) })) }
   }
 
   async *#rows<T>(query: object, list: List<T>, asset?: string): AsyncGenerator<OnShard<T>> {

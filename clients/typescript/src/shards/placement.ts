@@ -8,6 +8,7 @@ import { hasUsed } from '../idempotency.js'
 import type { PublicKey } from '../keys.js'
 import { type Move, together } from '../moves.js'
 import { Payment, type Transfer } from '../payment.js'
+import { agreed } from '../reads.js'
 import { sum } from '../transaction.js'
 import type { Swap } from '../wallet.js'
 import { having, locate } from './finding.js'
@@ -33,7 +34,7 @@ export async function forCreate(set: ShardSet, asset: Create, issuer: PublicKey)
   const possible = candidates(issuer, asset.idempotencyKey, set.all.length)
   const chosen = possible.findLast((at) => at < set.keyed) ?? 0
   for (const shard of set.all.filter((_, at) => at !== chosen && possible.includes(at)))
-    if (await needed(shard, hasUsed(shard, issuer, asset.idempotencyKey))) return shard
+    if (await hasRun(shard, issuer, asset.idempotencyKey, false)) return shard
   return set.all[chosen] as Shard
 }
 
@@ -71,11 +72,11 @@ export async function forSwap(set: ShardSet, swap: Swap, own: PublicKey): Promis
 export async function forMove(set: ShardSet, move: Move, keys: PublicKey[]): Promise<Shard> {
   const [[home], holdings] = [await locate(set, move.asset), new Holdings(set, move.asset, keys)]
   const [amount, goesHome] = [move.amount === 'everything' ? undefined : move.amount, move.toLedger === home.name]
-  const hasRun = (shard: Shard) => hasUsed(shard, keys[0] as PublicKey, move.idempotencyKey)
-  if (amount && !goesHome && ((await holdings.cover(home, amount)) || (await hasRun(home)))) return home
+  const hasLeft = (shard: Shard) => hasRun(shard, keys[0] as PublicKey, move.idempotencyKey, true)
+  if (amount && !goesHome && ((await holdings.cover(home, amount)) || (await hasLeft(home)))) return home
   const spread = await holdings.spread()
   for (const shard of [...set.others(home), home])
-    if (shard.name !== move.toLedger && (await hasRun(shard))) return shard
+    if (shard.name !== move.toLedger && (await hasLeft(shard))) return shard
   await holdings.wanted(spread, amount)
   const away = spread.filter((it) => it.shard.name !== move.toLedger)
   if (away.length === 0) return set.named(move.toLedger)
@@ -83,6 +84,15 @@ export async function forMove(set: ShardSet, move: Move, keys: PublicKey[]): Pro
   const isPartial = !amount && away.length < spread.length && uriOf(move.to) !== uriOf(together(keys))
   if (isPartial || !first || (goesHome && second)) throw scattered(spread)
   return first.shard
+}
+
+/** Asks two validators. One could hide the transaction, or show that of another shard. */
+function hasRun(shard: Shard, payer: PublicKey, text: string | undefined, isCurrent: boolean): Promise<boolean> {
+  const answer = agreed(shard, 'whether this has run before', async (at) => {
+    if (isCurrent) await at.currentHeight()
+    return hasUsed(at, payer, text)
+  })
+  return needed(shard, answer)
 }
 
 async function anyThatAnswers({ all, first }: ShardSet): Promise<Shard> {

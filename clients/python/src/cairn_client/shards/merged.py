@@ -30,7 +30,7 @@ def balance(shards: ShardSet, owner: str, asset: str) -> Flow[Merged[int]]:
 
 
 def balances(shards: ShardSet, owner: str) -> Flow[Merged[dict[str, int]]]:
-    """The same for all assets of a key, by their ids at home."""
+    """The same for all assets of a key, by their ids at home. Assets of several homes with one id are `ID@SHARD`."""
     return _balances(shards, owner, {})
 
 
@@ -56,19 +56,27 @@ def holders(shards: ShardSet, /, asset: str, **query: object) -> Items[OnShard[m
 
 def _balances(shards: ShardSet, owner: str, query: Json) -> Flow[Merged[dict[str, int]]]:
     yield from shards.catch_up()
-    chains, parts, total = (yield from shards.check_complete()), [], Counter[str]()
+    yield from shards.check_complete()
+    names, parts, total = {}, [], Counter[tuple[str, str]]()
     for shard in shards.all:
-        own, page = Counter[str](), None
+        names[(yield from shard.chain())] = shard.shard
+    for shard in shards.all:
+        own, page = Counter[tuple[str, str]](), None
         while page := (yield from _next_page(shard, f"accounts/{quote(owner, '')}/balances", query, page)):
             with answer_of(shard.url):
                 height = page["as_of"]
                 for row in page["items"]:
-                    # An outside ledger can have another asset with the same id.
-                    home = row.get("home") or {}
-                    own[(home if home.get("chain_id") in chains else row)["asset_id"]] += row["own"]
-        parts.append(OnShard(shard.shard, height, dict(+own)))
+                    # An outside ledger or another shard can have another asset with the same id.
+                    home = names.get((row.get("home") or {}).get("chain_id", ""))
+                    own[(row["home"] if home else row)["asset_id"], home or shard.shard] += row["own"]
+        parts.append(OnShard(shard.shard, height, +own))
         total += own
-    return Merged(dict(total), parts)
+    homes = Counter(id for id, _ in total)
+
+    def named(amounts: Counter[tuple[str, str]]) -> dict[str, int]:
+        return {id if homes[id] == 1 else f"{id}@{home}": it for (id, home), it in amounts.items()}
+
+    return Merged(named(total), [OnShard(it.shard, it.height, named(it.value)) for it in parts])
 
 
 def _rows(shards: ShardSet, path: str, query: Json) -> Items[OnShard[Any]]:

@@ -9,7 +9,7 @@ from ..canonical import Json
 from ..conditions import checked_condition, uri
 from ..effects import Flow
 from ..errors import CairnError, Insufficient, MoveError, OutcomeUnknown, Rejected, ShardError, Transient
-from ..idempotency import has_used
+from ..idempotency import has_run, has_used
 from ..keys import Signer
 from ..moves import Move, Moved, together
 from ..payments import Transfer, shares_of
@@ -148,18 +148,18 @@ def _source(home: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Shard]:
     """
     shards, owners, goes_home = home.shards, [it.public for it in keys], move.to_ledger == home.shard
 
-    def has_run(shard: Shard) -> Flow[bool]:
-        return has_used(shard, owners[0], move.idempotency_key)
+    def has_left(shard: Shard) -> Flow[bool]:
+        return has_run(shard, owners[0], move.idempotency_key, is_current=True)
 
     if (
         move.amount
         and not goes_home
-        and ((yield from covers(home, owners, move.asset, move.amount)) or (yield from has_run(home)))
+        and ((yield from covers(home, owners, move.asset, move.amount)) or (yield from has_left(home)))
     ):
         return home
     spread = yield from holdings(shards, move.asset, owners)
     for shard in sorted(shards.all, key=lambda it: it is home):
-        if shard.shard != move.to_ledger and (yield from has_run(shard)):
+        if shard.shard != move.to_ledger and (yield from has_left(shard)):
             return shard
     yield from _wanted(shards, spread, move.amount, (move.asset, owners))
     if not (away := {it: held for it, held in spread.items() if it.shard != move.to_ledger}):

@@ -14,7 +14,7 @@ from ..effects import Flow, T
 from ..errors import Insufficient, NotFound, ShardError, Transient
 from ..exchange import Swap
 from ..group import Group
-from ..idempotency import D, has_used, random_key
+from ..idempotency import D, has_run, random_key
 from ..keys import Signer
 from ..moves import Moved
 from ..payments import Transfer, shares_of
@@ -136,7 +136,7 @@ def _for_create(shards: ShardSet, asset: Create, issuer: str) -> Flow[Shard]:
     chosen = max(at for at in possible if at < shards.keyed)
     for shard in (shards.all[at] for at in possible if at != chosen):
         with shard.needed():
-            if (yield from has_used(shard, issuer, asset.idempotency_key)):
+            if (yield from has_run(shard, issuer, asset.idempotency_key, is_current=False)):
                 return shard
     return shards.all[chosen]
 
