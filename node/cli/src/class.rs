@@ -2,8 +2,10 @@
 
 mod privacy;
 
+use std::thread;
+
 use cairn_base::exit::Failure;
-use cairn_client::{ClassDefinition, Error, PaymentError, PublicKey, Query, SigningKey};
+use cairn_client::{ClassDefinition, Error, PaymentError, PublicKey, Query, Shards, SigningKey};
 use clap::{Args, Subcommand};
 use serde_json::{json, value::RawValue};
 
@@ -14,7 +16,7 @@ use super::{
     json::Json,
     ledgers::Ledgers,
     names, pages,
-    print::{Printed, Rows, cell, clip},
+    print::{Printed, Rows, cell, clip, harmless},
     profile::{Connection, Signer},
     transactions::cosign,
 };
@@ -257,8 +259,23 @@ impl Version {
             return Ok(cosign::printed(&prepared));
         }
         let sent = client.declare_class(class, &own).map_err(invalid)?;
+        client.shards().inspect(|shards| await_shards(shards, &class.name));
         Ok(sent_as(&sent, &[("class", json!(class.name)), ("version", json!(class.version))]))
     }
+}
+
+/// A shard applies the former version of a class, with its issuers, until it has got the new one.
+fn await_shards(shards: &Shards, name: &str) {
+    thread::scope(|scope| {
+        for shard in &shards.all()[1..] {
+            scope.spawn(move || {
+                if let Err(error) = shard.newest_class(name) {
+                    let (shard, why) = (shard.shard_name().unwrap_or_default(), error.to_string());
+                    note!("warning: this version may not hold on {shard} yet: {}", harmless(&why));
+                }
+            });
+        }
+    });
 }
 
 /// A definition stands in `asset.data`, which a person who gives flags has never seen.
@@ -323,6 +340,8 @@ fn show(client: &Client, name: &str, version: Option<u32>) -> Result<Printed, Fa
         Some(_) => return Err(Failure::general(format!("the last version of `{name}` is {last}"))),
     };
     let mut fields = described(&class);
+    let link = class.home.and_then(|chain| client.link_names().remove(&chain.to_string()));
+    fields.extend(link.map(|name| ("home shard", name)));
     fields.extend(signers.iter().flatten().map(|key| ("declared by", names::shown(key))));
     fields.push(("transaction", id.to_string()));
     let mut json = Json::from(json!({

@@ -98,6 +98,14 @@ impl GroupFile {
         let (ledgers, group) = (Ledgers::open(&self.connection, context)?, read(&self.file)?);
         let client = ledgers.choose(|shards| shards.of_chain(group.chain()))?;
         let review = client.library().review(group).map_err(in_file(&self.file))?;
+        if let Some(shards) = ledgers.shards() {
+            // The author has chosen the shard, which may have a copy with the id of an asset on another one.
+            for (id, origin) in review.assets.iter().filter(|(_, it)| it.class.is_none()) {
+                if origin.home.is_none_or(|it| shards.of_chain(it.chain_id).is_ok()) {
+                    shards.having(&client.home_id(*id, origin.home)).map_err(failure)?;
+                }
+            }
+        }
         Ok((client, review))
     }
 }

@@ -10,7 +10,7 @@ use cairn_ledger::{
 };
 
 use crate::{
-    Client, Error, Fault, Notice, Parsed, Result, TransactionId,
+    Client, Error, Fault, Notice, Parsed, Result, TransactionId, Transient,
     http::{Request, Response},
 };
 
@@ -27,6 +27,28 @@ impl Error {
 }
 
 impl Client {
+    /// The answer that two validators give, or the only one. `ask` gets a client of each.
+    pub(crate) fn agreed<T: PartialEq>(
+        &self,
+        subject: &'static str,
+        ask: impl Fn(&Self) -> Result<T>,
+    ) -> Result<T> {
+        if self.urls().len() == 1 {
+            return ask(self);
+        }
+        let (mut seen, mut errors) = (Vec::new(), Vec::new());
+        for alone in self.each_alone() {
+            alone.advance_to(self.seen_height());
+            match ask(&alone) {
+                Ok(answer) if seen.contains(&answer) => return Ok(answer),
+                Ok(answer) => seen.push(answer),
+                Err(error) => errors.push(error),
+            }
+        }
+        let cause = errors.into_iter().min_by_key(Error::is_transient).filter(|_| seen.is_empty());
+        Err(cause.unwrap_or(Error::Transient(Transient::Unconfirmed(subject))))
+    }
+
     /// Whether this client can ask for more than the word of one validator.
     pub fn can_confirm(&self) -> bool {
         self.is_certified() || self.urls().len() > 1

@@ -178,6 +178,9 @@ pub enum Transient {
     /// The validator with this URL closed a stream.
     #[error("{0} ended the stream")]
     StreamEnded(String),
+    /// No two validators gave the same answer about this subject.
+    #[error("no second validator confirms {0}: try again, or add the URL of another")]
+    Unconfirmed(&'static str),
 }
 
 /// A failed connection to one validator.

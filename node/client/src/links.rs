@@ -44,6 +44,12 @@ impl Client {
         found?.ok_or_else(unknown)?.json()
     }
 
+    /// The current version of a link, as two of several validators have it. One alone could send a move to another
+    /// ledger, or put its own keys into the version for which a member votes.
+    pub fn confirmed_link(&self, name: &str) -> Result<Link> {
+        self.agreed("the link", |it| Ok(it.link(name, None)?.link))
+    }
+
     /// Which members have voted for a version of a link.
     pub fn link_votes(&self, link: &Link) -> Result<LinkVotes> {
         let path = format!("/api/v2/link-votes?min_height={}", self.seen_height());

@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, thread, time::Duration};
 
-use cairn_api_types::links::{MoveReport, MoveStage};
+use cairn_api_types::links::MoveStage;
 use cairn_base::clock::{self, Stopwatch};
 use cairn_ledger::{
     class::Class,
@@ -13,7 +13,7 @@ use cairn_ledger::{
 
 use crate::{
     Client, Condition, Error, ErrorCode, Fault, MoveError, Notice, PaymentError, PublicKey, Result,
-    Seals, Sent, Share, SigningKey, TransactionId, Transfer, classes::make_set, http::Response,
+    Seals, Sent, Share, SigningKey, TransactionId, Transfer, classes::make_set,
 };
 
 /// The default deadline. It outlasts a restart of the other ledger, and a clock that is minutes behind.
@@ -138,10 +138,13 @@ impl Client {
     }
 
     /// Locks the shares of a move, and does not wait for their arrival. A refund goes to all keys together.
+    ///
+    /// # Errors
+    /// [`MoveError::Refunded`] if the move of an earlier call with this idempotency key has ended so.
     pub fn lock(&self, wanted: &Move, keys: &[&SigningKey]) -> Result<Moved> {
         let owners = public_keys(keys)?;
         self.chain_for_terms()?;
-        let link = self.link(&wanted.to_ledger, None)?.link;
+        let link = self.confirmed_link(&wanted.to_ledger)?;
         let (mut term, mut transfer) = (self.move_term(wanted, &link, &owners)?, wanted.transfer());
         let mut counts_itself = link.cap.is_some() && term.home_asset.is_none();
         for _ in 0..TALLIES_MAX {
@@ -156,7 +159,12 @@ impl Client {
             transfer.terms.lock = Some(Box::new(term.clone()));
             match self.transfer(&transfer, keys) {
                 Ok(lock) => {
-                    return self.moved_by(lock, link).map_err(|it| it.leaves_unknown(lock.id));
+                    let moved =
+                        self.moved_by(lock, link).map_err(|it| it.leaves_unknown(lock.id))?;
+                    return match lock.resubmitted && self.is_refunded(&moved.id) {
+                        true => Err(MoveError::Refunded(moved.id).into()),
+                        false => Ok(moved),
+                    };
                 }
                 Err(error) if error.code() == Some(&ErrorCode::MoveTally) => counts_itself = true,
                 Err(error) => return Err(error),
@@ -181,7 +189,7 @@ impl Client {
             let why = match self.move_report(&id, wait) {
                 Ok(Some(report)) if report.state == MoveStage::Settled => return Ok(()),
                 Ok(Some(report))
-                    if report.state == MoveStage::Refunded && self.confirms_refund(&id) =>
+                    if report.state == MoveStage::Refunded && self.is_refunded(&id) =>
                 {
                     return Err(MoveError::Refunded(id).into());
                 }
@@ -198,10 +206,9 @@ impl Client {
     }
 
     /// After a false refund the caller would pay twice.
-    fn confirms_refund(&self, id: &Hash) -> bool {
-        let agrees =
-            |it: &Response| it.json().is_ok_and(|it: MoveReport| it.state == MoveStage::Refunded);
-        self.is_confirmed(&format!("/api/v2/moves/{id}"), agrees)
+    fn is_refunded(&self, id: &Hash) -> bool {
+        let stage = |it: &Self| Ok(it.move_report(id, Duration::ZERO)?.map(|it| it.state));
+        matches!(self.agreed("the refund", stage), Ok(Some(MoveStage::Refunded)))
     }
 
     fn move_term(&self, wanted: &Move, link: &Link, owners: &[PublicKey]) -> Result<MoveTerm> {

@@ -102,7 +102,7 @@ impl Client {
         Err(SealingError::ClassUnconfirmed(*asset).into())
     }
 
-    fn each_alone(&self) -> impl Iterator<Item = Self> {
+    pub(crate) fn each_alone(&self) -> impl Iterator<Item = Self> {
         self.in_turn().map(|at| self.only(at, self.0.limits.request_timeout))
     }
 }

@@ -111,6 +111,13 @@ impl Row {
         Self { lines, json: String::new() }
     }
 
+    /// Adds its shard: as a first cell, and in JSON as `shard` and `shard_height`.
+    pub fn set_shard(&mut self, name: &str, height: u64) {
+        let members = format!(r#"{{"shard":{},"shard_height":{height},"#, serde_json::json!(name));
+        self.lines.iter_mut().for_each(|line| line.insert(0, name.to_owned()));
+        self.json = self.json.replacen('{', &members, 1);
+    }
+
     /// An item as the server sent it.
     pub fn raw(json: &RawValue, lines: impl Fn(&Json) -> Vec<Vec<String>>) -> Self {
         let value = Json::parse(json.get().as_bytes()).unwrap_or_default();
@@ -135,7 +142,7 @@ impl Rows {
         Self { output, head: Some(head), widths: Vec::new(), shard: None }
     }
 
-    /// Marks the following rows with their shard: by a first column, and in JSON by `shard` and `shard_height`.
+    /// Adds a first column, and applies [`Row::set_shard`] to the following rows.
     pub fn set_shard(&mut self, name: &str, height: u64) {
         if self.shard.replace((name.to_owned(), height)).is_none()
             && let Some(head) = &mut self.head
@@ -148,12 +155,7 @@ impl Rows {
     #[must_use = "after the reader has closed the pipe, the command must end"]
     pub fn print(&mut self, mut page: Vec<Row>) -> Result<bool, Failure> {
         if let Some((name, height)) = &self.shard {
-            let members =
-                format!(r#"{{"shard":{},"shard_height":{height},"#, serde_json::json!(name));
-            for row in &mut page {
-                row.lines.iter_mut().for_each(|line| line.insert(0, name.clone()));
-                row.json = row.json.replacen('{', &members, 1);
-            }
+            page.iter_mut().for_each(|row| row.set_shard(name, *height));
         }
         let text = match self.output {
             Output::Json => page.iter().map(|row| format!("{}\n", row.json)).collect(),

@@ -3,7 +3,7 @@
 
 mod messages;
 
-use std::{ops::Deref, path::Path, time::Duration};
+use std::{collections::HashMap, ops::Deref, path::Path, time::Duration};
 
 use cairn_base::exit::Failure;
 pub use cairn_client::http::query;
@@ -96,10 +96,27 @@ impl Client {
 
     /// The id of an asset in merged answers. An outside ledger can copy an id, so its assets keep that of the voucher.
     pub fn home_id(&self, local: TransactionId, home: Option<AssetHome>) -> TransactionId {
-        let is_shard = |home: &AssetHome| {
-            self.0.shards().is_some_and(|all| all.of_chain(home.chain_id).is_ok())
+        self.at_home(local, home).1
+    }
+
+    /// The same with the shard that has created it. That is this ledger for all but the vouchers of shards.
+    pub fn at_home(&self, local: TransactionId, home: Option<AssetHome>) -> (Self, TransactionId) {
+        let on_shard = |home: AssetHome| {
+            Some((Self(self.0.shards()?.of_chain(home.chain_id).ok()?.clone()), home.asset_id))
         };
-        home.filter(is_shard).map_or(local, |home| home.asset_id)
+        home.and_then(on_shard).unwrap_or_else(|| (self.clone(), local))
+    }
+
+    /// The same for an id that may be that of a voucher. Without shards it makes no request.
+    pub fn find_home(&self, local: TransactionId) -> Result<(Self, TransactionId), Failure> {
+        let home = self.0.shard_name().map_or(Ok(None), |_| self.0.voucher(&local));
+        Ok(self.at_home(local, home.map_err(failure)?))
+    }
+
+    /// The names of the linked ledgers, by the ids of their chains. It is empty if they cannot be read.
+    pub fn link_names(&self) -> HashMap<String, String> {
+        let links = self.0.links().into_iter().flat_map(|it| it.links);
+        links.map(|it| (it.link.chain.to_string(), it.link.name)).collect()
     }
 
     /// The current URL.

@@ -16,6 +16,8 @@ use crate::{
 
 /// How long the start waits for the next link.
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// After this time without a new link, the start says what it waits for.
+const SILENCE: Duration = Duration::from_secs(10);
 
 /// Writes the file. `recoveries` has their heights for the first shards.
 pub(super) fn write(ledgers: &[Ledger], recoveries: &[Vec<u64>]) -> Result<(), Failure> {
@@ -40,6 +42,7 @@ pub(super) fn write(ledgers: &[Ledger], recoveries: &[Vec<u64>]) -> Result<(), F
 pub(super) async fn wait(ledgers: &[Ledger], running: &[&ValidatorHome]) -> Result<(), Failure> {
     let mut recoveries = vec![Vec::new(); ledgers.len()];
     let (mut fewest, mut waited) = (usize::MAX, Stopwatch::start());
+    let mut has_said_why = false;
     loop {
         let (mut missing, mut not_open) = (Vec::new(), BTreeSet::new());
         for home in running {
@@ -82,6 +85,9 @@ pub(super) async fn wait(ledgers: &[Ledger], running: &[&ValidatorHome]) -> Resu
             (fewest, waited) = (missing.len(), Stopwatch::start());
         } else if waited.elapsed() > TIMEOUT {
             return Err(Failure::general(format!("the shards cannot be linked: {first}")));
+        } else if waited.elapsed() > SILENCE && !has_said_why {
+            has_said_why = true;
+            note!("waiting for the links: {first}");
         }
         tokio::time::sleep(2 * POLL_INTERVAL).await;
     }

@@ -62,7 +62,7 @@ pub(crate) fn run(Carry { timeout, sides }: &Carry, context: &Context) -> Result
     let (wanted, since, mut run) =
         (open_ids().map_err(failure)?, Stopwatch::start(), Run::default());
     loop {
-        run.problem = None;
+        let reported = run.problem.take();
         let round = match &other {
             Some(other) => run.carry(&own, other).and_then(|()| run.carry(other, &own)),
             None => run.refund(&own, &link),
@@ -92,6 +92,9 @@ pub(crate) fn run(Carry { timeout, sides }: &Carry, context: &Context) -> Result
                 harmless(run.problem.as_deref().unwrap_or("cairn move list shows their deadlines"));
             return Err(Failure::general(format!("{left} of {all} moves are still open: {why}")));
         }
+        if let Some(why) = run.problem.as_ref().filter(|_| run.problem != reported) {
+            note!("waiting for {left} of {all} moves: {}", harmless(why));
+        }
         thread::sleep(PAUSE);
     }
 }
@@ -102,9 +105,12 @@ impl Run {
         let (to, locks) =
             (Side::read(&to.name, to.client.clone())?, open_moves(from, to.state.chain)?);
         let Some(link) = to.link_to(from.state.chain).filter(|link| link.is_open()) else {
+            let state = to.link_to(from.state.chain).map(|link| link.state.to_string());
             self.problem = Some(format!(
-                "{} has no open link to {}, so moves to it can only expire",
-                to.name, from.name
+                "the link from {} to {} is {}, so moves to {0} can only expire",
+                to.name,
+                from.name,
+                state.as_deref().unwrap_or("missing")
             ));
             return self.expire(&to, &locks);
         };

@@ -96,8 +96,9 @@ pub(crate) fn vote(
         Side::own(&sides.connection, context)?,
         arguments.trust.as_deref().map(read_trust).transpose()?,
     );
-    let known = own.state.links.iter().map(|it| &it.link).find(|link| link.name == sides.name);
-    let mut link = match (known, &trust) {
+    let is_known = own.state.links.iter().any(|it| it.link.name == sides.name);
+    let known = is_known.then(|| own.named(&sides.name)).transpose()?;
+    let mut link = match (&known, &trust) {
         (Some(link), Some(trust)) if link.chain != trust.genesis().chain() => {
             return Err(other_chain(link));
         }
@@ -113,6 +114,7 @@ pub(crate) fn vote(
         link.urls.sort_unstable();
         link.urls.dedup();
         let other = sides.other(&own, &link)?;
+        sides.check_urls(&link)?;
         if known.is_none() {
             check_current(&link, &other)?;
         }
@@ -208,6 +210,12 @@ impl Voter {
         match own.link_to(link.chain) {
             _ if link.chain == own.state.chain => {
                 return Err(Failure::general("a ledger cannot link to itself"));
+            }
+            Some(current) if *current != own.named(&current.name)? => {
+                return Err(Failure::general(format!(
+                    "{} has shown another version of the link than the current one, and no vote was sent: try again, or ask another validator first",
+                    own.client.url()
+                )));
             }
             Some(current) if *current == link => {
                 note!("this version is in force already, and needs no vote");

@@ -1,6 +1,6 @@
 //! The two ledgers of a link.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, slice};
 
 use cairn_base::exit::Failure;
 use cairn_client::{Client, api::links::LedgerLinks};
@@ -49,8 +49,7 @@ impl BothSides {
             Some(shard) => shard,
             None => {
                 let urls = if self.other_url.is_empty() { &link.urls } else { &self.other_url };
-                let (ca, api_key) = (self.other_ca.clone(), self.other_api_key.clone());
-                client::Client::with(Settings { urls: urls.clone(), ca, api_key })?.0
+                self.connect(urls)?
             }
         };
         let other = Side::read(&link.name, client).map_err(|error| {
@@ -58,14 +57,25 @@ impl BothSides {
                 "--other-url, --other-ca and --other-api-key say how to reach the other ledger",
             )
         })?;
-        if other.state.chain != link.chain {
-            let (url, found) = (other.client.url(), other.state.chain);
-            return Err(Failure::general(format!(
-                "{url} serves chain {found}, and the link is to {}",
-                link.chain
-            )));
+        check_chain(other.client.url(), other.state.chain, link).map(|()| other)
+    }
+
+    /// Fails if any URL of a link serves another chain. One that does not answer gets a warning.
+    pub(crate) fn check_urls(&self, link: &Link) -> Result<(), Failure> {
+        for url in &link.urls {
+            match self.connect(slice::from_ref(url))?.chain_for_terms() {
+                Ok(found) => check_chain(url, found, link)?,
+                Err(error) => {
+                    note!("warning: {url} was not checked: {}", harmless(&error.to_string()))
+                }
+            }
         }
-        Ok(other)
+        Ok(())
+    }
+
+    fn connect(&self, urls: &[String]) -> Result<Client, Failure> {
+        let (ca, api_key) = (self.other_ca.clone(), self.other_api_key.clone());
+        Ok(client::Client::with(Settings { urls: urls.to_vec(), ca, api_key })?.0)
     }
 }
 
@@ -81,10 +91,17 @@ impl Side {
     }
 
     pub(crate) fn named(&self, name: &str) -> Result<Link, Failure> {
-        self.client.link(name, None).map(|it| it.link).map_err(failure)
+        self.client.confirmed_link(name).map_err(failure)
     }
 
     pub(crate) fn link_to(&self, chain: ChainId) -> Option<&Link> {
         self.state.links.iter().map(|it| &it.link).find(|link| link.chain == chain)
     }
+}
+
+fn check_chain(url: &str, found: ChainId, Link { chain, .. }: &Link) -> Result<(), Failure> {
+    if found == *chain {
+        return Ok(());
+    }
+    Err(Failure::general(format!("{url} serves chain {found}, and the link is to {chain}")))
 }

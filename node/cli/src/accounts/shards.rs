@@ -8,12 +8,19 @@ use cairn_client::{
     PublicKey, Query,
     api::accounts::{Amounts, Balance, Cutoff, Holding, Supply, SupplyAt},
 };
+use cairn_ledger::link::LinkState;
 use serde_json::{Value, json};
 
 use super::{
-    BALANCE_HEAD, HOLDERS_HEAD, PAGE_ROWS, When, holding_cells, merged, sheet::Sheet, when_indexed,
+    BALANCE_HEAD, HOLDERS_HEAD, PAGE_ROWS, When, holding_cells, merged,
+    sheet::{Sheet, name_on},
+    when_indexed,
 };
-use crate::{Context, ledgers::Part, print::Printed};
+use crate::{
+    Context, Output,
+    ledgers::Part,
+    print::{Printed, harmless},
+};
 
 /// A shard, and the height at which it is read.
 struct Pinned<'a> {
@@ -34,24 +41,33 @@ pub(super) fn balance(
         let all: Vec<Balance> =
             when_indexed(|| client.library().balances(&owner, query.clone()).items().collect())?;
         for Balance { asset_id, home, amounts } in all {
-            // With an asset, the first part is its home.
-            let id = parts[0].asset.unwrap_or_else(|| client.home_id(asset_id, home));
-            assets.entry(id).or_insert_with(|| vec![Amounts::default(); shards.len()])[index] =
+            // A transaction that names no chain can create an asset with its id on each shard.
+            let (home, id) = client.at_home(asset_id, home);
+            let entry =
+                assets.entry((id, home.library().shard_name().unwrap_or_default().to_owned()));
+            entry.or_insert_with(|| (home, vec![Amounts::default(); shards.len()])).1[index] =
                 amounts;
         }
     }
-    let mut sheet = Sheet::new(&parts[0].client, context, &BALANCE_HEAD);
-    for (id, amounts) in assets {
+    let head = [&BALANCE_HEAD[..], &["home_shard"]].concat();
+    let mut sheet = Sheet::new(&parts[0].client, context, &head);
+    for ((id, home_shard), (home, amounts)) in assets {
+        let name =
+            if context.output == Output::Json { String::new() } else { name_on(&home, &id)? };
         let column = |at: usize| {
             amounts.iter().map(|it| <[i128; 4]>::from(*it)[at]).fold(0, i128::saturating_add)
         };
         let sum = Amounts::from(array::from_fn::<_, 4, _>(column));
         let each =
             Value::from_iter(shards.iter().zip(&amounts).map(|(shard, it)| shard.with(json!(it))));
-        let cells = [&[sheet.asset_name(&id)?][..], &amount_cells(sum), &[id.to_string()]].concat();
+        let cells =
+            [&[name][..], &amount_cells(sum), &[id.to_string(), home_shard.clone()]].concat();
         sheet.push((
             cells,
-            merged([json!({ "owner": owner, "asset_id": id, "shards": each }), json!(sum)]),
+            merged([
+                json!({ "owner": owner, "asset_id": id, "home_shard": home_shard, "shards": each }),
+                json!(sum),
+            ]),
         ))?;
     }
     sheet.flush().map(|()| Printed::nothing())
@@ -120,8 +136,14 @@ fn pin<'a>(parts: &'a [Part], when: &When) -> Result<Vec<Pinned<'a>>, Failure> {
         );
         // The head of a statement has the height of a date, and whether it is final.
         let cutoff = when_indexed(|| client.account_statement(&any_key, query.clone()))?.cutoff;
-        let open =
-            client.links().map_or(0, |it| it.links.iter().map(|it| it.status.open_moves).sum());
+        let links = client.links().map(|it| it.links).unwrap_or_default();
+        let open = links.iter().fold(0, |sum, it| sum + it.status.open_moves);
+        for link in links.iter().map(|it| &it.link).filter(|it| it.state == LinkState::Frozen) {
+            let other = harmless(&link.name);
+            note!(
+                "warning: the link from {name} to {other} is frozen, so shares may be lost or exist twice: see cairn link check {other} --shard {name}"
+            );
+        }
         let remark = match when.at {
             Some(_) if !cutoff.is_final => ", and not final until it has a later block".to_owned(),
             None if open > 0 => format!(

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use cairn_accounts::csv;
 use cairn_base::exit::Failure;
-use cairn_client::{Error, Pages, TransactionId};
+use cairn_client::{Error, Origin, Pages, TransactionId};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -84,18 +84,25 @@ impl<'a> Sheet<'a> {
         if let Some(name) = self.asset_names.get(id) {
             return Ok(name.clone());
         }
-        let (own, shards) = (self.client.library(), self.client.library().shards());
-        let home = shards.as_ref().and_then(|all| all.home(id).ok()).unwrap_or(own);
-        let at_home = shards.as_ref().and_then(|all| all.id_on(home, id).ok()).unwrap_or(*id);
-        let name = match home.transaction(&at_home) {
-            Err(Error::NotFound(_)) => {
-                let class = home.origin(&at_home).map_err(failure)?.class;
-                csv::voucher_name(class.as_ref().map(|it| it.name.as_str()))
-            }
-            Err(error) if error.is_unconfirmed_erasure() => "(erased)".to_owned(),
-            creation => csv::asset_name(creation.map_err(failure)?.bytes()),
-        };
+        let (home, at_home) = self.client.find_home(*id)?;
+        // The home of a voucher can be down.
+        let name = name_on(&home, &at_home)
+            .or_else(|error| if at_home == *id { Err(error) } else { name_on(self.client, id) })?;
         self.asset_names.insert(*id, name.clone());
         Ok(name)
     }
+}
+
+/// The name of an asset or a voucher on one ledger.
+pub(super) fn name_on(client: &Client, id: &TransactionId) -> Result<String, Failure> {
+    Ok(match client.library().transaction(id) {
+        Err(Error::NotFound(_)) => {
+            let Origin { class, home, .. } = client.library().origin(id).map_err(failure)?;
+            let link = home.and_then(|it| client.link_names().remove(&it.chain_id.to_string()));
+            csv::voucher_name(class.as_ref().map(|it| it.name.as_str()))
+                + &link.map(|name| format!(" from {name}")).unwrap_or_default()
+        }
+        Err(error) if error.is_unconfirmed_erasure() => "(erased)".to_owned(),
+        creation => csv::asset_name(creation.map_err(failure)?.bytes()),
+    })
 }

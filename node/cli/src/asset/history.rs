@@ -1,6 +1,6 @@
 //! `cairn asset history`: all transactions of an asset.
 
-use std::collections::BTreeSet;
+use std::{cell::LazyCell, collections::BTreeSet, iter};
 
 use cairn_client::{Query, TransactionId};
 use clap::Args;
@@ -9,15 +9,18 @@ use super::cells;
 use crate::{
     Context,
     certified::ReadSource,
-    client::{Client, failure, json_of},
+    client::{failure, json_of},
     dates::{self, Moment},
     json::Json,
-    ledgers::Ledgers,
+    ledgers::{Ledgers, Part, note_heights},
     names::{self, AssetName},
-    pages::{Item, rows_of},
-    print::{Printed, Rows, cell},
+    pages::Item,
+    print::{Printed, Row, Rows, cell},
 };
 use cairn_base::exit::Failure;
+
+/// So many transactions are aligned with each other.
+const ROWS_HELD: usize = 100;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -37,31 +40,50 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
     arguments.since.inspect(|time| time.note_zone("--since"));
     arguments.until.inspect(|time| time.note_zone("--until"));
-    ledgers.print_each(Some(&arguments.asset), Rows::new(context.output, HEAD), |part, rows| {
-        part.asset.map_or(Ok(()), |id| print(&part.client, id, arguments, rows))
-    })
+    let (parts, mut lists) = (ledgers.parts(Some(&arguments.asset))?, Vec::new());
+    note_heights(&parts);
+    for (part, id) in parts.iter().filter_map(|part| Some((part, part.asset?))) {
+        lists.push(timed_rows(part, id, arguments)?.peekable());
+    }
+    let head = [ledgers.shards().map(|_| "shard").as_slice(), HEAD].concat();
+    let mut rows = Rows::new(context.output, &head);
+    // The oldest row of all shards is next, and an error comes before any row.
+    let mut merged = iter::from_fn(|| {
+        let timed = lists
+            .iter_mut()
+            .filter_map(|list| Some((list.peek()?.as_ref().map_or(0, |it| it.0), list)));
+        Some(timed.min_by_key(|it| it.0)?.1.next()?.map(|it| it.1))
+    });
+    loop {
+        let page = merged.by_ref().take(ROWS_HELD).collect::<Result<Vec<_>, _>>()?;
+        let is_last = page.len() < ROWS_HELD;
+        if !rows.print(page)? || is_last {
+            return Ok(Printed::nothing());
+        }
+    }
 }
 
-fn print(
-    client: &Client,
+/// The rows of one ledger, each with the time of its block.
+fn timed_rows(
+    Part { client, shard, .. }: &Part,
     id: TransactionId,
     arguments: &Arguments,
-    rows: &mut Rows,
-) -> Result<(), Failure> {
+) -> Result<impl Iterator<Item = Result<(u64, Row), Failure>>, Failure> {
     client.check_asset(&id)?;
     let before = arguments.since.map_or(Ok(0), |time| time.height_before(client))?;
     let last = arguments.until.map_or(Ok(u64::MAX), |time| time.height_until(client))?;
-    let height = |item: &Item| json_of(item)["height"].as_u64().unwrap_or(last);
-
-    for page in client.library().pages(&format!("/api/v2/assets/{id}/history"), Query::new()) {
-        let mut page = page.map_err(failure)?;
-        let is_past = page.items.last().is_some_and(|item| height(item) > last);
-        page.items.retain(|item| (before + 1..=last).contains(&height(item)));
-        if !rows.print(rows_of(&page, lines))? || is_past {
-            break;
-        }
-    }
-    Ok(())
+    let height = move |item: &cairn_client::Result<Item>| {
+        item.as_ref().ok().and_then(|it| json_of(it)["height"].as_u64())
+    };
+    let links = LazyCell::new(move || client.link_names());
+    let pages = client.library().pages(&format!("/api/v2/assets/{id}/history"), Query::new());
+    let items = pages.items().take_while(move |it| height(it).is_none_or(|at| at <= last));
+    Ok(items.filter(move |it| height(it).is_none_or(|at| at > before)).map(move |item| {
+        let item = item.map_err(failure)?;
+        let mut row = Row::raw(&item, |it| lines_naming(it, &|chain| links.get(chain).cloned()));
+        shard.iter().for_each(|(name, height)| row.set_shard(name, height.0));
+        Ok((json_of(&item)["time_ms"].as_u64().unwrap_or(0), row))
+    }))
 }
 
 /// The columns of [`lines`].
@@ -70,6 +92,13 @@ pub(crate) const HEAD: &[&str] =
 
 /// One line for each output of a transaction.
 pub(crate) fn lines(transaction: &Json) -> Vec<Vec<String>> {
+    lines_naming(transaction, &|_| None)
+}
+
+/// Gives the name of a linked ledger for the id of its chain.
+type LinkName<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+fn lines_naming(transaction: &Json, link_name: LinkName<'_>) -> Vec<Vec<String>> {
     let line = |output: &Json| {
         vec![
             cell(&transaction["height"]),
@@ -79,7 +108,7 @@ pub(crate) fn lines(transaction: &Json) -> Vec<Vec<String>> {
             receiver(output),
             cell(&cells::own_metadata(transaction)),
             cells::time(&transaction["time_ms"]),
-            notes(transaction, output).join("; "),
+            notes(transaction, output, link_name).join("; "),
         ]
     };
     transaction["outputs"].elements().iter().map(line).collect()
@@ -110,11 +139,12 @@ fn is_change(transaction: &Json, output: &Json) -> bool {
     goes_back(output) && !transaction["outputs"].elements().iter().all(goes_back)
 }
 
-fn notes(transaction: &Json, output: &Json) -> Vec<String> {
+fn notes(transaction: &Json, output: &Json, link_name: LinkName<'_>) -> Vec<String> {
     let terms = &transaction["metadata"]["$cairn"];
     let mut notes = Vec::from_iter(cells::escrow(output));
     notes.extend(is_change(transaction, output).then(|| "change".to_owned()));
-    notes.extend(output["moved_to"].as_str().map(|chain| format!("on chain {chain:.8}")));
+    let ledger = |chain: &str| link_name(chain).unwrap_or_else(|| format!("chain {chain:.8}"));
+    notes.extend(output["moved_to"].as_str().map(|chain| format!("on {}", ledger(chain))));
     let is_moved = terms["move"].is_null() || !output["moved_to"].is_null();
     notes.extend(
         transaction["move_id"].as_str().filter(|_| is_moved).map(|id| format!("move {id}")),

@@ -112,10 +112,15 @@ fn target(arguments: &Arguments, context: &Context) -> Result<Client, Failure> {
     let ledgers = Ledgers::open(&arguments.connection, context)?;
     let class =
         ledgers.shards().zip(arguments.class.as_ref()).map(|(all, name)| all.current_class(name));
-    match class.transpose().map_err(failure)?.filter(|class| !class.unique.is_empty()) {
+    let client = match class.transpose().map_err(failure)?.filter(|class| !class.unique.is_empty())
+    {
         Some(class) => ledgers.choose(|shards| shards.home_of_class(&class)),
         None => ledgers.only("an import without unique fields"),
+    }?;
+    if let Some((name, _)) = arguments.class.as_ref().zip(client.library().shard_name()) {
+        client.library().newest_class(name).map_err(failure)?;
     }
+    Ok(client)
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {

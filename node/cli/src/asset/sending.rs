@@ -94,7 +94,13 @@ pub(super) fn unchanged(transaction: &[u8]) -> Printed {
 /// The result for a transaction that was not refused.
 pub(super) fn sent_by(client: &cairn_client::Client, sent: &Sent) -> Printed {
     match client.shard_name() {
-        Some(shard) => sent_on(shard, sent),
+        Some(shard) if sent.asset == sent.id => sent_on(shard, sent),
+        Some(shard) => {
+            let asset = Client(client.clone()).find_home(sent.asset).map_or(sent.asset, |it| it.1);
+            let mut sent = *sent;
+            sent.asset = asset;
+            sent_on(shard, &sent)
+        }
         None => sent_as(sent, &[("asset_id", json!(sent.asset))]),
     }
 }

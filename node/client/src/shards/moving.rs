@@ -3,7 +3,10 @@
 use cairn_api_types::links::MoveReport;
 use cairn_ledger::link;
 
-use super::{Shards, placement::is_short};
+use super::{
+    Shards,
+    placement::{EARLIER_RUN, is_short},
+};
 use crate::{
     Client, Error, ErrorCode, Move, MoveError, Moved, Notice, PaymentError, PublicKey, Result,
     ShardError, SigningKey, TransactionId, Transfer,
@@ -139,7 +142,8 @@ impl Shards {
         }
         let homeward =
             Move { to_ledger: home.label(), receiver: together(&owners), ..wanted.clone() };
-        let first = self.arrive(source, &self.hop(source, &homeward)?, keys)?;
+        let first =
+            self.arrive(source, &self.hop(source, &homeward)?, keys).map_err(of_first_hop)?;
         let second = self
             .hop(home, wanted)
             .and_then(|hop| last(self, home, &hop.amount(first.amount), keys));
@@ -168,10 +172,9 @@ impl Shards {
         let home = self.home(&wanted.asset)?;
         let goes_home = wanted.to_ledger == home.label();
         let has_run = |shard: &Client| {
-            wanted
-                .idempotency_key
-                .as_ref()
-                .map_or(Ok(false), |text| shard.has_used(owners[0], text))
+            let Some(text) = &wanted.idempotency_key else { return Ok(false) };
+            let ask = |it: &Client| it.current_height().and_then(|_| it.has_used(owners[0], text));
+            shard.agreed(EARLIER_RUN, ask).map_err(|it| shard.needed(it))
         };
         if let Some(amount) = wanted.amount.filter(|_| !goes_home)
             && (self.covers(home, owners, (wanted.asset, amount))? || has_run(home)?)
@@ -258,4 +261,16 @@ impl Spread<'_> {
         )
         .into()
     }
+}
+
+/// The shares of a first hop do not reach the receiver by themselves.
+fn of_first_hop(mut error: Error) -> Error {
+    if let Error::Move(cause) = &mut error
+        && let MoveError::UnderWay { why, .. } = &mut **cause
+    {
+        why.push_str(
+            "; this hop only brings them home to the sender, and the second needs a repetition",
+        );
+    }
+    error
 }

@@ -19,6 +19,8 @@ use crate::{
 const CHOICES_MAX: usize = 20;
 /// How long a creation waits for its class to reach the shard.
 const CLASS_WITHIN: Duration = Duration::from_secs(30);
+/// What two validators confirm before a call chooses its shard.
+pub(super) const EARLIER_RUN: &str = "whether this has run before";
 
 impl Shards {
     /// Creates an asset on the shard of [`Shards::for_create`].
@@ -158,7 +160,7 @@ impl Shards {
 
 impl Client {
     /// The current version of a class. A later shard waits until it has that of the first, unless the first is down.
-    pub(crate) fn newest_class(&self, name: &str) -> Result<Class> {
+    pub fn newest_class(&self, name: &str) -> Result<Class> {
         if self.index() > 0
             && let Ok(Some(newest)) = self.first_shard().class(name)
         {
@@ -174,12 +176,14 @@ impl Client {
     }
 }
 
-/// Whether a shard has the first run of a creation that can be repeated.
+/// Whether a shard has the first run of a creation that can be repeated. One validator could hide it, or show that of
+/// another shard.
 fn has_created(shard: &Client, asset: &Create, issuer: &SigningKey) -> Result<bool> {
-    match &asset.idempotency_key {
-        Some(text) => shard.has_used(issuer.public(), text),
-        None => Ok(Creation::of(shard, asset, issuer)?.earlier(shard)?.is_some()),
+    if let Some(text) = &asset.idempotency_key {
+        return shard.agreed(EARLIER_RUN, |it| it.has_used(issuer.public(), text));
     }
+    let creation = Creation::of(shard, asset, issuer)?;
+    shard.agreed(EARLIER_RUN, |it| Ok(creation.earlier(it)?.is_some()))
 }
 
 /// Whether the keys have too little.

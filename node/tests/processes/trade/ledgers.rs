@@ -1,6 +1,7 @@
 //! Links, moves and shards with the command. Each ledger has one validator.
 
-use cairn_client::{Query, ShardList, Shards};
+use cairn_client::{Client, Query, ShardList, Shards};
+use cairn_testing::stub::Stub;
 use serde_json::{Value, json};
 
 use super::{Federation, Market, text, words};
@@ -75,6 +76,7 @@ fn shares_cross_a_link_once_and_a_check_finds_an_arrival_that_is_gone() {
     let away = format!("asset move {id} 30 --to-ledger S1 --to b");
     market.refuses(&away, "has no link `s1`");
     ledgers.link(0, 1, "--cap 50");
+    market.refuses(&format!("link vote s1 --other-url {south},{}", ledgers.url(0)), "serves chain");
     market.refuses("link check s1", "does not exist");
     market.refuses(&format!("{away} --idempotency-key k --timeout 10ms"), "is under way");
     assert_eq!(market.list("move list").len(), 1);
@@ -159,7 +161,42 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
         100
     );
 
+    let history = market.list("asset history EUR");
+    assert!(history.is_sorted_by_key(|it| it["time_ms"].as_u64().unwrap()));
+    one_validator_decides_neither_a_link_nor_a_repetition(&ledgers);
+    a_copy_on_another_shard_is_neither_added_nor_bought(&ledgers);
+
     ledgers.others[1].nodes[0].kill();
     ledgers.market.refuses("balance", "needs shard s2");
     ledgers.market.run(&format!("asset transfer --asset {asset} --to b:1"));
+}
+
+fn one_validator_decides_neither_a_link_nor_a_repetition(ledgers: &Ledgers) {
+    let honest = Client::new([ledgers.url(1)]).unwrap();
+    let other = json!(honest.link("s2", None).unwrap()).to_string();
+    let liar = Stub::start(vec![(200, &other)]);
+    let client = Client::new([&liar.url, honest.url()]).unwrap();
+    assert!(client.confirmed_link("s0").unwrap_err().to_string().contains("no second validator"));
+
+    let (market, gone) = (&ledgers.market, Stub::silent());
+    let list = std::fs::read_to_string(market.shell.home.join("shards.json")).unwrap();
+    let mut list: Value = serde_json::from_str(&list).unwrap();
+    list["shards"][0]["urls"] = json!([ledgers.url(0), gone.url]);
+    market.write("alone.json", &list.to_string());
+    let home = "asset move EUR 1 --to-ledger s1 --to b --key c --shards alone.json";
+    market.refuses(home, "whether this has run before");
+}
+
+fn a_copy_on_another_shard_is_neither_added_nor_bought(ledgers: &Ledgers) {
+    let (market, [one, two]) = (&ledgers.market, [1, 2].map(|at| ledgers.url(at)));
+    let signed =
+        market.save("gold.json", &format!("asset create --data {{}} --dry-run --url {one}"));
+    let id = text(&serde_json::from_str(&signed).unwrap(), "id").to_owned();
+    market.run(&format!("tx send gold.json --url {one}"));
+    market.run(&format!("tx send gold.json --url {two}"));
+    assert_eq!(market.shell.says(&words("balance")).matches(&id).count(), 2);
+    let eur = text(&market.run("asset supply EUR"), "asset_id").to_owned();
+    market
+        .save("copy.json", &format!("swap offer --give {id}:1 --get {eur}:1 --with c --url {two}"));
+    market.refuses("swap accept copy.json --key c --yes", "exists on several ledgers");
 }
