@@ -3,10 +3,8 @@
 use std::{
     collections::{HashMap, VecDeque},
     sync::Arc,
-    time::Duration,
 };
 
-use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     block::{Block, Header, Lineage},
     execution::Candidate,
@@ -21,9 +19,6 @@ use crate::Linker;
 /// Maximum number of blocks and notices in the cache. A notice takes about 1 KiB.
 const WEIGHT_MAX: usize = 8192;
 
-/// For so long after a carrier has asked for new blocks, their proofs are computed in advance.
-const FOLLOWED_FOR: Duration = Duration::from_secs(40);
-
 /// `None` for a block without notices.
 type BlockEvidence = Option<Arc<Evidence>>;
 
@@ -32,7 +27,6 @@ pub(crate) struct EvidenceCache {
     blocks: HashMap<Height, BlockEvidence>,
     by_age: VecDeque<(Height, usize)>,
     weight: usize,
-    pub(crate) followed: Option<Stopwatch>,
 }
 
 impl EvidenceCache {
@@ -63,9 +57,8 @@ impl Linker {
         let Some(transactions) = transactions else {
             return self.evidence.lock().insert(height, None);
         };
-        let is_followed =
-            self.evidence.lock().followed.as_ref().is_some_and(|it| it.elapsed() < FOLLOWED_FOR);
-        if is_followed && let Ok(voters) = self.voters_of(&block.header) {
+        // Sweeps ask every node, and computing this later would hash the whole block again.
+        if let Ok(voters) = self.voters_of(&block.header) {
             let evidence = cairn_moves::evidence_of_executed(block, &voters, transactions);
             self.evidence.lock().insert(height, evidence.map(Arc::new));
         }

@@ -42,9 +42,6 @@ impl Linker {
         wait: Duration,
     ) -> Result<NoticePage, StoreError> {
         let since = Stopwatch::start();
-        if request.from.is_some() && !wait.is_zero() {
-            self.evidence.lock().followed = Some(Stopwatch::start());
-        }
         loop {
             let (scanned, asked) = (self.scanned_now().await, request.clone());
             let (page, unproven) =
