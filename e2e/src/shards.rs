@@ -84,25 +84,22 @@ impl Report {
         Quota::hold(0, &[], self.cores_each)?;
         for _ in 0..flags.rounds {
             let mut first = None;
-            for count in &flags.shards {
-                let (home, flag) = (data.join("shards"), Some(format!("--shards={count}")));
-                let federation = Federation::start_with(
-                    &flags.cairn,
-                    &home,
-                    flags.base_port,
-                    (&plan.kinds, flag),
-                )
-                .await?;
+            let cases = flags.shards.iter().flat_map(|count| [(*count, false), (*count, true)]);
+            // Each window has new ledgers, so that the periodic work of stores falls into all alike.
+            for (count, moves) in cases.filter(|case| *case != (1, true)) {
+                let (home, kinds) =
+                    (data.join("shards"), (&plan.kinds, Some(format!("--shards={count}"))));
+                let federation =
+                    Federation::start_with(&flags.cairn, &home, flags.base_port, kinds).await?;
                 let shards = Shard::all(&federation)?;
-                if let [from, to, ..] = &shards[..] {
-                    self.time_moves(from, to).await?;
+                if moves {
+                    self.time_moves(&shards[0], &shards[1]).await?;
                 }
-                for moves in [false, true].into_iter().take(shards.len()) {
-                    let (rate, costs) = window(&shards, plan, self.cores_each, moves).await?;
-                    say(&format!("  {count} shards, moves {moves}: {rate:.0}/s; {costs}"));
-                    let ratio = rate / *first.get_or_insert(rate);
-                    self.windows.push(Window { shards: shards.len(), moves, rate, ratio, costs });
-                }
+                let (rate, costs) = window(&shards, plan, self.cores_each, moves).await?;
+                let with = if moves { "with" } else { "without" };
+                say(&format!("  --shards {count}, {with} moves: {rate:.0}/s; {costs}"));
+                let ratio = rate / *first.get_or_insert(rate);
+                self.windows.push(Window { shards: shards.len(), moves, rate, ratio, costs });
                 federation.remove().await?;
             }
         }
