@@ -138,7 +138,8 @@ impl StoreLocation {
             Failure::new(ExitCode::Config, why).advise(KEEP_SETTINGS)
         })?;
         // A change would destroy the keys of the real store, and without peers nothing fills an empty one.
-        if self.wanted != StoreKind::Tikv || damaged == DamagedBlocks::Refuse {
+        let may_be_alone = damaged == DamagedBlocks::Refuse || self.genesis.validators().len() == 1;
+        if self.wanted != StoreKind::Tikv || may_be_alone {
             tikv.check_has_store(&self.path, &self.validator)?;
         }
         tikv.store(&self.path, &self.genesis, &self.validator, findings)
