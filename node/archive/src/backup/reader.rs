@@ -143,7 +143,9 @@ pub(super) fn unpack(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error>
     let (mut records, mut rest) = (Vec::new(), &*packed);
     let unpacked = GzDecoder::new(&mut rest).take(FILE_BYTES_MAX).read_to_end(&mut records);
     unpacked.map_err(|error| fail(Defect::Compression(error)))?;
-    if pairs(&records).count() as u64 != last - first + 1 || !rest.is_empty() {
+    let used: usize = pairs(&records).map(|it| 8 + it.0.len() + it.1.len()).sum();
+    let has_excess = used < records.len() || !rest.is_empty();
+    if pairs(&records).count() as u64 != last - first + 1 || has_excess {
         return Err(fail(Defect::Changed));
     }
     Ok(records)
