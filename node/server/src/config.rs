@@ -27,8 +27,8 @@ mod tikv;
 mod traces;
 
 pub use api::ApiConfig;
-pub use observer::ObserverConfig;
 pub use cairn_store_change::StoreKind;
+pub use observer::ObserverConfig;
 pub use tikv::{TikvConfig, TikvTls};
 
 /// The implementation of the ordered log.
