@@ -104,8 +104,7 @@ impl Carrier {
 
     /// The age from which this validator takes up a move. It grows with the time that commits take.
     fn overdue_after_ms(&self) -> u64 {
-        ((TICK + 4 * self.linker.node.mempool.load().latency) * (self.rank() + 1)).as_millis()
-            as u64
+        ((TICK + 4 * self.linker.note_latency()) * (self.rank() + 1)).as_millis() as u64
     }
 
     async fn keep_sweeping(&self) {

@@ -23,6 +23,7 @@ mod deliver;
 mod evidence;
 mod file;
 mod index;
+mod pace;
 mod reports;
 mod restate;
 mod scan;
@@ -93,6 +94,7 @@ pub struct Linker {
     scanned: watch::Sender<Height>,
     evidence: Mutex<EvidenceCache>,
     allowance: Mutex<Allowance>,
+    pace: Mutex<pace::Pace>,
     key: Mutex<Option<Arc<CarrierKey>>>,
     counterparts: Mutex<HashMap<ChainId, Arc<Counterpart>>>,
     wake_scan: Notify,
@@ -118,12 +120,19 @@ impl Linker {
             scanned: watch::Sender::default(),
             evidence: Mutex::default(),
             allowance: Mutex::default(),
+            pace: Mutex::default(),
             key: Mutex::default(),
             counterparts: Mutex::default(),
             wake_scan: Notify::new(),
             wake_supervision: Notify::new(),
             node,
         })
+    }
+
+    /// Notes the present latency of commits, and returns the highest of late.
+    fn note_latency(&self) -> std::time::Duration {
+        let latency = self.node.mempool.load().latency;
+        self.pace.lock().note(latency)
     }
 
     fn counterpart(&self, chain: ChainId) -> Arc<Counterpart> {

@@ -73,6 +73,7 @@ impl Linker {
             let mut tips = self.node.store.tips();
             loop {
                 self.blocking(Self::scan_new).await;
+                self.note_latency();
                 tokio::select! {
                     () = self.wake_scan.notified() => {}
                     Ok(()) = tips.changed(), if follows_store => {}
