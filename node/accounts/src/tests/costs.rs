@@ -54,7 +54,8 @@ fn the_rows_that_a_read_needs_do_not_grow_with_the_history() {
         assert!(rows() <= 2);
         let balances = then.balances(&OWNER, 0, 100).unwrap().items;
         assert_eq!(balances.iter().map(|it| it.asset_id).collect::<Vec<_>>(), [id(1), id(height)]);
-        assert!(rows() <= 14);
+        // Each of the two also reads its home.
+        assert!(rows() <= 14 + 2 * 2);
         then.movements(&MovementRange {
             asset: Some(id(1)),
             opening: Height(height / 2),
