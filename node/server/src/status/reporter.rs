@@ -449,6 +449,8 @@ impl StatusReporter {
         unavailable_because: Option<&str>,
     ) -> Option<String> {
         let is_alone = self.set.validators().len() == 1;
+        // With a new volume it passes through earlier epochs, in which too few peers may connect to prove a height.
+        let may_lag = matches!(self.role, Role::WithoutKey(_)) && chain.best_peer == Height(0);
         if let Some(why) = unavailable_because {
             Some(format!("the store cannot be reached: {why}"))
         } else if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
@@ -465,7 +467,7 @@ impl StatusReporter {
         } else if self.is_unknown_to_all() {
             Some("no validator has connected: an election has to propose this one".to_owned())
         } else if !is_alone
-            && self.mesh.connected().is_empty()
+            && (may_lag || self.mesh.connected().is_empty())
             && self.since.elapsed() < PEERS_WITHIN
         {
             Some("no peer has answered yet".to_owned())
