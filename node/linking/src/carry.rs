@@ -19,7 +19,7 @@ use cairn_context::{
 };
 use cairn_ledger::{
     ids::{ChainId, Hash},
-    link::{Link, LinkState, Move, Notice},
+    link::{Direction, Link, LinkState, Move, Notice},
 };
 use cairn_moves::Author;
 use clap::Args;
@@ -145,8 +145,14 @@ impl Run {
     fn refund(&mut self, own: &Side, link: &Link) -> Result<()> {
         for record in overdue(&open_moves(own, link.chain)?) {
             let found = own.client.link(&link.name, Some(&record.asset_on(own.state.chain)))?;
-            let refund = Author::new(own.state.chain, &keys::generate())
-                .refund_closed(record, &mut found.tallies.unwrap_or_default());
+            let mut tallies = found.tallies.unwrap_or_default();
+            if record.counted && tallies.excess(Direction::Out) < u128::from(record.amount) {
+                let why = "gets no refund: its shares have come home before";
+                self.problem = Some(format!("move {} {why}", record.id()));
+                continue;
+            }
+            let refund =
+                Author::new(own.state.chain, &keys::generate()).refund_closed(record, &mut tallies);
             own.client.send(&refund, Wait::Committed)?;
             self.transactions += 1;
         }
