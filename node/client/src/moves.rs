@@ -159,9 +159,9 @@ impl Client {
             transfer.terms.lock = Some(Box::new(term.clone()));
             match self.transfer(&transfer, keys) {
                 Ok(lock) => {
-                    let moved =
-                        self.moved_by(lock, link).map_err(|it| it.leaves_unknown(lock.id))?;
-                    return match lock.resubmitted && self.is_refunded(&moved.id) {
+                    let unknown = |error: Error| error.leaves_unknown(lock.id);
+                    let moved = self.moved_by(lock, link).map_err(unknown)?;
+                    return match lock.resubmitted && self.is_refunded(&moved.id).map_err(unknown)? {
                         true => Err(MoveError::Refunded(moved.id).into()),
                         false => Ok(moved),
                     };
@@ -189,7 +189,8 @@ impl Client {
             let why = match self.move_report(&id, wait) {
                 Ok(Some(report)) if report.state == MoveStage::Settled => return Ok(()),
                 Ok(Some(report))
-                    if report.state == MoveStage::Refunded && self.is_refunded(&id) =>
+                    if report.state == MoveStage::Refunded
+                        && self.is_refunded(&id).unwrap_or(false) =>
                 {
                     return Err(MoveError::Refunded(id).into());
                 }
@@ -206,9 +207,12 @@ impl Client {
     }
 
     /// After a false refund the caller would pay twice.
-    fn is_refunded(&self, id: &Hash) -> bool {
-        let stage = |it: &Self| Ok(it.move_report(id, Duration::ZERO)?.map(|it| it.state));
-        matches!(self.agreed("the refund", stage), Ok(Some(MoveStage::Refunded)))
+    fn is_refunded(&self, id: &Hash) -> Result<bool> {
+        self.agreed("the refund", |it| {
+            Ok(it
+                .move_report(id, Duration::ZERO)?
+                .is_some_and(|it| it.state == MoveStage::Refunded))
+        })
     }
 
     fn move_term(&self, wanted: &Move, link: &Link, owners: &[PublicKey]) -> Result<MoveTerm> {
