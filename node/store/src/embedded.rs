@@ -170,6 +170,19 @@ impl Embedded {
         Self::open_recording(directory, genesis, damaged, &Findings::ignored())
     }
 
+    /// Like [`Embedded::open`], with half as many pending rows. A restore commits without a pause, and
+    /// needs the memory for the blocks that it checks ahead.
+    ///
+    /// # Errors
+    /// Those of [`Embedded::open`].
+    pub fn open_to_fill(directory: &Path, genesis: Arc<Genesis>) -> Result<Self, StoreError> {
+        let (mut options, findings) = (Options::default(), &Findings::ignored());
+        options.index_weight /= 2;
+        options.pending_weight_max /= 2;
+        let opened = Opened::open(directory, genesis, DamagedBlocks::Refuse, options, findings)?;
+        Self::start(opened, options, findings)
+    }
+
     /// Like [`Embedded::open`], and adds to `findings` what is wrong, now and later.
     ///
     /// # Errors

@@ -52,7 +52,10 @@ impl Destination for ConfiguredStore {
             );
             return Err(Error::Caller(Failure::new(ExitCode::Genesis, why).into()));
         }
-        if let Some(tikv) = config.tikv.as_ref().filter(|_| config.store == StoreKind::Tikv) {
+        if config.store == StoreKind::Embedded {
+            return EmbeddedDestination(&config.data).open(draft, genesis);
+        }
+        if let Some(tikv) = &config.tikv {
             note!("connecting to TiKV at {}, prefix {}", tikv.pd.join(","), tikv.prefix);
         }
         open_store_in(config, draft, genesis).map_err(|it| Error::Caller(it.into()))
