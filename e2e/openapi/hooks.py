@@ -24,6 +24,10 @@ def before_call(
             if name in waited or name == "wait_ms":
                 query[name] = type(query[name])(STORED)
             waited.add(name)
+    body = case.body if isinstance(case.body, dict) else {}
+    wait = body.get("wait_ms")
+    if isinstance(wait, int) and STORED < wait < 2**63:
+        body["wait_ms"] = STORED
 
 
 schemathesis.hook(before_call)

@@ -182,10 +182,21 @@ async fn page(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
             NoticeRequest::MOVES_MAX
         )));
     }
+    if !has_valid_numbers(&asked) {
+        return Err(invalid(&"heights and times are below 2^63, and versions below 2^31"));
+    }
     followed(api).await?;
     let wait = api.poll_time(asked.wait_ms.min(WAIT_MS_MAX));
     let page = api.linker()?.notices(asked, wait).await?.encode();
     Ok(at(api.query.height(), ([(header::CONTENT_TYPE, "application/octet-stream")], page)))
+}
+
+/// The integers of OpenAPI have a sign.
+fn has_valid_numbers(asked: &NoticeRequest) -> bool {
+    let (from, age_ms) = (asked.from.unwrap_or_default(), asked.open_for_ms.unwrap_or_default());
+    let long = [asked.height.0, asked.open_from.0, from.0, age_ms, asked.wait_ms];
+    let mut short = asked.classes.iter().flat_map(|it| it.versions.values().chain([&it.policy]));
+    long.iter().all(|it| i64::try_from(*it).is_ok()) && short.all(|it| i32::try_from(*it).is_ok())
 }
 
 /// Deliver proofs of another ledger
