@@ -109,7 +109,7 @@ krew: ## Builds `kubectl cairn` as an archive with a manifest for krew
 
 .PHONY: test-deb
 test-deb: debug # the Debian package holds a program that runs, and a unit that systemd accepts
-	@packages/test.sh $(TARGET)/debug/cairn
+	@DPKG_DEB_COMPRESSOR_TYPE=none packages/test.sh $(TARGET)/debug/cairn
 
 .PHONY: cluster
 cluster: ## Starts a Kubernetes of three nodes with a federation of four on it; CLUSTER=existing uses the current one
