@@ -217,7 +217,11 @@ impl Client {
             return asset.class.as_ref().map(|name| self.newest_class(name)).transpose();
         };
         self.chain_for_terms()?;
-        let name = self.origin(&id)?.class.ok_or(TermsError::NoClass(id))?.name;
+        let origin = self.origin(&id)?;
+        if let Some(home) = origin.home {
+            return Err(TermsError::Voucher(home.asset_id, home.chain_id).into());
+        }
+        let name = origin.class.ok_or(TermsError::NoClass(id))?.name;
         Ok(Some(Class { unique: Vec::new(), ..self.newest_class(&name)? }))
     }
 }

@@ -79,6 +79,11 @@ pub enum TermsError {
     /// A further issue names an asset without a class.
     #[error("asset {0} has no class, so its supply is fixed")]
     NoClass(TransactionId),
+    /// A further issue names the voucher for this asset of this chain.
+    #[error(
+        "this is a voucher, whose shares are issued only at its home: as asset {0} on chain {1}"
+    )]
+    Voucher(TransactionId, ChainId),
     /// The id is not that of a statement.
     #[error("{0} is no statement")]
     NoStatement(TransactionId),
