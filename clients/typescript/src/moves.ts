@@ -14,7 +14,7 @@ import { sleep } from './waiting.js'
 
 /** It outlasts a restart of the other ledger, and a clock that is minutes behind. */
 const DEADLINE_MS = 15 * 60_000
-/** How often a lock takes the next tally of a link with a cap. Each time another move was faster. */
+/** How often a lock takes the next tally of a link with a cap. Each refusal changes the validator. */
 const TALLIES_MAX = 200
 const POLL_MS = 5000
 
@@ -72,7 +72,8 @@ export async function lock(
     if (sent) return described(client, { lock: sent, toLedger: name, idempotencyKey: transfer.idempotencyKey })
     await sleep(100 * Math.random(), client.http.signal)
   }
-  throw new PaymentError(`other moves took the next tally ${TALLIES_MAX} times`, { code: 'CONTENDED' })
+  const why = 'other moves were faster or the validators give a false one'
+  throw new PaymentError(`the tally of the link was refused ${TALLIES_MAX} times, because ${why}`, { code: 'CONTENDED' })
 }
 
 export async function awaitMove(client: Reads, moved: Moved, timeoutMs = 60_000): Promise<void> {
@@ -101,9 +102,10 @@ export function together(keys: readonly PublicKey[]): Condition {
 async function outcome(client: Reads, lock: string, wait_ms: number): Promise<{ state?: string; problem?: unknown }> {
   try {
     const { state, problem } = await client.moveReport(lock, { wait_ms })
-    if (state !== 'refunded') return { state, problem }
-    // After a false refund the caller would pay twice.
-    return { state: await agreed(client, 'the refund', async (at) => (await at.moveReport(lock)).state) }
+    if (state !== 'settled' && state !== 'refunded') return { state, problem }
+    // After a false refund the caller would pay twice, and after a false arrival not at all.
+    const what = state === 'settled' ? 'the arrival' : 'the refund'
+    return { state: await agreed(client, what, async (at) => (await at.moveReport(lock)).state) }
   } catch (problem) {
     return { problem }
   }

@@ -6,7 +6,7 @@ import { appendFileSync, readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
-import { Client, ReaderKeys, ShardedWallet, Shards, SigningKey } from 'cairn-client'
+import { Client, ReaderKeys, ShardedWallet, Shards, SigningKey, Wallet } from 'cairn-client'
 import { writeKeyFile } from 'cairn-client/node'
 import { cairn, newOwner, run, sparePort, until } from './harness.mjs'
 import { candidates } from './node_modules/cairn-client/dist/shards/placement.js'
@@ -41,6 +41,19 @@ test('a refund needs a second validator', async () => {
     const fetch = async (url) => Response.json({ state: url.startsWith('http://a') ? 'refunded' : others })
     const client = new Client('http://a,http://b,http://c', { fetch })
     await assert.rejects(client.awaitMove({ lock: { id: 'a' } }, 0), { code })
+  }
+})
+
+test('an arrival needs a second validator', async () => {
+  for (const [a, b, c, timeoutMs, code] of [
+    ['settled', 'locked', 'locked', 0, 'UNDER_WAY'],
+    ['settled', 'refunded', 'refunded', 0, 'REFUNDED'],
+    ['settled', 'locked', 'settled', 0],
+    ['locked', 'settled', 'settled', 600_000],
+  ]) {
+    const fetch = async (url) => Response.json({ state: { a, b, c }[new URL(url).host] })
+    const ended = new Client('http://a,http://b,http://c', { fetch }).awaitMove({ lock: { id: 'a' } }, timeoutMs)
+    await (code ? assert.rejects(ended, { code }) : ended)
   }
 })
 
@@ -139,6 +152,20 @@ test('locks take turns on a link with a cap', { timeout: 120_000 }, async ({ sig
   while (!(await shards.first.link('shard-2')).link.cap) await setTimeout(100, undefined, { signal })
   await Promise.all([1n, 2n, 3n].map((amount) => wallet.move({ asset, toLedger: 'shard-2', to: owner, amount })))
   assert.deepEqual({ ...(await shards.first.link('shard-2', asset)).tallies.out[0] }, { number: 3, total: '6' })
+})
+
+// The test before has set the cap.
+test('a false tally is passed over', async () => {
+  const [{ key, owner, asset }, [honest]] = [await account('shard-0'), list.shards[0].urls]
+  let lies = 0
+  const lying = async (url, init) => {
+    const response = await fetch(url.replace('http://liar', honest), init)
+    if (!/liar.*links.*asset_id/.test(url)) return response
+    return Response.json({ ...(await response.json()), tallies: { out: [{ number: ++lies, total: '7' }] } })
+  }
+  const client = new Client(['http://liar', honest], { fetch: lying, retries: 100 })
+  await new Wallet(client, key).move({ asset, toLedger: 'shard-2', to: owner, amount: 1n })
+  assert.ok(lies > 0)
 })
 
 // It kills a shard, so it is the last.

@@ -18,7 +18,7 @@ use crate::{
 
 /// The default deadline. It outlasts a restart of the other ledger, and a clock that is minutes behind.
 const DEADLINE_MS: u64 = 15 * 60_000;
-/// How often a lock takes the next tally of a link with a cap. Each time another move was faster.
+/// How often a lock takes the next tally of a link with a cap. Each time another move was faster, or the tally false.
 const TALLIES_MAX: usize = 200;
 /// The longest wait of one request.
 const POLL: Duration = Duration::from_secs(5);
@@ -157,6 +157,7 @@ impl Client {
                 term.tally = Some(tallies.next(Direction::Out, false, amount));
             }
             transfer.terms.lock = Some(Box::new(term.clone()));
+            let asked = self.current();
             match self.transfer(&transfer, keys) {
                 Ok(lock) => {
                     let unknown = |error: Error| error.leaves_unknown(lock.id);
@@ -169,12 +170,14 @@ impl Client {
                 Err(error) if error.code() == Some(&ErrorCode::MoveTally) => counts_itself = true,
                 Err(error) => return Err(error),
             }
+            // That validator may have given a false tally.
+            self.fail_over(asked);
             thread::sleep(PAUSE);
         }
-        Err(PaymentError::Contended(TALLIES_MAX).into())
+        Err(MoveError::Tally(TALLIES_MAX).into())
     }
 
-    /// Waits until this ledger, which has the lock, knows that a move has arrived.
+    /// Waits until this ledger, which has the lock, knows that a move has arrived. Two of several validators must say so.
     ///
     /// # Errors
     /// [`MoveError::Refunded`], or [`MoveError::UnderWay`] after the timeout.
@@ -186,15 +189,10 @@ impl Client {
                 .saturating_sub(since.elapsed())
                 .min(POLL)
                 .min(self.0.limits.request_timeout / 2);
-            let why = match self.move_report(&id, wait) {
-                Ok(Some(report)) if report.state == MoveStage::Settled => return Ok(()),
-                Ok(Some(report))
-                    if report.state == MoveStage::Refunded
-                        && self.is_refunded(&id).unwrap_or(false) =>
-                {
-                    return Err(MoveError::Refunded(id).into());
-                }
-                Ok(report) => report.and_then(|it| it.problem),
+            let why = match self.confirmed_stage(&id, wait) {
+                Ok((Some(MoveStage::Settled), _)) => return Ok(()),
+                Ok((Some(MoveStage::Refunded), _)) => return Err(MoveError::Refunded(id).into()),
+                Ok((_, problem)) => problem,
                 Err(error) => Some(error.to_string()),
             };
             if since.elapsed() >= timeout {
@@ -204,6 +202,24 @@ impl Client {
             self.fail_over(self.current());
             thread::sleep(PAUSE);
         }
+    }
+
+    /// How far a move is, and the problem of its link. An end needs a second validator, which waits for the block
+    /// that the first has shown.
+    fn confirmed_stage(
+        &self,
+        id: &Hash,
+        wait: Duration,
+    ) -> Result<(Option<MoveStage>, Option<String>)> {
+        let Some(report) = self.move_report(id, wait)? else { return Ok((None, None)) };
+        let subject = match report.state {
+            MoveStage::Settled => "the arrival",
+            MoveStage::Refunded => "the refund",
+            stage => return Ok((Some(stage), report.problem)),
+        };
+        let stage =
+            self.agreed(subject, |it| Ok(it.move_report(id, Duration::ZERO)?.map(|it| it.state)))?;
+        Ok((stage, None))
     }
 
     /// After a false refund the caller would pay twice.
@@ -265,4 +281,35 @@ pub(crate) fn together(owners: &[PublicKey]) -> Condition {
     let mut owners = owners.to_vec();
     make_set(&mut owners);
     Condition::all_of(&owners)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+    use serde_json::json;
+
+    use super::*;
+    use crate::client_of;
+
+    #[test]
+    fn the_end_of_a_move_needs_a_second_validator() {
+        let id = Hash([1; 32]);
+        let table = [
+            (["settled", "locked", "locked"], Some(MoveStage::Locked)),
+            (["settled", "refunded", "refunded"], Some(MoveStage::Refunded)),
+            (["settled", "locked", "settled"], Some(MoveStage::Settled)),
+            (["refunded", "settled", "settled"], Some(MoveStage::Settled)),
+            (["settled", "locked", "refunded"], None),
+        ];
+        for (states, wanted) in table {
+            let stubs = states.map(|state| {
+                let report =
+                    json!({"id": id, "state": state, "transaction": id, "as_of": 1}).to_string();
+                Stub::start(vec![(200, report.as_str()); 2])
+            });
+            let found = client_of(&stubs.each_ref()).confirmed_stage(&id, Duration::ZERO);
+            assert_eq!(found.ok().and_then(|it| it.0), wanted, "{states:?}");
+            assert!(stubs[1].asked()[0].contains("min_height=1"));
+        }
+    }
 }

@@ -25,7 +25,7 @@ from .wallet import Wallet
 
 # It outlasts a restart of the other ledger, and a clock that is minutes behind.
 _DEADLINE_S = 15 * 60
-# How often a lock takes the next tally of a link with a cap. Each time another move was faster.
+# How often a lock takes the next tally of a link with a cap. Each refusal changes the validator.
 _TALLIES_MAX = 200
 _POLL_S = 5.0
 
@@ -109,9 +109,10 @@ def await_move(session: Session, moved: Moved, timeout: float = 60) -> Flow[None
         try:
             report = yield from links.move_report(session, moved.lock.id, int(wait * 1000))
             found: object = report.get("state")
-            # After a false refund the caller would pay twice.
-            if found == "refunded":
-                found = yield from session.agreed(state, "the refund")
+            # After a false refund the caller would pay twice, and after a false arrival not at all.
+            if found in ("settled", "refunded"):
+                what = "the arrival" if found == "settled" else "the refund"
+                found = yield from session.agreed(state, what)
             why = report.get("problem") or f"it has no outcome after {timeout} s"
         except CairnError as error:
             found, why = None, str(error)
@@ -156,7 +157,10 @@ def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Seque
             if error.code != "MOVE_TALLY":
                 raise
         yield Sleep(random.uniform(0, 0.1))
-    raise Transient(f"other moves have taken the next tally {_TALLIES_MAX} times")
+    raise Transient(
+        f"the tally of the link was refused {_TALLIES_MAX} times, "
+        "because other moves were faster or the validators give a false one"
+    )
 
 
 def _term(session: Session, move: Move, chain: str, refund: Condition) -> Flow[Json]:

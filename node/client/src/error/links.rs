@@ -15,6 +15,11 @@ pub enum MoveError {
     /// The asset is a voucher, and the link does not lead to its home. Nothing was sent.
     #[error("this asset has come from chain {0}, and can only move back there; nothing was sent")]
     OnlyHome(ChainId),
+    /// The ledger has refused the tally of the lock so many times.
+    #[error(
+        "the tally of the link was refused {0} times, because other moves were faster or the validators give a false one; nothing was locked"
+    )]
+    Tally(usize),
     /// The shares are locked, and will arrive or return without a further call.
     #[error("move {id} is under way, and its shares will arrive or return by themselves: {why}")]
     UnderWay {
@@ -93,8 +98,10 @@ impl MoveError {
     /// The outcome of a move to oneself does not change who owns what.
     pub(super) fn is_transient(&self) -> bool {
         match self {
-            Self::BeforePayment(Error::OutcomeUnknown { .. }) => true,
-            Self::BeforePayment(Error::Move(cause)) => cause.is_unfinished(),
+            Self::Tally(_) | Self::BeforePayment(Error::OutcomeUnknown { .. }) => true,
+            Self::BeforePayment(Error::Move(cause)) => {
+                cause.is_unfinished() || cause.is_transient()
+            }
             Self::BeforePayment(cause) => cause.is_transient(),
             _ => false,
         }
