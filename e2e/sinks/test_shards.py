@@ -47,8 +47,14 @@ class Story:
         target = int((self.directory / "shard-2/validator-0/pid").read_text())
         os.kill(target, signal.SIGSTOP)
         try:
-            self.run(1, "alice", f"{move} --no-wait --until 2s")
-            time.sleep(2)
+            more = ["--url", self.urls[1], "--key", self.directory / "alice", "--no-wait"]
+            # On a slow machine the lock comes too late, and gets a longer deadline.
+            for seconds in (2, 4, 8, 16, 32, 64):
+                locked = cairn(*move.split(), *more, "--until", f"{seconds}s", check=False)
+                if "MOVE_DEADLINE" not in locked.stderr:
+                    break
+            assert locked.returncode == 0, locked.stderr
+            time.sleep(seconds)
         finally:
             os.kill(target, signal.SIGCONT)
 

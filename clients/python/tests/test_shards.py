@@ -28,6 +28,7 @@ from cairn_client import (
     OutcomeUnknown,
     PaymentError,
     ReaderKeys,
+    Rejected,
     Sent,
     ShardError,
     Shards,
@@ -208,14 +209,26 @@ def test_one_validator_does_not_decide_where_a_creation_has_run(shards):
         alone.create(Create(idempotency_key=text), key)
 
 
+def lock_until_expired(client, move, key, seconds=2):
+    """On a slow machine the lock comes too late, and gets a longer deadline."""
+    until = time.time() + seconds
+    try:
+        moved = client.lock(replace(move, until=int(until * 1000)), key)
+    except Rejected as error:
+        if error.code != "MOVE_DEADLINE" or seconds > 60:
+            raise
+        return lock_until_expired(client, move, key, 2 * seconds)
+    time.sleep(max(0, until - time.time()))
+    return moved
+
+
 def test_a_repeated_lock_reports_its_refund(shards):
     key, asset = account(shards)
     move = Move(asset, to_ledger="shard-1", to=key.public, amount=1, idempotency_key="late")
     target = int(Path("cairn-shards/shard-1/validator-0/pid").read_text())
     os.kill(target, signal.SIGSTOP)
     try:
-        moved = shards.first.lock(replace(move, until=int(time.time() * 1000) + 2000), key)
-        time.sleep(2)
+        moved = lock_until_expired(shards.first, move, key)
     finally:
         os.kill(target, signal.SIGCONT)
     for call in (lambda: shards.first.await_move(moved), lambda: shards.first.lock(move, key)):
