@@ -1,6 +1,6 @@
 //! Builds and signs transactions: for the command line, load generators and tests.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{borrow::Cow, collections::BTreeMap, sync::LazyLock};
 
 use super::{
     Operation,
@@ -300,10 +300,11 @@ fn with_unsigned<T>(
         .iter()
         .map(|(spends, ..)| spends.map_or(String::new(), |output| output.index.to_string()))
         .collect();
-    let thresholds: Vec<String> =
-        (0..=crate::limits::CONDITION_KEYS_MAX).map(|threshold| threshold.to_string()).collect();
+    static THRESHOLDS: LazyLock<Vec<String>> = LazyLock::new(|| {
+        (0..=crate::limits::CONDITION_KEYS_MAX).map(|it| it.to_string()).collect()
+    });
     let inputs = inputs.iter().zip(&numbers).map(|(input, number)| input_value(input, number));
-    let outputs = outputs.iter().map(|share| output_value(share, &thresholds));
+    let outputs = outputs.iter().map(|share| output_value(share, &THRESHOLDS));
     then(&object([
         ("asset", asset),
         ("id", Value::Null),
@@ -323,8 +324,7 @@ pub(super) fn complete(
 ) -> Vec<u8> {
     // The id is a hash over the signatures too.
     let signed = canonical.filled(None, fulfillments);
-    let value = json::parse(&signed, Strictness::Lenient).expect("canonical text is JSON");
-    let id = Canonical::of(&value).hash().0.to_string();
+    let id = Canonical::in_place(&signed, 0..0, Vec::new()).hash().0.to_string();
     // A double has fewer digits than a number may have.
     Canonical::spelled(unsigned, Spelling::Written).filled(Some(&id), fulfillments)
 }

@@ -101,16 +101,15 @@ const DIGITS: [u8; 256] = {
 
 /// Encodes base64url without padding (RFC 4648 §5).
 pub fn to_base64url(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for chunk in bytes.chunks(3) {
-        let word = (0..3)
-            .fold(0u32, |word, at| word << 8 | u32::from(chunk.get(at).copied().unwrap_or(0)));
-        for at in 0..=chunk.len() {
-            let digit = word >> (18 - 6 * at) & 63;
-            text.push(char::from(ALPHABET[digit as usize]));
-        }
-    }
-    text
+    let (groups, rest) = bytes.as_chunks::<3>();
+    let mut last = [0; 3];
+    last[..rest.len()].copy_from_slice(rest);
+    let encode = |&[a, b, c]: &[u8; 3]| {
+        [a >> 2, a << 4 | b >> 4, b << 2 | c >> 6, c].map(|it| ALPHABET[usize::from(it & 63)])
+    };
+    let mut text = groups.iter().chain([&last]).map(encode).collect::<Vec<_>>().into_flattened();
+    text.truncate((bytes.len() * 4).div_ceil(3));
+    String::from_utf8(text).expect("the alphabet is ASCII")
 }
 
 /// Decodes base64url without padding. With `exact` the unused bits at the end must be zero;
