@@ -142,10 +142,11 @@ fn committed(block: &Block) -> impl Iterator<Item = (u32, &Arc<[u8]>)> {
         .filter(|(index, _)| block.outcomes[*index as usize] == Outcome::Committed)
 }
 
-/// It parses only a text that has the name of the field or of a delivery, or an escape that may be a part of one.
+/// It parses only a text that has the name of the field or the mark of a delivery with classes, or an escape
+/// that may be a part of one.
 fn declares_period(bytes: &Arc<[u8]>) -> bool {
     static NAME: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("retention_seconds"));
-    static DELIVERY: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("\"settles\""));
+    static DELIVERY: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("\"classes\""));
     let escapes_letter = |at: usize| matches!(bytes[at + 1..], [b'u', b'0', b'0', b'5'..=b'7', ..]);
     (NAME.find(bytes).is_some()
         || DELIVERY.find(bytes).is_some()

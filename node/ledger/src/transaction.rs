@@ -295,6 +295,9 @@ impl Admitted {
     pub fn leaf(&self, index: u32) -> Hash {
         self.1.leaf(index, &Outcome::Committed)
     }
+    pub(crate) fn hashes(&self) -> &PartHashes {
+        &self.1
+    }
 }
 
 impl std::ops::Deref for Admitted {

@@ -75,8 +75,12 @@ impl<'a> Author<'a> {
     }
 
     /// A delivery.
-    pub fn deliver(&self, Delivery { link, evidence, settles }: &Delivery) -> Vec<u8> {
-        let data = json!({"link": link, "proof": to_text(&evidence.encode()), "settles": settles});
+    pub fn deliver(&self, delivery: &Delivery) -> Vec<u8> {
+        let mut data = json!({"link": delivery.link, "settles": delivery.settles});
+        data["proof"] = to_text(&delivery.evidence.encode()).into();
+        if delivery.has_classes() {
+            data["classes"] = true.into();
+        }
         self.declare(Declares::Delivery, &data)
     }
 

@@ -26,7 +26,8 @@ pub fn notices_of_block(block: &Block) -> Vec<Notice> {
 /// Proves all notices of a block on which `voters` have voted; `None` if it has none. This hashes the block.
 pub fn evidence_of_block(block: &Block, voters: &ValidatorSet) -> Option<Evidence> {
     let stating = stating(block);
-    evidence((block, voters), stating.iter().map(|(index, it)| (*index, it)), || block.leaves())
+    let stating = stating.iter().map(|(index, it)| (*index, it));
+    evidence((block, voters), stating, ProvenNotice::all_of, || block.leaves())
 }
 
 /// The same from the `candidates` of the block, which are parsed and hashed already.
@@ -36,13 +37,17 @@ pub fn evidence_of_executed(
     candidates: &[Candidate],
 ) -> Option<Evidence> {
     let all = || (0..).zip(candidates.iter().zip(&block.outcomes));
-    let committed = all().filter(|(_, (_, outcome))| **outcome == Outcome::Committed);
-    let committed = committed.filter_map(|(index, (it, _))| Some((index, it.admitted()?)));
+    let stating = all().filter_map(|(index, decided)| match decided {
+        (Candidate::Admitted(it), Outcome::Committed) if !it.notices().is_empty() => {
+            Some((index, &**it))
+        }
+        _ => None,
+    });
     let leaves = all().map(|(index, decided)| match decided {
         (Candidate::Admitted(it), Outcome::Committed) => it.leaf(index),
         (it, outcome) => leaf_in(block.header.federation.as_ref(), index, it.bytes(), outcome),
     });
-    evidence((block, voters), committed, || leaves.collect())
+    evidence((block, voters), stating, ProvenNotice::all_of_admitted, || leaves.collect())
 }
 
 /// Proves the notices of a committed transaction by its receipt, which must have the data. The caller checks the
@@ -94,21 +99,22 @@ pub fn known_to(recovery: &Certified, trusted: &ValidatorSet) -> Certified {
     Certified { header: recovery.header.clone(), certificate, voters: trusted.clone() }
 }
 
-fn evidence<'t>(
+fn evidence<T>(
     (block, voters): (&Block, &ValidatorSet),
-    committed: impl Iterator<Item = (u32, &'t Parsed)>,
+    stating: impl Iterator<Item = (u32, T)>,
+    prove: impl Fn(T, u32, &[Hash]) -> Vec<ProvenNotice>,
     leaves: impl FnOnce() -> Vec<Hash>,
 ) -> Option<Evidence> {
-    let mut stating = committed.filter(|(_, it)| !it.notices().is_empty()).peekable();
+    let mut stating = stating.peekable();
     let tree = stating.peek().map(|_| Tree::of(leaves()))?;
-    let prove = |(index, it)| ProvenNotice::all_of(it, index, &tree.path(index as usize));
+    let prove = |(index, it): (u32, T)| prove(it, index, &tree.path(index as usize));
     Some(Evidence {
         block: Certified::of(block, voters),
         notices: stating.flat_map(prove).collect(),
     })
 }
 
-/// The committed transactions that may have notices, with their indexes. An escape can hide the name of a term.
+/// The committed transactions that have notices, with their indexes. An escape can hide the name of a term.
 fn stating(block: &Block) -> Vec<(u32, Parsed)> {
     let has_term =
         |text: &str| ["\"move\"", "\"declares\"", "\\u00"].iter().any(|it| text.contains(it));
@@ -118,6 +124,7 @@ fn stating(block: &Block) -> Vec<(u32, Parsed)> {
             **outcome == Outcome::Committed && str::from_utf8(it).is_ok_and(has_term)
         })
         .filter_map(|(index, (it, _))| Some((index, parse_stored(Arc::clone(it)).ok()?)))
+        .filter(|(_, it)| !it.notices().is_empty())
         .collect()
 }
 

@@ -32,9 +32,10 @@ impl Root {
     }
 }
 
-/// A committed transaction, parsed as JSON, without its salt, its binary proofs and the content of its sealed fields.
+/// A committed transaction, parsed as JSON, without its salt, its binary proofs, and the content of its sealed fields
+/// and of its move. The bytes are those of a transaction that may bring classes.
 #[derive(Debug)]
-pub(super) struct Transaction<'a>(Value<'a>, Terms, TransactionId, &'a [u8]);
+pub(super) struct Transaction<'a>(Value<'a>, Terms, TransactionId, Option<&'a [u8]>);
 
 impl<'a> Transaction<'a> {
     /// Parses a committed transaction. `None` if it is not a transaction, which cannot happen in a
@@ -49,11 +50,16 @@ impl<'a> Transaction<'a> {
             empty_envelopes(asset);
         }
         let terms = terms_in(value.get("metadata"));
+        let has_classes = match terms.declares {
+            Some(Declares::Delivery) => value.get("asset")?.get("data")?.get("classes").is_some(),
+            other => other == Some(Declares::Class),
+        };
+        member_mut(&mut value, "metadata").into_iter().for_each(empty_move);
         if AssetKind::of(&terms).is_binary() {
             *member_mut(member_mut(&mut value, "asset")?, "data")? = Value::Null;
         }
         let id = value.get("id")?.as_str()?.parse().ok()?;
-        Some(Self(value, terms, id, bytes))
+        Some(Self(value, terms, id, has_classes.then_some(bytes)))
     }
 
     pub(super) fn id(&self) -> TransactionId {
@@ -119,10 +125,8 @@ impl<'a> Transaction<'a> {
 
     /// The number of classes whose first version it declares or delivers.
     pub(super) fn new_classes(&self) -> u32 {
-        if !matches!(self.terms().declares, Some(Declares::Class | Declares::Delivery)) {
-            return 0;
-        }
-        parse_stored(self.3.into()).map_or(0, |it| new_classes(&it).len() as u32)
+        let parsed = self.3.and_then(|bytes| parse_stored(bytes.into()).ok());
+        parsed.map_or(0, |it| new_classes(&it).len() as u32)
     }
 
     /// The number of its outputs.
@@ -174,6 +178,16 @@ fn remove_salt(metadata: &mut Value<'_>) {
         && is_empty_without(metadata, "$cairn")
     {
         *metadata = Value::Null;
+    }
+}
+
+/// The term of a move exists, and has no members. Its ids and keys would take the columns of the users' fields.
+fn empty_move(metadata: &mut Value<'_>) {
+    let Some(Value::Object(terms)) = member_mut(metadata, "$cairn") else { return };
+    for (name, term) in terms {
+        if matches!(name.as_ref(), "move" | "arrival" | "refund") {
+            *term = Value::Object(Vec::new());
+        }
     }
 }
 

@@ -31,6 +31,11 @@ impl Delivery {
         self.notices().filter(|it| matches!(it, Notice::Arrived(_))).filter_map(Notice::record)
     }
 
+    /// Whether it brings a class. Its data says so, and readers of classes then need not decode other proofs.
+    pub fn has_classes(&self) -> bool {
+        self.notices().any(|it| matches!(it, Notice::Class(_)))
+    }
+
     pub(crate) fn counts(&self) -> impl Iterator<Item = Count> {
         let both = self.settled().filter(|it| !it.counted).zip(&self.settles);
         both.map(|(record, tally)| record.count(record.from, Direction::Out, *tally))
@@ -38,7 +43,7 @@ impl Delivery {
 
     /// Reads the data of a delivery to `chain`.
     pub(crate) fn read(data: Field<'_>, chain: Option<ChainId>) -> Result<Self, Refusal> {
-        data.only(&["link", "proof", "settles"])?;
+        data.only(&["link", "proof", "settles", "classes"])?;
         let (proof, settles) = (data.required("proof")?, data.required("settles")?);
         let delivery = Self {
             link: data.required("link")?.integer(1..=u32::MAX)?,
@@ -52,6 +57,9 @@ impl Delivery {
         }
         if delivery.settled().filter(|it| !it.counted).count() != delivery.settles.len() {
             return Err(settles.must_be("a tally for each arrived move whose lock had none"));
+        }
+        if data.flag("classes")? != delivery.has_classes() {
+            return Err(data.must_be("marked by `classes` if it brings a class, and only then"));
         }
         Ok(delivery)
     }

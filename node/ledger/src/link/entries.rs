@@ -93,9 +93,13 @@ impl Link {
         link_key(self.chain, if self.state == LinkState::Closed { 0 } else { self.number })
     }
 
-    /// The key of a member's vote for it.
+    /// The key of a member's vote for it. A vote for closing does not depend on what the other ledger can change.
     pub fn vote_key(&self, member: &PublicKey) -> OutputReference {
-        hashed(&[b"cairn/link-vote/1", self.to_json().as_bytes(), &member.0])
+        let mut voted = self.clone();
+        if self.state == LinkState::Closed {
+            (voted.number, voted.validators, voted.height) = Default::default();
+        }
+        hashed(&[b"cairn/link-vote/1", voted.to_json().as_bytes(), &member.0])
     }
 
     /// `index` is the place of a new link among all, from 1.

@@ -11,7 +11,7 @@ use crate::{
     limits::VALIDATORS_MAX,
     merkle::{self, Tree},
     recovery::is_recovery,
-    transaction::Parsed,
+    transaction::{Admitted, Parsed},
     validator_set::ValidatorSet,
     vote::Certificate,
 };
@@ -83,7 +83,11 @@ impl Evidence {
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         self.block.put(&mut writer);
-        self.notices.iter().for_each(|it| it.put(&mut writer));
+        let mut before = &[][..];
+        for proven in &self.notices {
+            proven.put(&mut writer, before);
+            before = &proven.path;
+        }
         writer.finish()
     }
 
@@ -93,7 +97,8 @@ impl Evidence {
         let mut reader = Reader::new("proof", bytes);
         let (block, mut notices) = (Certified::take(&mut reader, None)?, Vec::new());
         while !reader.is_done() {
-            let proven = ProvenNotice::take(&mut reader)?;
+            let before = notices.last().map_or(&[][..], |it: &ProvenNotice| &it.path);
+            let proven = ProvenNotice::take(&mut reader, before)?;
             if !proven.is_in(&block.header) && !planted!(PathIgnored) {
                 return Err(DecodeError { what: "Merkle path", at: reader.at() });
             }
@@ -121,12 +126,21 @@ pub struct ProvenNotice {
 impl ProvenNotice {
     /// All notices of a committed transaction, which has this index and this Merkle path in its block.
     pub fn all_of(transaction: &Parsed, index: u32, path: &[Hash]) -> Vec<Self> {
-        let (notices, (metadata, kept)) = (transaction.notices(), transaction.kept());
-        let PartHashes { rest, data, .. } = match transaction.is_erased {
+        let hashes = match transaction.is_erased {
             true => PartHashes::of(transaction.bytes(), &Outcome::Committed),
             false => transaction.part_hashes(),
         };
-        let parts = [Hash(rest), data, kept.hash_without_notices(metadata)];
+        Self::all_with(transaction, &hashes, index, path)
+    }
+
+    /// The same without hashing its text again.
+    pub fn all_of_admitted(transaction: &Admitted, index: u32, path: &[Hash]) -> Vec<Self> {
+        Self::all_with(transaction, transaction.hashes(), index, path)
+    }
+
+    fn all_with(transaction: &Parsed, hashes: &PartHashes, index: u32, path: &[Hash]) -> Vec<Self> {
+        let (notices, (metadata, kept)) = (transaction.notices(), transaction.kept());
+        let parts = [Hash(hashes.rest), hashes.data, kept.hash_without_notices(metadata)];
         let tree = Tree::of(notices.iter().map(Notice::leaf).collect());
         let proven = notices.iter().cloned().enumerate().map(|(at, notice)| {
             let position = [at as u8, notices.len() as u8];
@@ -135,10 +149,10 @@ impl ProvenNotice {
         proven.collect()
     }
 
-    /// The number of bytes that it adds to [`Evidence::encode`].
+    /// The most bytes that it adds to [`Evidence::encode`].
     pub fn size(&self) -> usize {
         let mut writer = Writer::with_capacity(1024);
-        self.put(&mut writer);
+        self.put(&mut writer, &[]);
         writer.len()
     }
 
@@ -154,20 +168,31 @@ impl ProvenNotice {
             && self.notice.author().is_none_or(|it| it == header.chain)
     }
 
-    fn put(&self, writer: &mut Writer) {
+    /// Leaves out the end of its path that the notice `before` it has too. Of neighbours that is nearly all.
+    fn put(&self, writer: &mut Writer, before: &[Hash]) {
+        let (own, shared) = self.path.split_at(self.path.len() - shared_end(&self.path, before));
         writer.raw(&self.notice.encode()).raw(&self.position).u32(self.index);
-        writer.u8(self.inner_path.len() as u8).u8(self.path.len() as u8);
-        for hash in self.parts.iter().chain(&self.inner_path).chain(&self.path) {
+        writer.u8(self.inner_path.len() as u8).u8(own.len() as u8).u8(shared.len() as u8);
+        for hash in self.parts.iter().chain(&self.inner_path).chain(own) {
             writer.raw(&hash.0);
         }
     }
 
-    fn take(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn take(reader: &mut Reader<'_>, before: &[Hash]) -> Result<Self, DecodeError> {
         let (notice, position, index) = (Notice::take(reader)?, reader.array()?, reader.u32()?);
-        let lengths: [u8; 2] = reader.array()?;
+        let [inner, own, shared] = reader.array::<3>()?.map(usize::from);
         let mut hash = || reader.array().map(Hash);
         let parts = [hash()?, hash()?, hash()?];
-        let [inner, path] = lengths.map(|it| (0..it).map(|_| hash()).collect::<Result<_, _>>());
-        Ok(Self { notice, position, inner_path: inner?, parts, index, path: path? })
+        let mut hashes = |count| (0..count).map(|_| hash()).collect::<Result<Vec<_>, _>>();
+        let (inner_path, mut path) = (hashes(inner)?, hashes(own)?);
+        path.extend_from_slice(&before[before.len().saturating_sub(shared)..]);
+        if shared_end(&path, before) != shared {
+            return Err(reader.malformed());
+        }
+        Ok(Self { notice, position, inner_path, parts, index, path })
     }
+}
+
+fn shared_end(path: &[Hash], other: &[Hash]) -> usize {
+    path.iter().rev().zip(other.iter().rev()).take_while(|(one, other)| one == other).count()
 }

@@ -5,7 +5,7 @@ use cairn_ledger::{
     erasure::Mark,
     ids::{PublicKey, TransactionId},
     limits::{AMOUNT_MAX, MOVE_MS_MAX},
-    link::{Direction, Evidence, Link, LinkState, Move, MoveTerm, Notice, voucher_id},
+    link::{Direction, Evidence, Link, LinkState, Move, MoveTerm, Notice, to_text, voucher_id},
     policy::Policy,
     receipt::Receipt,
     terms::{ClassReference, Declares, Subject, Terms},
@@ -204,6 +204,39 @@ fn a_receipt_pays_only_the_receiver_and_adds_no_data() {
 }
 
 #[test]
+fn neighbours_in_a_block_share_their_paths() {
+    let [mut a, mut b] = linked(false, None);
+    let assets: Vec<_> = (1..=8).map(|amount| a.make(plain(amount))).collect();
+    let locks: Vec<_> = assets.iter().map(|it| a.lock_of(*it, &b, 1).sign().bytes).collect();
+    a.commit(&locks);
+    let (evidence, empty) = (a.last(), Evidence { notices: Vec::new(), ..a.last() });
+    let (encoded, start) = (evidence.encode(), empty.encode().len());
+    let alone: usize = evidence.notices.iter().map(|it| it.size()).sum();
+    assert_eq!(encoded.len() - start, alone - 10 * 32, "10 of 24 hashes are left out");
+    for at in start..encoded.len() {
+        let mut changed = encoded.clone();
+        changed[at] ^= 1;
+        assert!(Evidence::decode(&changed).is_err(), "byte {at}");
+    }
+    assert_eq!(Evidence::decode(&encoded).unwrap(), evidence);
+    b.receive(&a);
+    assert!(assets.iter().all(|it| b.shares(voucher_id(a.chain(), *it)) == 1));
+}
+
+/// Retention and the list of classes decode only the deliveries with this mark.
+#[test]
+fn a_delivery_cannot_hide_a_class() {
+    let [mut a, mut b] = linked(true, None);
+    a.make(class("coin", 1, json!({})));
+    let mut data = json!({"link": 1, "proof": to_text(&a.last().encode()), "settles": []});
+    assert_eq!(b.try_draft(declaration(Declares::Delivery, data.clone())), "FIELD_VALUE");
+    for (mark, code) in [(false, "FIELD_VALUE"), (true, OK)] {
+        data["classes"] = mark.into();
+        assert_eq!(b.try_draft(declaration(Declares::Delivery, data.clone())), code);
+    }
+}
+
+#[test]
 fn a_stranger_cannot_take_the_numbers_of_validators() {
     let [mut a, mut b] = linked(false, None);
     let asset = a.make(plain(10));
@@ -257,9 +290,11 @@ fn shares_return_from_a_ledger_without_a_link_and_over_a_closed_one() {
     assert_eq!(a.shares(asset), 8);
     // A change of the other validators does not void the votes.
     let closing = a.election(&Link { state: LinkState::Closed, ..b.as_link(2) });
+    a.commit(&closing[..1]);
     b.change_power();
     a.follow(&b);
-    a.commit(&closing);
+    let later = a.election(&Link { number: 3, state: LinkState::Closed, ..a.link(b.chain()) });
+    a.commit(&[&later[1], &later[2], &closing[3]]);
     let refunds =
         [(); 2].map(|()| a.sign(false, |it, _| it.refund_closed(&second, &mut Default::default())));
     assert_eq!(a.decide(&refunds), ["MOVE_DEADLINE"; 2]);

@@ -78,10 +78,14 @@ fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
 }
 
 #[test]
-fn salt_and_envelopes_are_not_searched() {
+fn salt_envelopes_and_the_fields_of_moves_are_not_searched() {
     let envelope = r#"{"sealed":"cairn/1","ciphertext":"ab"}"#;
     let table = [
         (r#"{"$cairn":{"salt":"ab"}}"#.to_owned(), "null"),
+        (
+            r#"{"$cairn":{"move":{"to":1}},"move":2}"#.to_owned(),
+            r#"{"$cairn":{"move":{}},"move":2}"#,
+        ),
         (r#"{"$cairn":{"salt":"ab"},"salt":"sea"}"#.to_owned(), r#"{"salt":"sea"}"#),
         (r#"{"$cairn":{"salt":"ab","until":1}}"#.to_owned(), r#"{"$cairn":{"until":1}}"#),
         (
