@@ -29,8 +29,11 @@ use tokio::{
 use crate::{
     CarryError, Counterpart, LOG_TARGET, Linker,
     deliver::{Delivered, VerifiedPage, decided},
+    pace::REMEMBERED_MAX,
+    reports::NO_SOURCE,
     sources::Source,
     tasks::TICK,
+    verify::check_head,
 };
 
 /// How long a long poll waits.
@@ -107,6 +110,11 @@ impl Carrier {
         ((TICK + 4 * self.linker.note_latency()) * (self.rank() + 1)).as_millis() as u64
     }
 
+    /// It grows too, because under load no move becomes overdue in a second.
+    fn sweep_interval(&self) -> Duration {
+        (self.duty.interval + self.linker.note_latency().min(REMEMBERED_MAX)) * (self.rank() + 1)
+    }
+
     async fn keep_sweeping(&self) {
         let (mut source, mut backoff) =
             (self.duty.rank as usize % self.sources.len(), Duration::ZERO);
@@ -118,7 +126,7 @@ impl Carrier {
             let begins = self.rank() == 0 && self.following.borrow().is_none();
             let age_ms = if begins { 0 } else { self.overdue_after_ms() };
             let swept = self.sweep(source, age_ms, open_from[source]).await;
-            let mut pause = self.duty.interval * (self.rank() + 1);
+            let mut pause = self.sweep_interval();
             match self.noted(source, swept) {
                 Some(Swept { delivered, next, next_open }) => {
                     open_from[source] = next_open;
@@ -172,19 +180,12 @@ impl Carrier {
             moves: self.own_moves(age_ms),
             open_for_ms: Some(age_ms),
             open_from,
-            compare: self.counterpart.seen.lock().last(),
+            compare: self.counterpart.seen.lock().compared(),
             ..NoticeRequest::of(linker.chain, link)
         };
         let verified = self.fetch(source, &request).await?;
         let VerifiedPage { link, page, .. } = &verified;
-        if let Some(head) =
-            page.head().filter(|it| link.is_open() && it.height > link.height && !link.accepts(it))
-        {
-            return Err(CarryError::Page(format!(
-                "its block {} has other validators or recoveries than the link, and no proof leads there: compare both ledgers with `cairn link check`, and elect the link anew",
-                head.height
-            )));
-        }
+        check_head(link, page)?;
         let (next, next_open, is_linked) = (page.next, page.next_open, page.is_linked);
         self.counterpart.health.lock().answered(page);
         let answered =
@@ -302,7 +303,7 @@ impl Carrier {
         let (link, url) = (&self.duty.link.name, self.sources[source].url());
         let why = result.as_ref().err().map(|error| match error {
             CarryError::Page(why) => {
-                format!("no node of the other ledger gives proofs; node {}: {why}", source + 1)
+                format!("{NO_SOURCE}; node {}: {why}", source + 1)
             }
             own => format!("this validator cannot carry: {own}"),
         });

@@ -141,7 +141,11 @@ impl Linker {
     ) -> Result<(VerifiedPage, Option<Submitted>), CarryError> {
         let unlinked = || CarryError::Page("this ledger has no link to its chain".to_owned());
         let link = self.link_to(page.chain)?.ok_or_else(unlinked)?;
-        let proof = self.counterpart(link.chain).seen.lock().check(&link, &page)?;
+        self.index.lock().note_validators(&link, &page);
+        let trusted =
+            page.changes.first().and_then(|_| self.index.lock().validators_of(link.chain));
+        let proof =
+            self.counterpart(link.chain).seen.lock().check(&link, trusted.as_ref(), &page)?;
         let transaction = proof.as_ref().and_then(|it| self.key().author().prove(&link, it));
         if let Some(Err(why)) = transaction.as_ref().map(|it| self.check_alone(it)) {
             return match self.link_to(link.chain)? == Some(link) {
@@ -354,6 +358,9 @@ fn obstacle(link: &Link, notice: &Notice) -> String {
     let cap = link.cap.map(|cap| format!("exceeds this ledger's cap of {cap}"));
     let why = match record.home == link.chain {
         true => cap.into_iter().chain(class).collect::<Vec<_>>().join(", or "),
+        false if record.to == link.chain => {
+            "gets no refund yet: vouchers without a lock have come home in its place".to_owned()
+        }
         false => "brings more shares home than are away".to_owned(),
     };
     format!("move {} with {} of asset {} {why}", record.id(), record.amount, record.asset)

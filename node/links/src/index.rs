@@ -1,4 +1,5 @@
-//! What the state cannot list: the open moves, the names of classes, and the blocks that announce facts again.
+//! What the state cannot list: the open moves, the names of classes, the blocks that announce facts again, and the
+//! validators of linked ledgers.
 //!
 //! Blocks can be added in any order. The file spares a start from reading them again, and outlives pruned ones.
 
@@ -9,13 +10,16 @@ use std::{
     path::Path,
 };
 
+use cairn_api_types::links::NoticePage;
 use cairn_ledger::{
-    block::Header,
+    block::{Header, Lineage},
     class::Class,
+    encoding::Reader,
     ids::{BlockId, ChainId, Hash, Height, OutputReference},
-    link::{Move, Notice},
+    link::{Link, Move, Notice, from_text, to_text},
     policy::Policy,
     registry::{class_key, policy_key},
+    validator_set::ValidatorSet,
 };
 use cairn_store::{StoreError, StoreReader, replace};
 use serde::{Deserialize, Serialize};
@@ -24,7 +28,7 @@ use sha2::{Digest, Sha256};
 const FILE: &str = "moves.index";
 
 /// At least so many of the latest announcements are remembered.
-const ANNOUNCEMENTS_KEPT: usize = 32_768;
+pub(crate) const ANNOUNCEMENTS_KEPT: usize = 32_768;
 
 /// What a notice is about. On one ledger only one kind of notice is true of a move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -68,6 +72,10 @@ pub(crate) struct Index {
     pub(crate) open: BTreeMap<Hash, OpenMove>,
     /// The latest known version of each class.
     pub(crate) classes: BTreeMap<String, u32>,
+    /// The encoded validators that each link names by their hash. The proof of a recovery needs them, and a
+    /// restored ledger may have forgotten them.
+    #[serde(default)]
+    pub(crate) validators: BTreeMap<ChainId, String>,
     #[serde(skip)]
     pub(crate) is_checked: bool,
     /// The first block whose notices a link can need; `None` without links.
@@ -154,6 +162,19 @@ impl Index {
     /// The last block that is known to announce a topic.
     pub(crate) fn announced(&self, topic: Topic) -> Option<Height> {
         self.announced.iter().find_map(|half| half.get(&topic)).copied()
+    }
+
+    /// Keeps the validators of a link, if a page has them.
+    pub(crate) fn note_validators(&mut self, link: &Link, page: &NoticePage) {
+        let mut shown = page.heads.first().map(|it| &it.voters).into_iter().chain(&page.validators);
+        if let Some(set) = shown.find(|it| Lineage::of(it, &[]).voters == link.validators) {
+            self.validators.insert(link.chain, to_text(&set.encode()));
+        }
+    }
+
+    pub(crate) fn validators_of(&self, chain: ChainId) -> Option<ValidatorSet> {
+        let bytes = from_text(self.validators.get(&chain)?)?;
+        ValidatorSet::read(&mut Reader::new("validators", &bytes), chain).ok()
     }
 
     pub(crate) fn open_to(&self, chain: ChainId) -> impl Iterator<Item = (&Hash, &OpenMove)> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cairn_base::clock::Stopwatch;
 
 /// After an outage, a failed carrier must still be replaced soon.
-const REMEMBERED_MAX: Duration = Duration::from_secs(3);
+pub(crate) const REMEMBERED_MAX: Duration = Duration::from_secs(3);
 
 /// A latency is forgotten after so many times its length.
 const FADING: u32 = 8;

@@ -18,7 +18,9 @@ use cairn_telemetry::metrics::value_of;
 
 use crate::{LOG_TARGET, Linker};
 
-const FROZEN: &str = "the other ledger has had a recovery or a fork: compare both with `cairn link check`, then elect `cairn link reopen`";
+const FROZEN: &str = "the other ledger has had a recovery or a fork, or the members have frozen the link: compare both with `cairn link check`, then elect `cairn link reopen`";
+pub(crate) const NO_SOURCE: &str = "no node of the other ledger gives proofs";
+const FEW_SOURCES: &str = "too few nodes of the other ledger give proofs";
 const ONE_SIDED: &str = "the other ledger has no open link to this one: moves wait for that, and are refunded after their deadline";
 const STALLED: &str = "moves get no answer: a ledger decides nothing, or the other one cannot reach this one or take them: see its status";
 
@@ -35,13 +37,15 @@ pub(crate) struct Health {
     /// The answers in a row by which the other ledger has no open link.
     unlinked_answers: usize,
     had_all_classes: bool,
-    /// Since the last answer that fits the link, or since the first attempt.
+    /// Since enough sources have given answers that fit the link, or since the first attempt.
     pub(crate) checked: Option<Stopwatch>,
 }
 
 impl Health {
     pub(crate) fn answered(&mut self, page: &NoticePage) {
-        self.checked = Some(Stopwatch::start());
+        if self.source_problem().is_none() {
+            self.checked = Some(Stopwatch::start());
+        }
         self.had_all_classes |= page.has_all_classes;
         self.unlinked_answers = if page.is_linked { 0 } else { self.unlinked_answers + 1 };
     }
@@ -55,13 +59,21 @@ impl Health {
         };
     }
 
+    /// A third of the sources could hide a change of the validators.
+    fn source_problem(&self) -> Option<String> {
+        let why = self.source_errors.iter().flatten().next()?;
+        match self.source_errors.iter().filter(|it| it.is_none()).count() {
+            0 => Some(why.clone()),
+            working => (3 * working <= self.source_errors.len())
+                .then(|| why.replacen(NO_SOURCE, FEW_SOURCES, 1)),
+        }
+    }
+
     fn problem_of(&self, link: &Link) -> Option<String> {
-        let of_all_sources =
-            self.source_errors.first().filter(|_| !self.source_errors.contains(&None));
         let frozen = (link.state == LinkState::Frozen).then(|| FROZEN.to_owned());
         // One answer may be of a node that lags.
         let one_sided = (self.unlinked_answers > 1).then(|| ONE_SIDED.to_owned());
-        frozen.or(of_all_sources.cloned().flatten()).or(self.problem.clone()).or(one_sided)
+        frozen.or(self.source_problem()).or(self.problem.clone()).or(one_sided)
     }
 }
 
@@ -282,5 +294,21 @@ impl Linker {
         }
         metrics.link_carried.with_label_values(&label).inc_by(0);
         metrics.link_source_errors.with_label_values(&label).inc_by(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_source_of_four_does_not_silence_the_alarms() {
+        for (working, problem) in [(0, Some(NO_SOURCE)), (1, Some(FEW_SOURCES)), (2, None)] {
+            let errors = (0..4).map(|at| (at >= working).then(|| NO_SOURCE.to_owned()));
+            let mut health = Health { source_errors: errors.collect(), ..Health::default() };
+            health.answered(&NoticePage::default());
+            assert_eq!(health.source_problem().as_deref(), problem);
+            assert_eq!(health.checked.is_some(), problem.is_none());
+        }
     }
 }

@@ -7,7 +7,11 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use cairn_base::clock::{Stopwatch, unix_ms};
 use cairn_ledger::{ids::Height, link::Notice};
 
-use crate::{Linker, deliver::decided};
+use crate::{
+    Linker,
+    deliver::decided,
+    index::{ANNOUNCEMENTS_KEPT, Topic},
+};
 
 /// The rate of the notices that are limited, and how many of them pass at once.
 const NOTICES_PER_SECOND: f64 = 16.0;
@@ -16,6 +20,9 @@ const NOTICES_AT_ONCE: f64 = 4096.0;
 /// The pause between two renewals doubles from the first to the second.
 const RENEWAL_PAUSE_MIN: Duration = Duration::from_secs(10);
 const RENEWAL_PAUSE_MAX: Duration = Duration::from_secs(3600);
+
+/// So many open moves are announced to new validators. The index must remember each announcement.
+const OPEN_MOVES_MAX: usize = ANNOUNCEMENTS_KEPT / 2;
 
 /// A true fact that a request needs in a later block.
 pub(crate) struct Restatement {
@@ -78,6 +85,21 @@ impl Allowance {
 }
 
 impl Linker {
+    /// Announces the open moves again that were last stated before the present validators. A pruning validator with
+    /// a new disk has no earlier block, and has changed them by its new key. So the moves outlive all disks.
+    pub(crate) fn restate_open(self: &Arc<Self>) {
+        let (changed, index) = (self.node.query.history().epoch().made, self.index.lock());
+        let due =
+            index.open.iter().take(OPEN_MOVES_MAX).filter(|(id, it)| {
+                index.announced(Topic::Move(**id)).unwrap_or(it.height) <= changed
+            });
+        let notices = due.map(|(_, it)| Notice::Locked(it.record.clone()));
+        let facts = notices.map(|notice| Restatement { notice, proven_at: None });
+        let facts = facts.take(NOTICES_AT_ONCE as usize).collect();
+        drop(index);
+        self.restate(facts);
+    }
+
     /// Does nothing while earlier announcements are pending. The request will be repeated.
     pub(crate) fn restate(self: &Arc<Self>, facts: Vec<Restatement>) {
         let mut allowance = self.allowance.lock();

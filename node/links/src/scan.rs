@@ -70,9 +70,10 @@ impl Linker {
     pub(crate) async fn scan(self: &Arc<Self>, follows_store: bool) {
         self.wake_scan.notified().await;
         let follow = async {
-            let mut tips = self.node.store.tips();
+            let (mut tips, mut earlier_tip) = (self.node.store.tips(), None);
             loop {
-                self.blocking(Self::scan_new).await;
+                let tip = self.blocking(move |it| it.scan_new(earlier_tip)).await;
+                earlier_tip = (!follows_store).then_some(tip);
                 self.note_latency();
                 tokio::select! {
                     () = self.wake_scan.notified() => {}
@@ -84,12 +85,16 @@ impl Linker {
         tokio::join!(follow, self.keep_backfilling(), self.keep_saving());
     }
 
-    fn scan_new(&self) {
+    /// Returns the tip. The chain hands a block over a moment after storing it, so one after `earlier_tip` is not
+    /// read from the store yet.
+    fn scan_new(&self, earlier_tip: Option<Height>) -> Height {
         let (executed, tip) =
             (std::mem::take(&mut *self.executed.lock()), self.node.query.height());
-        // The chain is about to hand over a later block.
-        let last = executed.back().filter(|_| executed.len() < EXECUTED_MAX);
-        let last = last.map_or(tip, |(block, _)| block.header.height);
+        let last = match executed.back() {
+            Some((block, _)) if executed.len() < EXECUTED_MAX => block.header.height,
+            Some(_) => tip,
+            None => earlier_tip.map_or(tip, |it| it.min(tip)),
+        };
         self.index.lock().skip_to(Height(last.0.saturating_sub(RECENT_BLOCKS)));
         let first = self.index.lock().scanned.next();
         for height in (first.0..=last.0).map(Height) {
@@ -110,6 +115,7 @@ impl Linker {
         }
         let scanned = self.index.lock().scanned;
         self.scanned.send_if_modified(|old| std::mem::replace(old, scanned) != scanned);
+        tip
     }
 
     fn add_executed(&self, block: &Block, transactions: &[Candidate]) {
@@ -224,7 +230,9 @@ impl Linker {
             sleep(pause).await;
             let progress = {
                 let index = self.index.lock();
-                index.needed_from.map(|from| (from, index.scanned, index.unread.clone()))
+                index.needed_from.map(|from| {
+                    (from, index.scanned, index.unread.clone(), index.validators.clone())
+                })
             };
             if progress != saved {
                 let since = Stopwatch::start();

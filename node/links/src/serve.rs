@@ -170,6 +170,9 @@ impl<'a> PageBuilder<'a> {
         {
             self.page.heads.push(self.linker.certified(height)?);
         }
+        let next = self.linker.node.query.validators_at(self.scanned.next());
+        let are_new = self.page.heads.first().is_none_or(|it| it.voters != *next);
+        self.page.validators = are_new.then(|| Arc::unwrap_or_clone(next));
         Ok(())
     }
 

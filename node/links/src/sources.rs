@@ -84,11 +84,15 @@ impl Source {
     ) -> Result<Vec<u8>, String> {
         let (path, timeout) =
             (format!("/api/v2/{route}"), ANSWER_WITHIN + Duration::from_millis(wait_ms));
-        let (status, body) =
-            self.0.send(Request { path, body, bytes_max: NoticePage::BYTES_MAX, timeout }).await?;
+        let (status, body) = self
+            .0
+            .send(Request { path, body, bytes_max: NoticePage::BYTES_MAX, timeout })
+            .await
+            .map_err(with_remedy)?;
         let remedy = match status {
             200..300 => return Ok(body),
-            401 | 403 => ": set `api_key_file` in the file of links",
+            401 => ": set `api_key_file` in the file of links",
+            403 => ": the key in `api_key_file` needs the right `read`, and for refunds `write`",
             404 | 405 => ": it is not the API of a node, or its version has no links",
             _ => "",
         };
@@ -96,4 +100,8 @@ impl Source {
             .map(|it: Problem| format!(" ({:.200})", harmless(&it.detail)));
         Err(format!("status {status}{}{remedy}", detail.unwrap_or_default()))
     }
+}
+
+fn with_remedy(why: String) -> String {
+    if why.contains("UnknownIssuer") { why + ": set `ca_file` in the file of links" } else { why }
 }

@@ -54,6 +54,9 @@ impl Linker {
                 supervisor.look(&self, file.as_ref()).await;
                 if !is_observer {
                     supervisor.assign(&self);
+                    if self.node.store.pruned_to() > Height(0) {
+                        self.restate_open();
+                    }
                     member.iter().for_each(|member| supervisor.elect(&self, member));
                 }
                 self.publish(&supervisor.links, supervisor.problem());

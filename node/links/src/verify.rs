@@ -7,36 +7,56 @@ use cairn_ledger::{
     block::BlockReference,
     ids::Height,
     link::{Certified, Link, LinkProof},
+    validator_set::ValidatorSet,
 };
 
 use crate::CarryError;
 
 const HEADERS_MAX: usize = 64;
 
+/// After so many pages with a doubtful change, the link follows it.
+const DOUBTS_MAX: usize = 16;
+
 /// The last verified headers of the other ledger. A second header at one of their heights proves a fork.
 #[derive(Default)]
-pub(crate) struct SeenHeaders(BTreeMap<Height, Certified>);
+pub(crate) struct SeenHeaders {
+    by_height: BTreeMap<Height, Certified>,
+    /// The last block of the node that was asked last. The highest would be missing on a shorter branch.
+    compared: Option<Certified>,
+    /// The pages whose change was not followed, since the link has its present validators.
+    doubts: usize,
+}
 
 impl SeenHeaders {
-    pub(crate) fn last(&self) -> Option<BlockReference> {
-        self.0.values().next_back().map(|it| it.header.reference())
+    /// The block that the next node is asked to compare with its own.
+    pub(crate) fn compared(&self) -> Option<BlockReference> {
+        self.compared.as_ref().map(|it| it.header.reference())
     }
 
     /// The next proof in a page that advances or freezes the link. Without one, the certificate of each block
-    /// that the link accepts is valid.
+    /// that the link accepts is valid. `trusted` are the validators of the link.
     pub(crate) fn check(
         &mut self,
         link: &Link,
+        trusted: Option<&ValidatorSet>,
         page: &NoticePage,
     ) -> Result<Option<LinkProof>, CarryError> {
-        self.0.retain(|_, seen| link.accepts(&seen.header));
-        if let Some(proof) = self.change(link, &page.changes) {
-            return Ok(Some(proof));
+        self.by_height.retain(|_, seen| link.accepts(&seen.header));
+        if self.compared.take_if(|it| !link.accepts(&it.header)).is_some() {
+            self.doubts = 0;
+        }
+        let shown = page.heads.iter().chain(page.changes.iter().map(LinkProof::block));
+        if let Some(fork) = shown.filter(|it| link.accepts(&it.header)).find_map(|it| self.fork(it))
+        {
+            return Ok(Some(fork));
+        }
+        if let Some(proof) = change(link, trusted, &page.changes) {
+            return self.doubt(&proof).map(|()| Some(proof));
         }
         let blocks = page.heads.iter().chain(page.evidence.iter().map(|it| &it.block));
         for block in blocks.filter(|it| link.accepts(&it.header)) {
             let height = block.header.height;
-            match self.0.get(&height) {
+            match self.by_height.get(&height) {
                 Some(seen) if seen == block => {}
                 _ if height == Height(u64::MAX) => {
                     return Err(CarryError::Page(format!("no chain reaches its block {height}")));
@@ -49,23 +69,66 @@ impl SeenHeaders {
                 Some(seen) if seen.header != block.header => {
                     return Ok(Some(LinkProof::Fork(seen.clone(), Box::new(block.clone()))));
                 }
-                _ => drop(self.0.insert(height, block.clone())),
+                _ => drop(self.by_height.insert(height, block.clone())),
             }
-            if self.0.len() > HEADERS_MAX {
-                self.0.pop_first();
+            if self.by_height.len() > HEADERS_MAX {
+                self.by_height.pop_first();
             }
+        }
+        if let Some(head) = page.heads.first().filter(|it| link.accepts(&it.header)) {
+            self.compared = Some(head.clone());
         }
         Ok(None)
     }
 
-    fn change(&self, link: &Link, changes: &[LinkProof]) -> Option<LinkProof> {
-        // After a restore, a recovery can have other voters than the link has.
-        let by_trusted = changes.iter().filter_map(|proof| match (proof, self.0.values().next()) {
-            (LinkProof::Recovery(block), Some(seen)) => {
-                Some(LinkProof::Recovery(cairn_moves::known_to(block, &seen.voters)))
-            }
-            _ => None,
-        });
-        changes.iter().cloned().chain(by_trusted).find(|it| link.after(it).is_some() && it.holds())
+    fn fork(&self, block: &Certified) -> Option<LinkProof> {
+        let height = block.header.height;
+        let compared = self.compared.as_ref().filter(|it| it.header.height == height);
+        let seen = self.by_height.get(&height).or(compared)?;
+        (seen.header != block.header && block.holds())
+            .then(|| LinkProof::Fork(seen.clone(), Box::new(block.clone())))
+    }
+
+    /// Validators that sign after their last block have forked, unless they were elected again. A fork can be
+    /// proven only until the link has followed the change, so other nodes are asked first.
+    fn doubt(&mut self, change: &LinkProof) -> Result<(), CarryError> {
+        let LinkProof::Change { block, .. } = change else { return Ok(()) };
+        let height = block.header.height;
+        let is_overtaken = self.by_height.keys().next_back().is_some_and(|last| *last > height);
+        if !is_overtaken || self.doubts == DOUBTS_MAX {
+            return Ok(());
+        }
+        (self.doubts, self.compared) = (self.doubts + 1, Some(block.clone()));
+        Err(CarryError::Page(format!(
+            "its block {height} replaces validators that have signed later blocks"
+        )))
     }
 }
+
+fn change(link: &Link, trusted: Option<&ValidatorSet>, changes: &[LinkProof]) -> Option<LinkProof> {
+    // After a restore, a recovery can have other voters than the link has.
+    let by_trusted = changes.iter().filter_map(|proof| {
+        let LinkProof::Recovery(block) = proof else { return None };
+        Some(LinkProof::Recovery(cairn_moves::known_to(block, trusted?)))
+    });
+    changes.iter().cloned().chain(by_trusted).find(|it| link.after(it).is_some() && it.holds())
+}
+
+/// Checks that the node of a page is on the branch that an open link follows.
+pub(crate) fn check_head(link: &Link, page: &NoticePage) -> Result<(), CarryError> {
+    let height = page.head().map_or(Height(0), |it| it.height);
+    let why = match page.head() {
+        _ if !link.is_open() => return Ok(()),
+        _ if height < link.height => format!("is before block {} of the link", link.height),
+        Some(head) if height > link.height && !link.accepts(head) => {
+            "has other validators or recoveries than the link".to_owned()
+        }
+        Some(_) | None => return Ok(()),
+    };
+    Err(CarryError::Page(format!(
+        "its last block {height} {why}, and no proof leads there: if that ledger was restored, run `cairn link freeze`, `check` and `reopen`"
+    )))
+}
+
+#[cfg(test)]
+mod tests;

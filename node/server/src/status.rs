@@ -98,7 +98,14 @@ impl StatusPublisher {
             recovery: Arc::clone(&self.recovery),
         };
         let first = reporter.status(&shell.status().borrow());
-        self.sender.send_modify(|old| *old = NodeStatus { pruning: old.pruning.take(), ..first });
+        self.sender.send_modify(|old| {
+            *old = NodeStatus {
+                pruning: old.pruning.take(),
+                ledger_links: std::mem::take(&mut old.ledger_links),
+                links_problem: old.links_problem.take(),
+                ..first
+            };
+        });
         tokio::spawn(reporter.run(shell.status(), Arc::clone(&self.sender))).abort_handle()
     }
 

@@ -7,6 +7,7 @@ use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::{ChainId, Hash, Height},
     link::{Certified, Evidence, Link, LinkProof, Move},
+    validator_set::ValidatorSet,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -94,6 +95,8 @@ pub struct NoticePage {
     pub changes: Vec<LinkProof>,
     /// Notices, by block.
     pub evidence: Vec<Evidence>,
+    /// Without `from`: the validators after the last block, if that has changed them.
+    pub validators: Option<ValidatorSet>,
 }
 
 impl NoticePage {
@@ -117,6 +120,7 @@ impl NoticePage {
         });
         write_list(&mut page, &self.changes, LinkProof::encode);
         write_list(&mut page, &self.evidence, Evidence::encode);
+        self.validators.iter().for_each(|it| _ = page.raw(&it.encode()));
         page.finish()
     }
 
@@ -129,7 +133,7 @@ impl NoticePage {
         if reader.raw(TAG.len())? != TAG {
             return Err(reader.malformed());
         }
-        let page = Self {
+        let mut page = Self {
             chain: ChainId(reader.array()?),
             next: Height(reader.u64()?),
             next_open: Height(reader.u64()?),
@@ -138,7 +142,11 @@ impl NoticePage {
             heads: read_list(&mut reader, |bytes| Ok(Evidence::decode(bytes)?.block))?,
             changes: read_list(&mut reader, LinkProof::decode)?,
             evidence: read_list(&mut reader, Evidence::decode)?,
+            validators: None,
         };
+        if !reader.is_done() {
+            page.validators = Some(ValidatorSet::read(&mut reader, page.chain)?);
+        }
         reader.finish().map(|()| page)
     }
 }
