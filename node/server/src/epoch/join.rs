@@ -288,12 +288,18 @@ impl SnapshotFetch<'_> {
         Err(NotJoined::Yet(format!("no validator sends block {height}, {why}")))
     }
 
-    /// Records a fork if the first recovery after the `known` ones replaces a block of this node. A snapshot
-    /// would put the new branch on top of the abandoned one.
+    /// Records a fork if a recovery after the `known` ones replaces a block of this node. A snapshot
+    /// would put the new branch on top of the abandoned one. The last epoch may have stored the recovery itself.
     fn abandoned_by(&self, history: &History, known: usize) -> Option<Failure> {
         let Node { config, store, .. } = self.node;
-        let height = history.recoveries().get(known).filter(|it| **it <= store.tip().0.height)?;
-        let recovery = CertifiedHeader::of(&*history.copy(*height)?);
+        let heights = history.recoveries().iter().skip(known);
+        let is_stored =
+            |it: &Header| matches!(store.header(it.height), Ok(Some(own)) if own == *it);
+        let recovery = heights
+            .filter(|it| **it <= store.tip().0.height)
+            .filter_map(|it| history.copy(*it))
+            .find(|it| !is_stored(&it.header))?;
+        let recovery = CertifiedHeader::of(&recovery);
         let stopped =
             if config.observer.is_some() { Stopped::Observer } else { Stopped::Validator };
         let why = stopped.abandoned_by(&recovery.header);
