@@ -83,7 +83,10 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             let group = client.library().bind(&members, *until).map_err(failure)?;
             Ok(printed(&client.library().review(group).map_err(failure)?.group))
         }
-        Command::Show(file) => Ok(review::with_members(&file.review(context)?.1)),
+        Command::Show(file) => {
+            let (client, review) = file.review(context)?;
+            Ok(review::with_members(&review, client.library()))
+        }
         Command::Sign { signer, file } => sign(file, signer, context),
         Command::Send { files, connection } => send(files, &Ledgers::open(connection, context)?),
     }
@@ -149,8 +152,8 @@ pub(super) fn failed(error: Error, remedy: &str) -> Failure {
 
 fn sign(file: &GroupFile, signer: &Signer, context: &Context) -> Result<Printed, Failure> {
     let keys = signers(signer, context)?;
-    let (_, mut review) = file.review(context)?;
-    note!("{}", review::with_members(&review).table);
+    let (client, mut review) = file.review(context)?;
+    note!("{}", review::with_members(&review, client.library()).table);
     review.check_state().map_err(|error| failed(error, REMEDY))?;
     if review.group.sign(&Vec::from_iter(&keys)) == 0 {
         return Err(cosign::not_needed(&file.file, &keys));

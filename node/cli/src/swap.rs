@@ -86,9 +86,9 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
     match command {
         Command::Offer(arguments) => offer(arguments, context),
         Command::Show(file) => {
-            let (_, offer) = file.review(context)?;
+            let (client, offer) = file.review(context)?;
             offer.check_swap().map_err(failure)?;
-            Ok(review::swap(&offer, &offer.parties[0], false))
+            Ok(review::swap(&offer, &offer.parties[0], false, client.library()))
         }
         Command::Accept(arguments) => accept(arguments, context),
     }
@@ -123,7 +123,7 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
         Some(shards) => shards.offer(&swap, &key, named).map_err(failure)?.value,
         None => client.offer(&swap, &key).map_err(failure)?,
     };
-    let shown = review::swap(&offer, offer.side_of(key.public()).map_err(failure)?, true);
+    let shown = review::swap(&offer, offer.side_of(key.public()).map_err(failure)?, true, &client);
     note!("{}\nthe other party accepts it with cairn swap accept FILE", shown.table);
     Ok(Printed { table: offer.group.to_json(), json: None })
 }
@@ -142,7 +142,7 @@ fn accept(
     let (client, offer) = file.review(context)?;
     let ledgers = Ledgers::from(client.clone());
     let side = offer.side_of(key.public()).map_err(failure)?;
-    note!("{}", review::swap(&offer, side, true).table);
+    note!("{}", review::swap(&offer, side, true, client.library()).table);
     for (flag, expected, found) in [("--give", give, side.gives()), ("--get", get, side.gets())] {
         let wanted = resolved(expected, &ledgers)?.into_iter().map(|(id, it)| (id, u128::from(it)));
         if !expected.is_empty() && wanted.ne(found) {

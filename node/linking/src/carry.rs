@@ -51,7 +51,7 @@ struct Run {
 
 pub(crate) fn run(Carry { timeout, sides }: &Carry, context: &Context) -> Result<Printed, Failure> {
     let own = Side::own(&sides.connection, context)?;
-    let link = own.named(&sides.name)?;
+    let link = sides.link(&own)?;
     // The ledger of a closed link is gone.
     let other = (link.state != LinkState::Closed).then(|| sides.other(&own, &link)).transpose()?;
     let open_ids = || {

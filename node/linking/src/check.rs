@@ -17,7 +17,7 @@ use crate::sides::{BothSides, Side};
 
 pub(crate) fn run(arguments: &BothSides, context: &Context) -> Result<Printed, Failure> {
     let own = Side::own(&arguments.connection, context)?;
-    let other = arguments.other(&own, &own.named(&arguments.name)?)?;
+    let other = arguments.other(&own, &arguments.link(&own)?)?;
     let (mut problems, mut moves, mut open) = (Vec::new(), BTreeMap::new(), 0);
     for (side, far) in [(&own, &other), (&other, &own)] {
         problems.extend(link_problem(side, far));
@@ -46,6 +46,7 @@ pub(crate) fn run(arguments: &BothSides, context: &Context) -> Result<Printed, F
             "compared",
             format!("up to block {height} here, and block {other_height} of {}", other.name),
         ),
+        ("believes", "one node of each ledger".to_owned()),
         (
             "moves",
             format!("{}, of which {open} are open and {} differ", moves.len(), differences.len()),
@@ -68,7 +69,7 @@ fn link_problem(side: &Side, Side { name, state, .. }: &Side) -> Option<String> 
         None => "does not exist".to_owned(),
         Some(link) if !link.is_open() => format!("is {}", link.state),
         Some(link) if link.recoveries != state.recoveries => {
-            "misses a recovery: cairn link carry freezes it".to_owned()
+            "misses a recovery: cairn link freeze stops it, and cairn link reopen accepts the recovery".to_owned()
         }
         Some(link) if link.validators != state.validators => {
             "trusts former validators: cairn link carry advances it".to_owned()

@@ -1,4 +1,4 @@
-//! `cairn link vote`, `reopen` and `close`: a member's part in the election of a version of a link.
+//! `cairn link vote`, `freeze`, `reopen` and `close`: a member's part in the election of a version of a link.
 
 use std::path::PathBuf;
 
@@ -26,6 +26,8 @@ use crate::{
     sides::{BothSides, Side},
 };
 
+const CLOSED: &str = "the link to this chain is closed for ever";
+
 /// The arguments of `cairn link vote`.
 #[derive(Debug, Args)]
 pub struct LinkVote {
@@ -50,12 +52,27 @@ pub struct LinkVote {
     sides: BothSides,
 }
 
+/// The arguments of `cairn link freeze`.
+#[derive(Debug, Args)]
+pub struct Freeze {
+    /// The name of the link
+    #[arg(value_parser = crate::link_name)]
+    name: String,
+    #[command(flatten)]
+    voter: Voter,
+    #[command(flatten)]
+    connection: Connection,
+}
+
 /// The arguments of `cairn link reopen`.
 #[derive(Debug, Args)]
 pub struct Reopen {
-    /// A trust file of the other ledger with its recoveries; after a fork, with a later checkpoint
-    #[arg(long, value_name = "FILE")]
-    trust: PathBuf,
+    /// A trust file of the other ledger with its recoveries; after a fork, with its new validators
+    #[arg(long, value_name = "FILE", required_unless_present = "unchanged")]
+    trust: Option<PathBuf>,
+    /// Trust the same validators as before. Only after `cairn link freeze`, never after a fork
+    #[arg(long, conflicts_with = "trust")]
+    unchanged: bool,
     #[command(flatten)]
     voter: Voter,
     #[command(flatten)]
@@ -102,6 +119,11 @@ pub(crate) fn vote(
         (Some(link), Some(trust)) if link.chain != trust.genesis().chain() => {
             return Err(other_chain(link));
         }
+        (Some(link), Some(trust)) if link.recoveries != trusting(&link.name, trust).recoveries => {
+            return Err(Failure::general(
+                "the trust file has other recoveries than the link: cairn link reopen votes for those, and other changes need no --trust",
+            ));
+        }
         (Some(link), _) => link.clone(),
         (None, Some(trust)) if !sides.other_url.is_empty() => trusting(&sides.name, trust),
         (None, _) => {
@@ -125,30 +147,46 @@ pub(crate) fn vote(
     voter.cast(&own, link, context)
 }
 
+pub(crate) fn freeze(
+    Freeze { name, voter, connection }: &Freeze,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let own = Side::own(connection, context)?;
+    voter.cast(&own, Link { state: LinkState::Frozen, ..own.named(name)? }, context)
+}
+
 pub(crate) fn reopen(
-    Reopen { trust, voter, sides }: &Reopen,
+    arguments: &Reopen,
     context: &Context,
     read_trust: ReadTrust,
 ) -> Result<Printed, Failure> {
+    let Reopen { trust, unchanged, voter, sides } = arguments;
     let own = Side::own(&sides.connection, context)?;
-    let (current, trusted) = (own.named(&sides.name)?, trusting(&sides.name, &read_trust(trust)?));
-    let Link { chain, validators, recoveries, height, state, .. } = trusted;
-    if chain != current.chain {
-        return Err(other_chain(&current));
+    let current = own.named(&sides.name)?;
+    if current.state == LinkState::Closed {
+        return Err(Failure::general(CLOSED));
     }
-    let is_same = (validators, recoveries) == (current.validators, current.recoveries);
-    if is_same && current.state == LinkState::Frozen && height <= current.height {
-        return Err(Failure::general(
-            "the trust file has no new recovery and no later checkpoint, so the same proof would freeze the link again: cairn trust add and cairn trust checkpoint extend it",
-        ));
-    }
-    let link = if is_same && current.is_open() {
-        current
-    } else {
-        Link { validators, recoveries, height, state, ..current }
+    let link = match trust.as_deref().filter(|_| !unchanged) {
+        Some(file) => reopened(current, &read_trust(file)?)?,
+        None => Link { state: LinkState::Open, ..current },
     };
     check_current(&link, &sides.other(&own, &link)?)?;
     voter.cast(&own, link, context)
+}
+
+/// A link takes any later block of its validators, so only other keys exclude the abandoned branch of a fork.
+fn reopened(current: Link, trust: &Trust) -> Result<Link, Failure> {
+    let Link { chain, validators, recoveries, height, state, .. } = trusting(&current.name, trust);
+    if chain != current.chain {
+        return Err(other_chain(&current));
+    }
+    match (validators, recoveries) == (current.validators, current.recoveries) {
+        false => Ok(Link { validators, recoveries, height, state, ..current }),
+        true if current.is_open() => Ok(current),
+        true => Err(Failure::general(
+            "the trust file has no new recovery and no other validators. After a recovery, cairn trust add names it. After a fork, the other ledger must first replace a validator or its key, because both branches would count; cairn trust checkpoint then has that. After cairn link freeze, give --unchanged",
+        )),
+    }
 }
 
 pub(crate) fn close(
@@ -188,9 +226,9 @@ fn trusting(name: &str, trust: &Trust) -> Link {
 /// A link must not begin with keys of former validators.
 fn check_current(link: &Link, Side { name, state, .. }: &Side) -> Result<(), Failure> {
     let why = if state.recoveries != link.recoveries {
-        "other recoveries than the trust file: cairn trust check names them"
+        "other recoveries than the link would trust: cairn trust check names them"
     } else if state.validators != link.validators {
-        "other validators than the trust file: cairn trust checkpoint sets the current ones, and all members need the same file"
+        "other validators than the link would trust: cairn trust checkpoint puts the current ones into a file for --trust, and all members need the same file"
     } else {
         return Ok(());
     };
@@ -222,7 +260,7 @@ impl Voter {
                 return Ok(printed(&link, None));
             }
             Some(current) if current.state == LinkState::Closed => {
-                return Err(Failure::general("the link to this chain is closed for ever"));
+                return Err(Failure::general(CLOSED));
             }
             Some(it)
                 if (&it.name, it.shard, it.classes) != (&link.name, link.shard, link.classes) =>
@@ -292,7 +330,7 @@ fn printed(link: &Link, votes: Option<&LinkVotes>) -> Printed {
                 voters.iter().filter(|it| it.vote.is_none()).map(|it| it.name.as_str()),
             );
             format!(
-                "not in force: {power} of {needed} needed votes; not voted: {}",
+                "not in force: {power} of {needed} needed votes; not voted for these values: {}",
                 missing.join(", ")
             )
         },

@@ -48,6 +48,9 @@ Examples:
         Example:\n  cairn link carry south"
     )]
     Carry(carry::Carry),
+    /// Vote to stop all moves over a link until it is reopened
+    #[command(after_help = "Example:\n  cairn link freeze south --key member.key")]
+    Freeze(elect::Freeze),
     /// Vote to open a frozen link again
     #[command(
         after_help = "Run cairn link check first. The trust file must name each recovery of the other ledger.\n\n\
@@ -71,6 +74,7 @@ pub fn run(
         LinkCommand::Show(arguments) => show::show(arguments, context),
         LinkCommand::Check(arguments) => check::run(arguments, context),
         LinkCommand::Carry(arguments) => carry::run(arguments, context),
+        LinkCommand::Freeze(arguments) => elect::freeze(arguments, context),
         LinkCommand::Reopen(arguments) => elect::reopen(arguments, context, read_trust),
         LinkCommand::Close(arguments) => elect::close(arguments, context),
     }

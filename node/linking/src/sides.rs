@@ -41,6 +41,15 @@ pub(crate) struct Side {
 }
 
 impl BothSides {
+    /// The link as one validator has it, for commands that sign no vote. A second validator must confirm URLs that
+    /// get the API key.
+    pub(crate) fn link(&self, own: &Side) -> Result<Link, Failure> {
+        if self.other_api_key.is_some() && self.other_url.is_empty() {
+            return own.named(&self.name);
+        }
+        Ok(own.client.link(&self.name, None).map_err(failure)?.link)
+    }
+
     /// The ledger to which a link leads.
     pub(crate) fn other(&self, own: &Side, link: &Link) -> Result<Side, Failure> {
         let shard =

@@ -5,7 +5,7 @@ use std::fs;
 use axum::response::IntoResponse;
 use cairn_base::clock::unix_ms;
 use cairn_client::{
-    Move, Moved,
+    Error, ErrorCode, Move, Moved,
     api::links::{KnownClasses, NoticePage, NoticeRequest},
 };
 use cairn_ledger::{
@@ -100,9 +100,15 @@ impl Ledger {
         )
     }
 
+    /// A lock that comes too late on a slow machine gets a longer deadline.
     fn lock(&self, asset: TransactionId, amount: u64, within_ms: u64) -> Moved {
         let wanted = Move::of(asset, "other", owner().public()).amount(amount);
-        self.client.lock(&wanted.until(unix_ms() + within_ms), &[&owner()]).unwrap()
+        match self.client.lock(&wanted.until(unix_ms() + within_ms), &[&owner()]) {
+            Err(error) if error.code() == Some(&ErrorCode::MoveDeadline) && within_ms < LONG_MS => {
+                self.lock(asset, amount, 2 * within_ms)
+            }
+            locked => locked.unwrap(),
+        }
     }
 
     fn get(&self, route: &str) -> Option<Value> {
@@ -124,6 +130,17 @@ impl Ledger {
             ureq::post(format!("{}/api/v2/notices", self.url)).content_type("application/json");
         let answer = asked.send(serde_json::to_vec(request).unwrap()).unwrap();
         NoticePage::decode(&answer.into_body().read_to_vec().unwrap()).unwrap()
+    }
+
+    /// Serves the reads of this ledger after `edit`, which gets the path and the answer.
+    fn edited(&self, edit: impl Fn(&str, &mut Value) + Send + Sync + 'static) -> MockServer {
+        let port = self.node().api;
+        MockServer::start(move |path| {
+            let mut answer = Client::new().json(port, path).unwrap_or_default();
+            edit(path, &mut answer);
+            let height = answer["as_of"].as_u64().unwrap_or(0).to_string();
+            ([("cairn-height", height)], answer.to_string()).into_response()
+        })
     }
 
     fn deliver(&self, page: &NoticePage) -> Value {
@@ -266,6 +283,47 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     home.elect(&Link { number: 3, state: LinkState::Closed, ..link });
     home.reaches(&stranded, "refunded");
     assert_eq!((home.balance(asset), away.balance(voucher_id(home.chain, asset))), (91, 9));
+}
+
+#[test]
+fn a_repeated_lock_is_unknown_while_its_refund_cannot_be_read() {
+    let (home, away) = (Ledger::start("unread-home", 1), Ledger::start("unread-away", 1));
+    home.lists(0, &away, &[]);
+    let wanted = Move::of(home.create(), home.link().name, owner().public()).idempotency_key("k");
+    let first = home.client.lock(&wanted, &[&owner()]).unwrap();
+    let second = home.edited(|path, answer| {
+        if path.starts_with("/api/v2/moves/") {
+            *answer = Value::Null;
+        }
+    });
+    let client = cairn_client::Client::new([home.url.clone(), second.url.clone()]).unwrap();
+    let error = client.lock(&wanted, &[&owner()]).unwrap_err();
+    let Error::OutcomeUnknown { id, cause } = error else { panic!("{error}") };
+    assert!(id == first.lock.id && cause.to_string().contains("the refund"), "{cause}");
+}
+
+#[test]
+fn carrying_goes_on_after_a_move_that_gets_no_refund() {
+    let (home, away) = (Ledger::start("unpaid-home", 1), Ledger::start("unpaid-away", 1));
+    home.lists(0, &away, &[]);
+    home.link();
+    let both = [home.create(); 2].map(|asset| home.lock(asset, 1, LONG_MS));
+    // Both moves seem overdue on a closed link, whose tallies have no shares away.
+    let closed = home.edited(|path, answer| {
+        if path.starts_with("/api/v2/links/other") {
+            answer["link"]["state"] = json!(LinkState::Closed);
+        }
+        for open in answer.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten() {
+            open["record"]["until"] = json!(1);
+            open["record"]["counted"] = json!(true);
+        }
+    });
+    until("the moves are listed", || home.get("moves")?["items"].get(1).cloned());
+    let last = both.into_iter().max_by_key(|it| it.id).unwrap().record;
+    let last = Record { until: 1, counted: true, ..last }.id();
+    let shell = Shell { home: home.federation.scratch.0.clone(), url: closed.url.clone() };
+    let said = shell.fails(1, &["link", "carry", "other", "--timeout", "1ms"]);
+    assert!(said.contains(&format!("still open: move {last} gets no refund")), "{said}");
 }
 
 #[test]

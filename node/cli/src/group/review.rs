@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cairn_client::{Condition, GroupState, Origin, Party, Review, TransactionId};
+use cairn_client::{Client, Condition, GroupState, Origin, Party, Review, TransactionId};
+use cairn_ledger::ids::ChainId;
 use serde_json::{Value, json};
 
 use crate::{
@@ -17,7 +18,7 @@ use crate::{
 type Fields = Vec<(&'static str, String)>;
 
 /// Every member, and then the sum for each party.
-pub(crate) fn with_members(review: &Review) -> Printed {
+pub(crate) fn with_members(review: &Review, client: &Client) -> Printed {
     let mut fields = Fields::new();
     for (index, member) in members(review).enumerate() {
         fields.push(("member", index.to_string()));
@@ -25,19 +26,19 @@ pub(crate) fn with_members(review: &Review) -> Printed {
     }
     for party in &review.parties {
         fields.push(("party", owners(party)));
-        fields.extend(amounts("  gives", &party.gives(), review));
-        fields.extend(amounts("  gets", &party.gets(), review));
+        fields.extend(amounts("  gives", &party.gives(), review, client));
+        fields.extend(amounts("  gets", &party.gets(), review, client));
     }
     printed(review, fields)
 }
 
 /// A swap as one of its parties sees it. `is_signer` says that this party runs the command.
-pub(crate) fn swap(review: &Review, side: &Party, is_signer: bool) -> Printed {
+pub(crate) fn swap(review: &Review, side: &Party, is_signer: bool, client: &Client) -> Printed {
     let [who, gives, gets] =
         if is_signer { ["you are", "you give", "you get"] } else { ["party", "gives", "gets"] };
     let mut fields = vec![(who, owners(side))];
-    fields.extend(amounts(gives, &side.gives(), review));
-    fields.extend(amounts(gets, &side.gets(), review));
+    fields.extend(amounts(gives, &side.gives(), review, client));
+    fields.extend(amounts(gets, &side.gets(), review, client));
     fields.extend(review.parties.iter().filter(|it| *it != side).map(|it| ("with", owners(it))));
     // Each signature covers the metadata of all members.
     let metadata = members(review).map(|it| cells::own_metadata(&it)).filter(|it| !it.is_null());
@@ -87,17 +88,20 @@ fn owners(party: &Party) -> String {
     }
 }
 
-fn amounts(verb: &'static str, amounts: &BTreeMap<TransactionId, u128>, review: &Review) -> Fields {
+fn amounts(
+    verb: &'static str,
+    amounts: &BTreeMap<TransactionId, u128>,
+    review: &Review,
+    client: &Client,
+) -> Fields {
     let mut fields = Fields::new();
     for (id, amount) in amounts {
         let Origin { class, issuers, data, amount: created, erasure, home, .. } =
             &review.assets[id];
         fields.push((verb, format!("{amount} of asset {id}")));
         if let Some(home) = home {
-            fields.push((
-                "",
-                format!("a voucher for asset {} of chain {}", home.asset_id, home.chain_id),
-            ));
+            let ledger = ledger_name(home.chain_id, client);
+            fields.push(("", format!("a voucher for asset {} of {ledger}", home.asset_id)));
             if issuers.is_empty() {
                 fields.push((
                     "",
@@ -125,6 +129,13 @@ fn amounts(verb: &'static str, amounts: &BTreeMap<TransactionId, u128>, review: 
         fields.extend([class, issued, data].map(|line| ("", line)));
     }
     fields
+}
+
+/// Names come from the signer's list of shards. That of a link would be the word of one validator.
+fn ledger_name(chain: ChainId, client: &Client) -> String {
+    let shards = client.shards();
+    let name = shards.as_ref().and_then(|it| it.of_chain(chain).ok()?.shard_name());
+    name.map_or_else(|| format!("chain {chain}"), |name| format!("shard {name}"))
 }
 
 fn party_json(party: &Party, review: &Review) -> Value {

@@ -1,7 +1,7 @@
 //! Links, moves and shards with the command. Each ledger has one validator.
 
 use cairn_client::{Client, Query, ShardList, Shards};
-use cairn_testing::stub::Stub;
+use cairn_testing::{closed_address, stub::Stub};
 use serde_json::{Value, json};
 
 use super::{Federation, Market, text, words};
@@ -81,7 +81,10 @@ fn shares_cross_a_link_once_and_a_check_finds_an_arrival_that_is_gone() {
     market.refuses(&format!("{away} --idempotency-key k --timeout 10ms"), "is under way");
     assert_eq!(market.list("move list").len(), 1);
     ledgers.link(1, 0, "--no-cap");
-    market.run("link carry s1");
+    let one_is_down = format!("--url http://{},{}", closed_address(), ledgers.url(0));
+    market
+        .refuses(&format!("link carry s1 {one_is_down} --other-api-key k"), "no second validator");
+    market.run(&format!("link carry s1 {one_is_down}"));
     let moved = market.run(&format!("{away} --idempotency-key k"));
     assert_eq!(market.run(&format!("move show {}", text(&moved, "move_id")))["state"], "settled");
     market.refuses(&away, "LINK_CAP");
@@ -90,9 +93,18 @@ fn shares_cross_a_link_once_and_a_check_finds_an_arrival_that_is_gone() {
     ));
     assert_eq!(market.holdings(&id), [70, 0, 10]);
     assert_eq!(market.holdings(&format!("{id} --url {south}")), [0, 20, 0]);
-    assert_eq!(market.run("link check s1")["moves"], 2);
+    assert_eq!(market.run(&format!("link check s1 {one_is_down}"))["moves"], 2);
+
+    assert_eq!(ledgers.as_member(0, "link freeze s1")["link"]["state"], "frozen");
+    market.refuses(&away, "LINK_NOT_OPEN");
+    let same_keys = market.shell.home.join("same.json");
+    std::fs::copy(ledgers.federation(1).scratch.0.join("genesis.json"), same_keys).unwrap();
+    market.refuses("link reopen s1 --trust same.json", "both branches would count");
+    ledgers.as_member(0, "link reopen s1 --unchanged");
+    market.run(&format!("asset move {id} 1 --to-ledger s1 --to b"));
 
     ledgers.as_member(0, "link close s1 --yes");
+    market.refuses("link reopen s1 --unchanged", "closed for ever");
     market.refuses(&away, "LINK_NOT_OPEN");
     let node = &mut ledgers.others[0].nodes[0];
     node.kill();
@@ -145,6 +157,7 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
     let offer = market.shell.run(&words("swap offer --give stone/1 --get EUR:40 --with b"));
     assert!(String::from_utf8_lossy(&offer.stderr).contains("from s2 to s1 first"), "{offer:?}");
     market.write("offer.json", &String::from_utf8_lossy(&offer.stdout));
+    assert!(market.shell.says(&words("swap show offer.json")).contains(" of shard s2\n"));
     market.run("swap accept offer.json --key b --give EUR:40 --get stone/1");
     assert_eq!((market.holdings("EUR"), market.holdings("stone/1")), ([45, 5, 50], [0, 1, 0]));
     let supply = market.run("asset supply EUR");
