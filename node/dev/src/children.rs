@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_api_types::status::NodeStatus;
 use cairn_ledger::quorum::is_quorum;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
@@ -212,6 +213,10 @@ fn last_log_line(log: &std::path::Path, status: ExitStatus) -> String {
     let tail = String::from_utf8_lossy(&text[text.len().saturating_sub(2048)..]).into_owned();
     let line = tail.lines().rev().find(|line| !line.trim().is_empty()).map(str::trim);
     line.map_or_else(String::new, |line| format!(": {line}"))
+}
+
+pub(super) async fn status(home: &ValidatorHome) -> Option<NodeStatus> {
+    serde_json::from_str(&ask_admin(home, "/status").await?).ok()
 }
 
 /// The body of a successful answer at a node's admin port.

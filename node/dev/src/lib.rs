@@ -6,6 +6,7 @@ mod layout;
 mod links;
 pub mod logs;
 mod observers;
+mod recovery;
 mod servers;
 mod shards;
 mod stop;
@@ -161,6 +162,7 @@ fn serve(arguments: &Arguments, ledgers: &[Ledger], output: Output) -> Result<()
         links::write(ledgers, &[])?;
     }
     children::supervise(&homes, async |running| {
+        recovery::advise(running).await;
         if has_shards {
             links::wait(ledgers, running).await?;
             shards::write_list(directory, ledgers)?;

@@ -2,14 +2,13 @@
 
 use std::{collections::BTreeSet, fmt::Write, time::Duration};
 
-use cairn_api_types::status::NodeStatus;
 use cairn_base::{clock::Stopwatch, exit::Failure};
 use cairn_console::note;
 use cairn_ledger::link::LinkState;
 use serde_json::json;
 
 use crate::{
-    children::{POLL_INTERVAL, ask_admin},
+    children::{POLL_INTERVAL, status},
     layout::{self, ValidatorHome},
     shards::Ledger,
 };
@@ -91,8 +90,4 @@ pub(super) async fn wait(ledgers: &[Ledger], running: &[&ValidatorHome]) -> Resu
         }
         tokio::time::sleep(2 * POLL_INTERVAL).await;
     }
-}
-
-async fn status(home: &ValidatorHome) -> Option<NodeStatus> {
-    serde_json::from_str(&ask_admin(home, "/status").await?).ok()
 }

@@ -277,17 +277,26 @@ fn a_federation_for_development_is_stopped_and_read_from_another_terminal() {
 }
 
 #[test]
-fn a_federation_for_development_is_not_ready_without_a_quorum() {
+fn a_federation_for_development_says_why_it_has_no_quorum() {
     let scratch = Scratch::new("dev-quorum");
     let shell = Shell::offline(&scratch.0);
     let port = super::federation::free_ports::<14>()[0].to_string();
     let start = ["dev", "--validators", "2", "--data", "d", "--base-port", &port];
-    let mut command = shell.command(&start);
-    let mut dev = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-    let mut lines = BufReader::new(dev.stdout.take().unwrap()).lines();
-    assert!(lines.any(|line| line.unwrap() == "ready"));
-    shell.says(&["dev", "stop", "--data", "d"]);
-    assert!(dev.wait().unwrap().success());
+    let notes_of_a_start = || {
+        let mut command = shell.command(&start);
+        let mut dev = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(dev.stdout.take().unwrap()).lines();
+        assert!(lines.any(|line| line.unwrap() == "ready"));
+        shell.says(&["dev", "stop", "--data", "d"]);
+        let ended = dev.wait_with_output().unwrap();
+        assert!(ended.status.success());
+        String::from_utf8(ended.stderr).unwrap()
+    };
+    assert!(!notes_of_a_start().contains("recover"));
+
+    fs::remove_dir_all(shell.home.join("d/validator-1/data")).unwrap();
+    let said = notes_of_a_start();
+    assert!(said.contains("cairn federation recover --admin"), "{said}");
 
     let lock = fs::File::open(shell.home.join("d/validator-1/data/lock")).unwrap();
     lock.lock().unwrap();
