@@ -7,7 +7,7 @@ pub(crate) use compare::name_of_elements;
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use crate::names::ANNOTATION_APPLIED;
@@ -183,6 +183,20 @@ pub(crate) fn annotated(object: &Value) -> Value {
 pub(crate) fn differs(object: &Value, live: &Value) -> bool {
     live["metadata"]["annotations"][ANNOTATION_APPLIED] != hash(object).as_str()
         || !compare::is_within(object, live)
+}
+
+/// Whether a ConfigMap is exactly the manifest that was applied last, whichever that was.
+pub(crate) fn is_unedited_config_map(live: &Value) -> bool {
+    let mut annotations = live["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
+    let applied = annotations.remove(ANNOTATION_APPLIED);
+    let mut object = json!({ "apiVersion": "v1", "kind": "ConfigMap", "data": live["data"] });
+    for field in ["name", "namespace", "labels", "ownerReferences"] {
+        object["metadata"][field] = live["metadata"][field].clone();
+    }
+    if !annotations.is_empty() {
+        object["metadata"]["annotations"] = annotations.into();
+    }
+    applied == Some(Value::String(hash(&object)))
 }
 
 /// The first 16 hexadecimal digits of the SHA-256 of a value with its keys sorted.

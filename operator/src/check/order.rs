@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     Checked, Refusal, image,
-    written::{config, config_hash, config_text, named, template},
+    written::{applied_config, config, config_hash, config_text, named, template},
 };
 use crate::{
     crd::{BlockchainClusterSpec, OrderKind, StoreKind, TikvSpec, TikvTlsSpec, ValidatorSpec},
@@ -199,7 +199,16 @@ pub(super) fn present_backends(
 ) -> BTreeMap<String, Backend> {
     let names = checked.spec.validators.iter().map(|validator| &validator.name);
     let own: Vec<_> = names.map(|name| (name, configured(checked, name, observed))).collect();
-    // Between the writes of a file and of its pod template, only that file names a TiKV that is being left.
+    // Between the writes of a file and of its pod template, only that file names a store that is held.
+    let applied = || {
+        own.iter().find_map(|(name, _)| {
+            backend_in(
+                &applied_config(checked, name, observed)?,
+                template(checked, name, observed)?,
+            )
+        })
+    };
+    // An edited file still names a TiKV that is being left.
     let left_tikv = || {
         own.iter().find_map(|(name, _)| {
             let config: Value = toml::from_str(config_text(checked, name, observed)?).ok()?;
@@ -207,8 +216,9 @@ pub(super) fn present_backends(
         })
     };
     let last = || {
-        let tikv = checked.spec.tikv.clone().or_else(left_tikv);
-        Some(Backend { order: completed?, store: checked.spec.store.kind, tikv })
+        let Backend { store, tikv, .. } = applied().unwrap_or_else(|| Backend::of(&checked.spec));
+        let tikv = tikv.or_else(|| checked.spec.tikv.clone()).or_else(left_tikv);
+        Some(Backend { order: completed?, store, tikv })
     };
     let fallback = own.iter().find_map(|(_, backend)| backend.clone()).or_else(last);
     let known = |(name, own): (&String, Option<Backend>)| {
@@ -219,13 +229,15 @@ pub(super) fn present_backends(
 
 /// The backend in a validator's `cairn.toml`.
 fn configured(checked: &Checked, validator: &str, observed: &Observed) -> Option<Backend> {
-    let template = template(checked, validator, observed)?;
-    let config = config(checked, validator, observed)?;
+    backend_in(&config(checked, validator, observed)?, template(checked, validator, observed)?)
+}
+
+fn backend_in(config: &Value, template: &Value) -> Option<Backend> {
     let order = OrderKind::ALL.into_iter().find(|order| config["order"] == order.in_config())?;
     let store = [StoreKind::Embedded, StoreKind::TiKV]
         .into_iter()
         .find(|it| config["store"] == it.in_config())?;
-    Some(Backend { order, store, tikv: tikv_in(&config, template) })
+    Some(Backend { order, store, tikv: tikv_in(config, template) })
 }
 
 fn tikv_in(config: &Value, template: &Value) -> Option<TikvSpec> {

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::Checked;
 use crate::{
-    manifest::{Kind, short_hash},
+    manifest::{Kind, is_unedited_config_map, short_hash},
     names::{ANNOTATION_CONFIG, CONFIG_KEY},
     observe::Observed,
 };
@@ -17,6 +17,17 @@ pub(super) fn config(checked: &Checked, validator: &str, observed: &Observed) ->
         return None;
     }
     toml::from_str(text).ok()
+}
+
+/// The same also if the pod template has not followed yet. `None` if the file was edited.
+pub(super) fn applied_config(
+    checked: &Checked,
+    validator: &str,
+    observed: &Observed,
+) -> Option<Value> {
+    let text = config_text(checked, validator, observed)?;
+    let live = observed.objects.get(&(Kind::ConfigMap, checked.name.validator(validator)))?;
+    toml::from_str(text).ok().filter(|_| is_unedited_config_map(live))
 }
 
 /// The text of a validator's `cairn.toml`, whoever wrote it.

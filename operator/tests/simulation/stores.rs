@@ -1,5 +1,6 @@
 //! Tests changes of `spec.store`. A validator reports the store that the test gives it.
 
+use cairn_operator::manifest::Kind;
 use serde_json::{Value, json};
 
 use super::{
@@ -77,6 +78,39 @@ fn a_single_validator_keeps_its_tikv_when_the_operator_is_killed_between_writes(
     }
     restarts(&mut simulation);
     assert_eq!(state(&simulation), json!(["embedded", "a", "Mixed", "ChangingStore"]));
+}
+
+#[test]
+fn a_single_validator_stays_held_when_the_operator_is_killed_between_writes() {
+    for (prefix, kept) in [(None, "embedded"), (Some("a"), "tikv")] {
+        let mut simulation = running(&["alice"], 3, "Raft");
+        if prefix.is_some() {
+            report(&mut simulation, &["alice"], "embedded");
+            set_store(&mut simulation, prefix);
+            report(&mut simulation, &["alice"], "tikv");
+        }
+        assert_eq!(set_store(&mut simulation, Some("b")), 0);
+        edit(&mut simulation, "/config", r#"{"search":false}"#);
+        for _ in 0..10 {
+            simulation.pass(1);
+            simulation.tick();
+        }
+        restarts(&mut simulation);
+        let config = config_of(&simulation, "alice");
+        assert_eq!(
+            json!([config["store"], config["tikv"]["prefix"], config["search"]]),
+            json!([kept, prefix, false])
+        );
+    }
+}
+
+#[test]
+fn an_edited_configuration_changes_no_store() {
+    let mut simulation = running(&["alice"], 3, "Raft");
+    let live = simulation.objects.get_mut(&(Kind::ConfigMap, "demo-alice".to_owned())).unwrap();
+    live["data"]["cairn.toml"] = "order = 'raft'\nstore = 'tikv'".into();
+    assert_eq!(restarts(&mut simulation), "");
+    assert_eq!(state(&simulation)[0], "embedded");
 }
 
 #[test]
