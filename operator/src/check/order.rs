@@ -217,7 +217,8 @@ pub(super) fn present_backends(
     };
     let last = || {
         let Backend { store, tikv, .. } = applied().unwrap_or_else(|| Backend::of(&checked.spec));
-        let tikv = tikv.or_else(|| checked.spec.tikv.clone()).or_else(left_tikv);
+        let of_log = || checked.spec.tikv.clone().filter(|_| completed == Some(OrderKind::TiKV));
+        let tikv = tikv.or_else(of_log).or_else(left_tikv);
         Some(Backend { order: completed?, store, tikv })
     };
     let fallback = own.iter().find_map(|(_, backend)| backend.clone()).or_else(last);
