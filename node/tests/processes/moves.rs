@@ -26,6 +26,7 @@ use super::{
     commands::Shell,
     federation::{Federation, Node, until},
     mock::MockServer,
+    pruning::{restart_pruning, run},
 };
 
 /// The time that a move has to arrive, if it should, and if it should not.
@@ -283,6 +284,29 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     home.elect(&Link { number: 3, state: LinkState::Closed, ..link });
     home.reaches(&stranded, "refunded");
     assert_eq!((home.balance(asset), away.balance(voucher_id(home.chain, asset))), (91, 9));
+}
+
+#[test]
+fn a_pruning_ledger_announces_its_open_moves_to_new_validators() {
+    let (mut home, away) = (Ledger::start("pruned-home", 1), Ledger::start("pruned-away", 1));
+    home.lists(0, &away, &[]);
+    home.link();
+    let open = home.lock(home.create(), 1, LONG_MS);
+    (0..18).for_each(|_| _ = home.node().commits());
+    let shell = Shell::at(&home.federation.scratch.0, home.node().api);
+    run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{}", home.node().admin));
+    run(&shell, "backup verify backup --genesis genesis.json");
+    restart_pruning(&mut home.federation.nodes[0]);
+    until("it prunes", || home.node().status()?["pruning"]["pruned_to"].as_u64()?.checked_sub(1));
+
+    let from = Some(Height(home.node().end().unwrap()));
+    run(&shell, "federation propose power validator-0 2 --key=validator-0/member.key");
+    // Without a link back, nobody asks for the move.
+    let stated = until("it is announced", || {
+        let request = NoticeRequest { to: away.chain, from, ..NoticeRequest::default() };
+        home.client.notices(&request).ok()?.evidence.pop()
+    });
+    assert_eq!(stated.notices[0].notice, Notice::Locked(open.record));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::{
     old_machines::{all_vote, empty, ends_as_abandoned},
 };
 
-fn restart_pruning(node: &mut Node) {
+pub(super) fn restart_pruning(node: &mut Node) {
     if node.is_running() {
         node.kill();
     }
@@ -27,7 +27,7 @@ fn reports(node: &Node, what: &str, holds: impl Fn(&PruningStatus) -> bool) -> P
     })
 }
 
-fn run(shell: &Shell, line: &str) -> serde_json::Value {
+pub(super) fn run(shell: &Shell, line: &str) -> serde_json::Value {
     shell.value(&line.split(' ').collect::<Vec<_>>())
 }
 
