@@ -70,7 +70,7 @@ pub struct Reopen {
     /// A trust file of the other ledger with its recoveries; after a fork, with its new validators
     #[arg(long, value_name = "FILE", required_unless_present = "unchanged")]
     trust: Option<PathBuf>,
-    /// Trust the same validators as before. Only after `cairn link freeze`, never after a fork
+    /// Trust the same validators as before `cairn link freeze`
     #[arg(long, conflicts_with = "trust")]
     unchanged: bool,
     #[command(flatten)]
@@ -168,10 +168,21 @@ pub(crate) fn reopen(
     }
     let link = match trust.as_deref().filter(|_| !unchanged) {
         Some(file) => reopened(current, &read_trust(file)?)?,
-        None => Link { state: LinkState::Open, ..current },
+        None => unpaused(current, &own)?,
     };
     check_current(&link, &sides.other(&own, &link)?)?;
     voter.cast(&own, link, context)
+}
+
+/// A version that a proof has frozen has no votes. Half a quorum suffices, because members may have left.
+fn unpaused(current: Link, own: &Side) -> Result<Link, Failure> {
+    let LinkVotes { power, needed, .. } = own.client.link_votes(&current).map_err(failure)?;
+    if !current.is_open() && power < needed.div_ceil(2) {
+        return Err(Failure::general(
+            "the present members have not frozen this link, so the other ledger may have had a recovery or a fork: give --trust",
+        ));
+    }
+    Ok(Link { state: LinkState::Open, ..current })
 }
 
 /// A link takes any later block of its validators, so only other keys exclude the abandoned branch of a fork.

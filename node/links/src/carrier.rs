@@ -180,12 +180,13 @@ impl Carrier {
             moves: self.own_moves(age_ms),
             open_for_ms: Some(age_ms),
             open_from,
-            compare: self.counterpart.seen.lock().compared(),
+            compare: self.counterpart.seen.lock().compared(usize::from_le_bytes(random())),
             ..NoticeRequest::of(linker.chain, link)
         };
         let verified = self.fetch(source, &request).await?;
         let VerifiedPage { link, page, .. } = &verified;
         check_head(link, page)?;
+        self.counterpart.seen.lock().note_head(source, link, page);
         let (next, next_open, is_linked) = (page.next, page.next_open, page.is_linked);
         self.counterpart.health.lock().answered(page);
         let answered =

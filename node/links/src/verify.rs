@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cairn_api_types::links::NoticePage;
+use cairn_base::clock::unix_ms;
 use cairn_ledger::{
     block::BlockReference,
     ids::Height,
@@ -14,23 +15,31 @@ use crate::CarryError;
 
 const HEADERS_MAX: usize = 64;
 
-/// After so many pages with a doubtful change, the link follows it.
-const DOUBTS_MAX: usize = 16;
+/// After this time the link follows a doubtful change.
+const DOUBT_MS: u64 = 15_000;
 
 /// The last verified headers of the other ledger. A second header at one of their heights proves a fork.
 #[derive(Default)]
 pub(crate) struct SeenHeaders {
     by_height: BTreeMap<Height, Certified>,
-    /// The last block of the node that was asked last. The highest would be missing on a shorter branch.
-    compared: Option<Certified>,
-    /// The pages whose change was not followed, since the link has its present validators.
-    doubts: usize,
+    /// The last block of each source. Only those of a shorter branch have a counterpart on the other one.
+    heads: BTreeMap<usize, Certified>,
+    /// The block of a change that is not followed yet, and the time at which it was first shown.
+    doubted: Option<(Certified, u64)>,
 }
 
 impl SeenHeaders {
-    /// The block that the next node is asked to compare with its own.
-    pub(crate) fn compared(&self) -> Option<BlockReference> {
-        self.compared.as_ref().map(|it| it.header.reference())
+    /// The block that the next node is asked to compare with its own. A random number chooses it, so that no
+    /// source hides another.
+    pub(crate) fn compared(&self, drawn: usize) -> Option<BlockReference> {
+        let head = || self.heads.values().nth(drawn.checked_rem(self.heads.len())?);
+        self.doubted.as_ref().map(|(it, _)| it).or_else(head).map(|it| it.header.reference())
+    }
+
+    /// Notes the last block of a source, if [`Self::check`] has verified it.
+    pub(crate) fn note_head(&mut self, source: usize, link: &Link, page: &NoticePage) {
+        let head = page.heads.first().filter(|it| link.is_open() && link.accepts(&it.header));
+        self.heads.extend(head.map(|it| (source, it.clone())));
     }
 
     /// The next proof in a page that advances or freezes the link. Without one, the certificate of each block
@@ -42,9 +51,8 @@ impl SeenHeaders {
         page: &NoticePage,
     ) -> Result<Option<LinkProof>, CarryError> {
         self.by_height.retain(|_, seen| link.accepts(&seen.header));
-        if self.compared.take_if(|it| !link.accepts(&it.header)).is_some() {
-            self.doubts = 0;
-        }
+        self.heads.retain(|_, seen| link.accepts(&seen.header));
+        self.doubted.take_if(|(it, _)| !link.accepts(&it.header));
         let shown = page.heads.iter().chain(page.changes.iter().map(LinkProof::block));
         if let Some(fork) = shown.filter(|it| link.accepts(&it.header)).find_map(|it| self.fork(it))
         {
@@ -75,16 +83,13 @@ impl SeenHeaders {
                 self.by_height.pop_first();
             }
         }
-        if let Some(head) = page.heads.first().filter(|it| link.accepts(&it.header)) {
-            self.compared = Some(head.clone());
-        }
         Ok(None)
     }
 
     fn fork(&self, block: &Certified) -> Option<LinkProof> {
         let height = block.header.height;
-        let compared = self.compared.as_ref().filter(|it| it.header.height == height);
-        let seen = self.by_height.get(&height).or(compared)?;
+        let mut compared = self.heads.values().chain(self.doubted.as_ref().map(|(it, _)| it));
+        let seen = self.by_height.get(&height).or(compared.find(|it| it.header.height == height))?;
         (seen.header != block.header && block.holds())
             .then(|| LinkProof::Fork(seen.clone(), Box::new(block.clone())))
     }
@@ -95,10 +100,11 @@ impl SeenHeaders {
         let LinkProof::Change { block, .. } = change else { return Ok(()) };
         let height = block.header.height;
         let is_overtaken = self.by_height.keys().next_back().is_some_and(|last| *last > height);
-        if !is_overtaken || self.doubts == DOUBTS_MAX {
+        let since_ms = self.doubted.as_ref().map_or_else(unix_ms, |(_, since_ms)| *since_ms);
+        if !is_overtaken || unix_ms().abs_diff(since_ms) >= DOUBT_MS {
             return Ok(());
         }
-        (self.doubts, self.compared) = (self.doubts + 1, Some(block.clone()));
+        self.doubted = Some((block.clone(), since_ms));
         Err(CarryError::Page(format!(
             "its block {height} replaces validators that have signed later blocks"
         )))

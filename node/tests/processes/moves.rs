@@ -281,6 +281,9 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     fork.heads.push(twin);
     assert_eq!(home.deliver(&fork)["problem"], "the link other is frozen");
     reports(home.node(), "a recovery or a fork");
+    let said = Shell::at(&home.federation.scratch.0, home.node().api)
+        .fails(1, &["link", "reopen", "other", "--unchanged", "--dry-run"]);
+    assert!(said.contains("have not frozen this link"), "{said}");
     home.elect(&Link { number: 3, state: LinkState::Closed, ..link });
     home.reaches(&stranded, "refunded");
     assert_eq!((home.balance(asset), away.balance(voucher_id(home.chain, asset))), (91, 9));

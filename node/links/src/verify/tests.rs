@@ -59,9 +59,12 @@ fn a_shorter_branch_is_found_also_if_it_changes_the_validators() {
     for page in [shorter, changing(&other, 7)] {
         let mut seen = SeenHeaders::default();
         let many = heads(&other, &Vec::from_iter(100..100 + HEADERS_MAX as u64));
-        assert_eq!(seen.check(&link, None, &many).unwrap(), None);
-        assert_eq!(seen.check(&link, None, &page).ok().flatten(), None);
-        assert_eq!(seen.compared().unwrap().height, Height(7));
+        // The last source is stuck before the fork.
+        for (source, page) in [many, page, heads(&other, &[3])].iter().enumerate() {
+            assert_eq!(seen.check(&link, None, page).ok().flatten(), None);
+            seen.note_head(source, &link, page);
+        }
+        assert!((0..3).any(|drawn| seen.compared(drawn).unwrap().height == Height(7)));
         let proof = seen.check(&link, None, &heads(&other, &[200, 7])).unwrap().unwrap();
         assert_eq!(link.after(&proof).unwrap().state, LinkState::Frozen);
     }
@@ -71,11 +74,12 @@ fn a_shorter_branch_is_found_also_if_it_changes_the_validators() {
 fn a_later_block_of_former_validators_only_delays_their_change() {
     let other = Federation::newest(4);
     let (link, change) = (link_to(other.genesis.set(), 0), changing(&other, 7));
-    for (head, delay) in [(6, 0), (8, DOUBTS_MAX)] {
+    for (head, is_doubted) in [(6, false), (8, true)] {
         let mut seen = SeenHeaders::default();
         seen.check(&link, None, &heads(&other, &[head])).unwrap();
-        let is_followed = |_| matches!(seen.check(&link, None, &change), Ok(Some(_)));
-        assert_eq!((0..=DOUBTS_MAX).position(is_followed), Some(delay));
+        assert_eq!(seen.check(&link, None, &change).is_err(), is_doubted);
+        seen.doubted.iter_mut().for_each(|(_, since_ms)| *since_ms = 0);
+        assert_eq!(seen.check(&link, None, &change).unwrap().as_ref(), change.changes.first());
     }
 }
 
