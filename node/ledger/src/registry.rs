@@ -47,12 +47,12 @@ pub fn is_key(at: &OutputReference) -> bool {
 
 /// Ids of transactions are SHA3 hashes, so none equals such a key.
 pub(crate) fn hashed(parts: &[&[u8]]) -> OutputReference {
-    let mut hash = blake3::Hasher::new();
+    let mut input = Vec::with_capacity(128);
     for part in parts {
-        hash.update(&(part.len() as u32).to_be_bytes());
-        hash.update(part);
+        input.extend_from_slice(&(part.len() as u32).to_be_bytes());
+        input.extend_from_slice(part);
     }
-    OutputReference { transaction: TransactionId(hash.finalize().into()), index: HASHED }
+    OutputReference { transaction: TransactionId(blake3::hash(&input).into()), index: HASHED }
 }
 
 /// The key of a [body](crate::transaction::Parsed::body_hash).
