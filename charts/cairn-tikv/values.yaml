@@ -1,18 +1,35 @@
-# Values of cairn-tikv: one PD and three TiKV servers for development and tests, without TLS, backups or
-# upgrades. For important data, run TiKV with the TiDB operator.
+# Values of cairn-tikv: PD and three TiKV servers for development and tests, without TLS. For important data, run
+# TiKV with the TiDB operator.
+
+# Only a parent chart reads this. It is here for upgrades with --reuse-values, which lack the parent's default.
+enabled: false
 
 pd:
-  image: pingcap/pd:v8.5.1
+  image: pingcap/pd:v8.5.7
+  # 1 or 3. Choose it at the installation.
+  replicas: 1
+  # Lets one of three PDs that has lost its volume join the other two.
+  join: false
   storage: 1Gi
   resources: {}
 tikv:
-  image: pingcap/tikv:v8.5.1
+  image: pingcap/tikv:v8.5.7
   # At least three, because TiKV keeps three replicas.
   replicas: 3
   storage: 5Gi
-  # Each server uses half of its memory limit as block cache.
+  # Each server uses 45 % of its memory limit as block cache.
   resources:
     limits: {memory: 1Gi}
+  # The text of a configuration file that replaces files/tikv.toml.
+  config: ""
+# Preferred spreads the PDs and the stores over the nodes. Required never puts two of a kind on one node.
+antiAffinity: Preferred
+# A drain evicts only one PD and one store at a time.
+podDisruptionBudget: true
+networkPolicy:
+  # Admits only the validators of this namespace, and clientsFrom.
+  enabled: false
+  clientsFrom: []
 # "[::]" in a cluster with IPv6.
 listenAddress: 0.0.0.0
 storageClassName: ""

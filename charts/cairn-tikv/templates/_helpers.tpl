@@ -38,3 +38,27 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
     {{- end }}
     resources: {requests: {storage: {{ .size }}}}
 {{- end }}
+
+{{/* The host of each PD, separated by spaces. An upgrade with --reuse-values may lack pd.replicas. */}}
+{{- define "cairn-tikv.pdHosts" -}}
+{{- range $number := until (int (.Values.pd.replicas | default 1)) -}}
+{{ if $number }} {{ end }}{{ $.Release.Name }}-pd-{{ $number }}.{{ $.Release.Name }}-pd.{{ $.Release.Namespace }}.svc
+{{- end -}}
+{{- end }}
+
+{{/* The address of each PD for its clients, separated by commas. */}}
+{{- define "cairn-tikv.pdEndpoints" -}}
+{{ include "cairn-tikv.pdHosts" . | replace " " ":2379," }}:2379
+{{- end }}
+
+{{/* Keeps the pods of a component on different nodes, with the arguments (component, root). */}}
+{{- define "cairn-tikv.affinity" -}}
+{{- $labels := include "cairn-tikv.selector" . | fromYaml -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $labels) -}}
+podAntiAffinity:
+  {{- if eq (.root.Values.antiAffinity | default "Preferred") "Required" }}
+  requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 4 }}
+  {{- else }}
+  preferredDuringSchedulingIgnoredDuringExecution: {{- list (dict "weight" 100 "podAffinityTerm" $term) | toYaml | nindent 4 }}
+  {{- end }}
+{{- end }}

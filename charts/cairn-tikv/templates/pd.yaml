@@ -1,4 +1,14 @@
 {{- $name := printf "%s-pd" .Release.Name }}
+{{- $hosts := include "cairn-tikv.pdHosts" . | splitList " " }}
+{{- $isSingle := eq (len $hosts) 1 }}
+{{- /* Two new PDs would found a second cluster beside the first one, and one PD of three has no quorum. */}}
+{{- $claims := list }}
+{{- range until 3 }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) }}{{ $claims = append $claims . }}{{ end }}
+{{- end }}
+{{- if and $claims (ne $isSingle (eq (last $claims) 0)) }}
+{{- fail (printf "the volumes of %s belong to another number of PDs, which cannot change: set pd.replicas=%d, or restore a backup into a new TiKV" $name (ternary 3 1 $isSingle)) }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,8 +31,11 @@ metadata:
   labels: {{- include "cairn-tikv.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}
-  # One replica, because this chart is for development.
-  replicas: 1
+  replicas: {{ len $hosts }}
+  {{- if not $isSingle }}
+  # No PD is ready before two of them run.
+  podManagementPolicy: Parallel
+  {{- end }}
   selector:
     matchLabels: {{- include "cairn-tikv.selector" (dict "component" "pd" "root" .) | nindent 6 }}
   template:
@@ -30,6 +43,7 @@ spec:
       labels: {{- include "cairn-tikv.selector" (dict "component" "pd" "root" .) | nindent 8 }}
     spec:
       {{- include "cairn-tikv.pod" . | nindent 6 }}
+      affinity: {{- include "cairn-tikv.affinity" (dict "component" "pd" "root" .) | nindent 8 }}
       containers:
         - name: pd
           image: {{ include "cairn-tikv.image" (dict "image" .Values.pd.image "root" .) }}
@@ -41,6 +55,12 @@ spec:
             - --advertise-client-urls=http://$(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc:2379
             - --peer-urls=http://{{ .Values.listenAddress }}:2380
             - --advertise-peer-urls=http://$(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc:2380
+            {{- if $isSingle }}
+            {{- else if .Values.pd.join }}
+            - --join=http://{{ include "cairn-tikv.pdEndpoints" . | replace "," ",http://" }}
+            {{- else }}
+            - --initial-cluster={{ range $number, $host := $hosts }}{{ if $number }},{{ end }}{{ $name }}-{{ $number }}=http://{{ $host }}:2380{{ end }}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -1,4 +1,13 @@
 {{- $name := printf "%s-tikv" .Release.Name }}
+{{- $config := .Values.tikv.config | default (.Files.Get "files/tikv.toml") }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "cairn-tikv.labels" . | nindent 4 }}
+data: {{- dict "tikv.toml" $config | toYaml | nindent 2 }}
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -28,18 +37,23 @@ spec:
   template:
     metadata:
       labels: {{- include "cairn-tikv.selector" (dict "component" "tikv" "root" .) | nindent 8 }}
+      annotations:
+        checksum/config: {{ sha256sum $config }}
     spec:
       {{- include "cairn-tikv.pod" . | nindent 6 }}
+      affinity: {{- include "cairn-tikv.affinity" (dict "component" "tikv" "root" .) | nindent 8 }}
       containers:
         - name: tikv
           image: {{ include "cairn-tikv.image" (dict "image" .Values.tikv.image "root" .) }}
           command: [/tikv-server]
           args:
-            - --pd-endpoints={{ .Release.Name }}-pd.{{ .Release.Namespace }}.svc:2379
+            - --config=/etc/tikv/tikv.toml
+            - --pd-endpoints={{ include "cairn-tikv.pdEndpoints" . }}
             - --data-dir=/data
             - --addr={{ .Values.listenAddress }}:20160
             - --advertise-addr=$(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc:20160
             - --status-addr={{ .Values.listenAddress }}:20180
+            - --advertise-status-addr=$(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc:20180
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -54,4 +68,7 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: config, mountPath: /etc/tikv}
+      volumes:
+        - {name: config, configMap: {name: {{ $name }}}}
   volumeClaimTemplates: {{- include "cairn-tikv.claim" (dict "size" .Values.tikv.storage "root" .) | nindent 4 }}

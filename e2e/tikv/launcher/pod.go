@@ -26,6 +26,8 @@ func parsePod(arguments []string) (storeOptions, error) {
 	flags.StringVar(&options.address, "addr", "", "")
 	flags.StringVar(&options.advertised, "advertise-addr", "", "")
 	flags.StringVar(&options.status, "status-addr", "", "")
+	config := flags.String("config", "", "")
+	advertisedStatus := flags.String("advertise-status-addr", "", "")
 	positional, err := parseMixed(flags, arguments)
 	if err != nil {
 		return options, err
@@ -36,9 +38,14 @@ func parsePod(arguments []string) (storeOptions, error) {
 	if options.dir == "" {
 		return options, misuse("%s needs --data-dir, a folder of its own", tikvServer)
 	}
+	// The settings are for TiKV's engines. Like TiKV, the store needs the file.
+	if _, err := os.ReadFile(*config); err != nil {
+		return options, misuse("--config: %v", err)
+	}
 	addresses := map[string]string{
-		"--pd-endpoints": options.pd, "--addr": options.address,
+		"--pd-endpoints": strings.Split(options.pd, ",")[0], "--addr": options.address,
 		"--advertise-addr": options.advertised, "--status-addr": options.status,
+		"--advertise-status-addr": *advertisedStatus,
 	}
 	for name, address := range addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil {
