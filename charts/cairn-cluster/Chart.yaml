@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cairn-cluster
-description: One BlockchainCluster, from a preset and your values
+description: One BlockchainCluster, from a preset and your values, and a small TiKV for it if you ask
 type: application
 version: 0.1.0
 appVersion: 0.1.0
@@ -8,6 +8,9 @@ kubeVersion: ">=1.33.0-0"
 keywords: [blockchain, ledger, database]
 home: https://github.com/cairndb/cairn
 sources: [https://github.com/cairndb/cairn]
+dependencies:
+  # charts/cairn-tikv is a generated copy of that chart, so that an installation needs no `helm dependency build`.
+  - {name: cairn-tikv, alias: tikv, version: 0.1.0, condition: tikv.enabled}
 annotations:
   artifacthub.io/category: database
   artifacthub.io/links: |

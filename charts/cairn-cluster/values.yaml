@@ -1,7 +1,9 @@
 # Values of cairn-cluster. The chart renders one BlockchainCluster from the preset and `spec`.
 
 # dev: four small validators for evaluation. production: resource requests, anti-affinity, monitoring,
-# supervised updates. tikv: like production, with log and state in an existing TiKV cluster. none: only `spec`.
+# supervised updates. tikv: like production, with log and state in an existing TiKV cluster.
+# tikv-small: four small validators with log and state in TiKV. none: only `spec`.
+# With production, tikv and tikv-small, each new validator gets its member key in a Secret, which a restore needs.
 preset: dev
 
 # The name of the object. Default: the name of the release.
@@ -15,3 +17,17 @@ spec: {}
 # {shards: 2} makes a ShardedLedger instead, whose template is the preset and `spec`. Choose it at the installation.
 # `kubectl explain shardedledger.spec` lists the other fields.
 sharding: {}
+
+# `enabled: true` installs PD and TiKV too, and keeps log and state there. The other values are those of cairn-tikv.
+tikv:
+  enabled: false
+  pd:
+    replicas: 3
+    resources:
+      requests: {cpu: 100m, memory: 256Mi}
+  tikv:
+    resources:
+      requests: {cpu: 250m, memory: 1Gi}
+      limits: {memory: 2Gi}
+  networkPolicy:
+    enabled: true

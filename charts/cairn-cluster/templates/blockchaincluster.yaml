@@ -1,30 +1,55 @@
+{{- $name := .Values.name | default .Release.Name }}
 {{- $spec := dict }}
 {{- if ne .Values.preset "none" }}
 {{- $spec = .Files.Get (printf "presets/%s.yaml" .Values.preset) | fromYaml }}
 {{- end }}
-{{- $spec = mergeOverwrite $spec .Values.spec }}
+{{- with .Subcharts.tikv }}
+{{- if or ($.Values.spec.tikv).pdEndpoints ($.Values.spec.tikv).tls }}
+{{- fail "tikv.enabled installs a TiKV without TLS, and spec.tikv describes another one: remove tikv.enabled, or spec.tikv.pdEndpoints and spec.tikv.tls" }}
+{{- end }}
+{{- $tikv := dict "pdEndpoints" (include "cairn-tikv.pdEndpoints" . | splitList ",") "keyPrefix" $name "plaintext" true }}
+{{- $spec = mergeOverwrite $spec (dict "tikv" $tikv "order" (dict "type" "TiKV") "store" (dict "type" "TiKV")) }}
+{{- end }}
+{{- $spec = mergeOverwrite $spec (deepCopy .Values.spec) }}
 {{- if not (or $spec.validators $spec.observers) }}
 {{- fail "spec.validators is empty: name at least one, as `--set spec.validators[0].name=alice`, or take a preset" }}
 {{- end }}
 {{- if and (or (eq (dig "order" "type" "" $spec) "TiKV") (eq (dig "store" "type" "" $spec) "TiKV")) (not $spec.tikv) }}
-{{- fail "log or state is in TiKV, and spec.tikv does not say where: set spec.tikv.pdEndpoints, spec.tikv.keyPrefix, and spec.tikv.tls.secretName (or spec.tikv.plaintext=true)" }}
+{{- fail "log or state is in TiKV, and spec.tikv does not say where: set spec.tikv.pdEndpoints, spec.tikv.keyPrefix, and spec.tikv.tls.secretName (or spec.tikv.plaintext=true); or install a small TiKV too, with --set preset=tikv-small,tikv.enabled=true" }}
 {{- end }}
 {{- $kind := "BlockchainCluster" }}
 {{- $other := "ShardedLedger" }}
 {{- if .Values.sharding }}
 {{- $kind = "ShardedLedger" }}
 {{- $other = "BlockchainCluster" }}
-{{- $spec = set (deepCopy .Values.sharding) "template" $spec }}
 {{- end }}
 {{- if and .Release.IsUpgrade (.Capabilities.APIVersions.Has (print "cairndb.io/v1alpha1/" $other)) }}
-{{- if lookup "cairndb.io/v1alpha1" $other .Release.Namespace (.Values.name | default .Release.Name) }}
+{{- if lookup "cairndb.io/v1alpha1" $other .Release.Namespace $name }}
 {{- fail (printf "this upgrade would delete the %s and begin an empty ledger: keep sharding as it was at the installation" $other) }}
 {{- end }}
+{{- end }}
+{{- /* Without a cluster, lookup returns nothing, and not even an empty list. */}}
+{{- $ledgers := dict }}
+{{- if .Capabilities.APIVersions.Has (print "cairndb.io/v1alpha1/" $kind) }}
+{{- $ledgers = lookup "cairndb.io/v1alpha1" $kind .Release.Namespace "" }}
+{{- end }}
+{{- $present := dict }}
+{{- range $ledgers.items }}
+{{- if eq .metadata.name $name }}{{ $present = .spec.template | default .spec }}{{ end }}
+{{- end }}
+{{- $ownPd := printf "%s-pd-0.%s-pd.%s.svc:2379" .Release.Name .Release.Name .Release.Namespace }}
+{{- $usesTikv := has "TiKV" (list ($present.order).type ($present.store).type) }}
+{{- if and $usesTikv (has $ownPd ($present.tikv).pdEndpoints) (not .Subcharts.tikv) (not (has $ownPd ($spec.tikv).pdEndpoints)) }}
+{{- fail "this upgrade would remove the TiKV that the ledger uses: keep tikv.enabled=true, as --reuse-values does, until order and store have left it" }}
+{{- end }}
+{{- include "cairn-cluster.memberKeys" (dict "name" $name "kind" $kind "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
+{{- with .Values.sharding }}
+{{- $spec = set (deepCopy .) "template" $spec }}
 {{- end }}
 apiVersion: cairndb.io/v1alpha1
 kind: {{ $kind }}
 metadata:
-  name: {{ .Values.name | default .Release.Name }}
+  name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels:
     helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}

@@ -1,0 +1,44 @@
+# Values of cairn-tikv: PD and three TiKV servers for development and tests, without TLS. For important data, run
+# TiKV with the TiDB operator.
+
+# Only a parent chart reads this. It is here for upgrades with --reuse-values, which lack the parent's default.
+enabled: false
+
+pd:
+  image: pingcap/pd:v8.5.7
+  # 1 or 3. Choose it at the installation.
+  replicas: 1
+  # Lets one of three PDs that has lost its volume join the other two.
+  join: false
+  storage: 1Gi
+  resources: {}
+tikv:
+  image: pingcap/tikv:v8.5.7
+  # At least three, because TiKV keeps three replicas.
+  replicas: 3
+  storage: 5Gi
+  # Each server uses 45 % of its memory limit as block cache.
+  resources:
+    limits: {memory: 1Gi}
+  # The text of a configuration file that replaces files/tikv.toml.
+  config: ""
+# Preferred spreads the PDs and the stores over the nodes. Required never puts two of a kind on one node.
+antiAffinity: Preferred
+# A drain evicts only one PD and one store at a time.
+podDisruptionBudget: true
+networkPolicy:
+  # Admits only the validators of this namespace, and clientsFrom.
+  enabled: false
+  clientsFrom: []
+# "[::]" in a cluster with IPv6.
+listenAddress: 0.0.0.0
+storageClassName: ""
+imagePullSecrets: []
+# A mirror, such as registry.example:5000/mirror. It replaces the registry of both images.
+imageRegistry: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  seccompProfile: {type: RuntimeDefault}

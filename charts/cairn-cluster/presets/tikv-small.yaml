@@ -1,0 +1,27 @@
+# Four small validators with log and state in TiKV, which fit three nodes of two cores together with it.
+validators:
+  - name: alice
+  - name: bob
+  - name: carol
+  - name: dave
+order:
+  type: TiKV
+store:
+  type: TiKV
+resources:
+  requests:
+    cpu: 100m
+    memory: 384Mi
+storage:
+  data:
+    size: 2Gi
+  retention:
+    whenDeleted: Retain
+networkPolicy:
+  # The Prometheus of the operator's chart, or one in the namespace `monitoring`.
+  metricsFrom:
+    - namespaceSelector:
+        matchExpressions:
+          - {key: kubernetes.io/metadata.name, operator: In, values: [cairn-system, monitoring]}
+      podSelector:
+        matchLabels: {app.kubernetes.io/name: prometheus}
