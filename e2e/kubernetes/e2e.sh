@@ -70,7 +70,7 @@ is_chosen() { # SCENARIO
 # Loads further images onto the nodes: those that scenarios upgrade to, and on a new cluster TiKV, Prometheus, an S3
 # server, PostgreSQL and the released program.
 load_images() {
-  local images=${CARGO_TARGET_DIR:-target}/images tag image prometheus s3 released
+  local images=${CARGO_TARGET_DIR:-target}/images tag image s3 released
   for image in cairn cairn-operator; do
     tag=$(kubectl --namespace cairn-system get deployment cairn-operator --output json | python3 -c '
 import json, sys
@@ -81,12 +81,12 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     [ "$image" != cairn ] || "$scripts/variant.py" "$images/$image.tar" "$tag-broken" "$work/$image-broken.tar" CAIRN_ORDER=none
   done
   if [ "$cluster" = own ]; then
-    e2e/tikv/images.sh "$work"
-    # On a line of its own, so that the script ends if it fails.
-    prometheus=$(e2e/monitoring/prometheus.sh)
-    "$scripts/image.py" --at /prometheus cairn.test/prometheus:1 "$work/prometheus.tar" "$prometheus"
-    s3=$(e2e/backup/server.sh)
-    "$scripts/image.py" cairn.test/versitygw:1 "$work/versitygw.tar" "$s3"
+    if is_chosen tikv || is_chosen prometheus; then "$scripts/install.sh" servers; fi
+    if is_chosen backup; then
+      # On a line of its own, so that the script ends if it fails.
+      s3=$(e2e/backup/server.sh)
+      "$scripts/image.py" cairn.test/versitygw:1 "$work/versitygw.tar" "$s3"
+    fi
     if ! is_chosen auditor; then
       :
     elif "$scripts/postgresql.py" cairn.test/postgresql:1 "$work/postgresql.tar"; then

@@ -5,8 +5,10 @@
 #                            examples/federation-of-four.yaml; run again, it updates what was changed since
 #   install.sh operator      the same without the federation
 #   install.sh load ARCHIVE...   imports further images on the nodes
+#   install.sh servers       builds and imports the images of PD, TiKV's stand-in and Prometheus
 #   install.sh down          removes the cluster; from an existing cluster, removes only what was installed
 #
+# BACKEND=tikv             the federation keeps log and state in a TiKV of its own, and a Prometheus scrapes it
 # CLUSTER=existing         uses the cluster of the current kubeconfig, instead of starting one (cluster.sh)
 # REGISTRY=registry.example/you   pushes images there, for an existing cluster on which they cannot be imported
 # NODES=5                  the number of nodes of a cluster that is started, instead of three
@@ -17,6 +19,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 scripts=e2e/kubernetes
 whose=${CLUSTER:-own}
+backend=${BACKEND:-embedded}
 federation=examples/federation-of-four.yaml
 archives=${CARGO_TARGET_DIR:-target}/images
 repository=${REGISTRY:-ghcr.io/cairndb}
@@ -29,6 +32,7 @@ die() {
   exit 1
 }
 case $whose in own | existing) ;; *) die "CLUSTER=$whose: must be own or existing" ;; esac
+case $backend in embedded | tikv) ;; *) die "BACKEND=$backend: must be embedded or tikv" ;; esac
 
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 # Prints a field of the first image in an archive: its name, or its digest.
@@ -111,13 +115,30 @@ push() { # ARCHIVE
   skopeo copy "oci-archive:$1" "docker://$(of_image name "$1")"
 }
 
+# These nodes reach no registry, so programs of this machine get the names of the images in the charts.
+give_servers() {
+  local servers=$archives/servers prometheus server image
+  step "the images of PD, of ${CAIRN_TIKV_SERVERS:+TiKV from }${CAIRN_TIKV_SERVERS:-unistore as a stand-in for TiKV}, and of Prometheus"
+  e2e/tikv/images.sh "$servers"
+  prometheus=$(e2e/monitoring/prometheus.sh)
+  if [ ! "$servers/prometheus.tar" -nt "$prometheus" ]; then
+    "$scripts/image.py" --at /prometheus cairn.test/prometheus:1 "$servers/prometheus.tar" "$prometheus"
+  fi
+  load "$servers"/*.tar
+  for server in pd tikv prometheus; do
+    image=$(sed -n "s|^ *image: \(.*/$server:.*\)|\1|p" charts/{cairn-tikv,cairn-operator}/Chart.yaml)
+    "$scripts/cluster.sh" tag "cairn.test/$server:1" "docker.io/$image"
+  done
+}
+
 charts() {
-  local there
+  local there prometheus=()
+  if [ "$backend" = tikv ]; then prometheus=(--set prometheus.enabled=true); fi
   step "installing the charts cairn-crds and cairn-operator"
   there=$(kubectl --namespace cairn-system get deployment cairn-operator --ignore-not-found --output name 2>/dev/null || true)
   helm upgrade --install cairn-crds charts/cairn-crds >/dev/null
   # `helm upgrade` does not update a chart's crds/ folder; cairn-crds has the CRDs among its templates.
-  helm upgrade --install cairn-operator charts/cairn-operator --namespace cairn-system --create-namespace \
+  helm upgrade --install cairn-operator charts/cairn-operator --namespace cairn-system --create-namespace "${prometheus[@]}" \
     --set "image.repository=$repository/cairn-operator" --set "image.tag=$(tag_of cairn-operator)" \
     --set "validatorImage.repository=$repository/cairn" --set "validatorImage.tag=$(tag_of cairn)" >/dev/null
   # On an existing cluster the tag stays the same when the image changes, so the pods must be restarted.
@@ -130,8 +151,27 @@ charts() {
 
 ready() { kubectl get bcc bikes --output 'jsonpath={range .status.conditions[?(@.type=="Ready")]}{.status} {.reason}: {.message}{end}' 2>/dev/null; }
 
+# The chart and the example describe different ledgers of one name.
+require_same_backend() {
+  local store
+  store=$(kubectl get bcc bikes --output 'jsonpath={.spec.store.type}' 2>/dev/null) || return 0
+  [ "${store,,}" = "$backend" ] ||
+    die "the federation bikes has the store $store: use BACKEND=${store,,}, or remove it with \`make cluster-down\`"
+}
+
+install_federation_on_tikv() {
+  local values=preset=tikv-small,tikv.enabled=true
+  [ "$whose" = existing ] || give_servers
+  step "creating PD, stores and a federation of four: helm install bikes charts/cairn-cluster --set $values"
+  [ "$whose" = existing ] || values+=",spec.image.repository=$repository/cairn,spec.image.tag=$(tag_of cairn)"
+  [[ ${CAIRN_CLUSTER_NETWORK:-} != *:* ]] || values+=",tikv.listenAddress=[::]"
+  helm upgrade --install bikes charts/cairn-cluster --reset-then-reuse-values --set "$values" >/dev/null
+  kubectl --namespace cairn-system rollout status deployment/cairn-operator-prometheus --timeout=180s >/dev/null ||
+    die "Prometheus does not start: kubectl --namespace cairn-system describe pods"
+}
+
 apply_federation() {
-  local now before='' there generation limit=$((SECONDS + 300))
+  local there
   step "creating a federation of four: kubectl apply -f $federation"
   there=$(kubectl get bcc bikes --ignore-not-found --output name)
   kubectl apply -f $federation
@@ -140,6 +180,10 @@ apply_federation() {
     kubectl patch bcc bikes --type=merge \
       --patch "{\"spec\": {\"image\": {\"repository\": \"$repository/cairn\", \"tag\": \"$(tag_of cairn)\"}}}"
   fi
+}
+
+await_federation() {
+  local now before='' generation limit=$((SECONDS + 300))
   generation=$(kubectl get bcc bikes --output 'jsonpath={.metadata.generation}')
   while :; do
     now=$(ready || true)
@@ -157,7 +201,8 @@ apply_federation() {
 }
 
 how_to_use() {
-  local end="removes the federation, the operator and their charts"
+  local end="removes the federation, the operator and their charts" again="make cluster" guide=kubernetes.md
+  if [ "$backend" = tikv ]; then again+=" BACKEND=tikv" guide=kubernetes-tikv.md; fi
   step "it is ready"
   kubectl get bcc
   echo
@@ -169,10 +214,10 @@ how_to_use() {
   hint "kubectl port-forward service/bikes-api 9984" "forwards http://127.0.0.1:9984 to it"
   hint "kubectl exec bikes-alice-0 -- cairn status" "shows the status of one validator"
   hint "kubectl describe bcc bikes" "shows the federation's conditions and events"
-  hint "make cluster" "run again, updates what you changed"
+  hint "$again" "run again, updates what you changed"
   hint "make e2e" "runs the end-to-end scenarios on it"
   hint "make cluster-down" "$end"
-  printf '\nNext steps: docs/guides/kubernetes.md\n'
+  printf '\nNext steps: docs/guides/%s\n' "$guide"
 }
 hint() { printf '  %-52s %s\n' "$1" "$2"; } # COMMAND WHAT-IT-DOES
 
@@ -182,6 +227,10 @@ remove() {
     echo "the cluster is removed"
     return
   fi
+  if helm status bikes >/dev/null 2>&1; then
+    helm uninstall bikes
+    echo "the volumes and member keys of bikes are kept; docs/guides/kubernetes-tikv.md says how to remove them"
+  fi
   kubectl delete -f $federation --ignore-not-found
   helm uninstall cairn-operator --namespace cairn-system --ignore-not-found
   helm uninstall cairn-crds --ignore-not-found
@@ -189,8 +238,9 @@ remove() {
   echo "the CRDs and all other BlockchainClusters are kept; \`kubectl delete crd blockchainclusters.cairndb.io\` removes both"
 }
 
+use_cluster() { case $whose in own) own_cluster ;; existing) existing_cluster ;; esac }
+
 install_operator() {
-  case $whose in own) own_cluster ;; existing) existing_cluster ;; esac
   step "the images: make images PROFILE=${PROFILE:-release}"
   make --no-print-directory images PROFILE="${PROFILE:-release}" REGISTRY="$repository"
   give_images
@@ -199,11 +249,18 @@ install_operator() {
 
 case ${1:-} in
   up)
+    use_cluster
+    require_same_backend
     install_operator
-    apply_federation
+    case $backend in embedded) apply_federation ;; tikv) install_federation_on_tikv ;; esac
+    await_federation
     how_to_use
     ;;
-  operator) install_operator ;;
+  operator)
+    use_cluster
+    install_operator
+    ;;
+  servers) give_servers ;;
   load) load "${@:2}" ;;
   down) remove ;;
   *)

@@ -1,0 +1,19 @@
+# A daily backup of the ledger `bikes` to a volume. It outlives the validators and TiKV, but not the Kubernetes
+# cluster; backup.yaml uses a bucket.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: backups
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 5Gi}}
+---
+apiVersion: cairndb.io/v1alpha1
+kind: LedgerBackupSchedule
+metadata:
+  name: bikes-daily
+spec:
+  schedule: "17 1 * * *"
+  backup:
+    cluster: bikes
+    to: {claimName: backups}
