@@ -22,6 +22,13 @@ const (
 	freePortTries = 200
 )
 
+// features are fixed once a cluster has formed.
+type features struct {
+	PDs       int  `json:"pds"`
+	TLS       bool `json:"tls"`
+	Keyspaces bool `json:"keyspaces"`
+}
+
 // layout is kept in DIR/cluster.json.
 type layout struct {
 	Stores   int `json:"stores"`
@@ -29,6 +36,7 @@ type layout struct {
 	// Formed once every region had its voters: from then on there may be data.
 	Formed bool `json:"formed"`
 	dir    string
+	features
 }
 
 // planLayout takes what the DIR remembers and what the command line says; the
@@ -52,12 +60,15 @@ func planLayout(options upOptions) (*layout, error) {
 		if options.basePort > 0 && options.basePort != plan.BasePort {
 			return nil, misuse("%s was made with base port %d: --base-port %d, or another folder", options.dir, plan.BasePort, plan.BasePort)
 		}
+		if options.features != (features{}) && options.features != plan.features {
+			return nil, misuse("%s was made with other values of --pds, --tls or --keyspaces: those, or another folder", options.dir)
+		}
 		return plan, nil
 	}
 	if err := plan.refuseForeign(); err != nil {
 		return nil, err
 	}
-	plan.Stores = 3
+	plan.Stores, plan.features = 3, options.features
 	if options.stores != 0 {
 		plan.Stores = options.stores
 	}
@@ -101,7 +112,7 @@ func (l *layout) wipe() error {
 	if l.Formed {
 		return errors.New("a cluster that held data is never wiped")
 	}
-	names := []string{"pd"}
+	names := []string{pdName(0), pdName(1), pdName(2)}
 	for i := 1; i <= l.Stores; i++ {
 		names = append(names, storeName(i))
 	}
@@ -113,17 +124,35 @@ func (l *layout) wipe() error {
 	return nil
 }
 
+func pdName(i int) string { return []string{"pd", "pd-2", "pd-3"}[i] }
+
+func (l *layout) pds() int { return max(l.PDs, 1) }
+
+func (l *layout) pdEndpoints() string {
+	return strings.Join([]string{l.pd(0), l.pd(1), l.pd(2)}[:l.pds()], ",")
+}
+
+func (l *layout) url(address string) string {
+	if l.TLS {
+		return "https://" + address
+	}
+	return "http://" + address
+}
+
 func storeName(i int) string { return fmt.Sprintf("store-%d", i) }
 
 func local(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-func (l *layout) pd() string               { return local(l.BasePort) }
-func (l *layout) pdPeers() string          { return local(l.BasePort + 1) }
+func (l *layout) pd(i int) string          { return local(l.BasePort + 2*i) }
+func (l *layout) pdPeers(i int) string     { return local(l.BasePort + 2*i + 1) }
 func (l *layout) store(i int) string       { return local(l.BasePort + 10 + i) }
 func (l *layout) storeStatus(i int) string { return local(l.BasePort + 20 + i) }
 
 func (l *layout) addresses() []string {
-	all := []string{l.pd(), l.pdPeers()}
+	var all []string
+	for i := range l.pds() {
+		all = append(all, l.pd(i), l.pdPeers(i))
+	}
 	for i := 1; i <= l.Stores; i++ {
 		all = append(all, l.store(i), l.storeStatus(i))
 	}
@@ -145,7 +174,7 @@ func (l *layout) taken() string {
 func freeBasePort(stores int) (int, error) {
 	for range freePortTries {
 		base := freePortMin + rand.IntN(freePortMax-portsSpan-freePortMin)
-		if (&layout{Stores: stores, BasePort: base}).taken() == "" {
+		if (&layout{Stores: stores, BasePort: base, features: features{PDs: 3}}).taken() == "" {
 			return base, nil
 		}
 	}

@@ -20,6 +20,7 @@ const help = `cairn-tikv-dev: PD and TiKV-protocol stores on 127.0.0.1, for test
   cairn-tikv-dev up DIR [options]      starts them and stays in the foreground
   cairn-tikv-dev store [options]       one store; ` + "`up`" + ` runs this for each
   cairn-tikv-dev tikv-server [options] one store in a pod, with the flags of TiKV
+  cairn-tikv-dev split PD HEXKEY...    makes a region begin at each key; without TLS
   cairn-tikv-dev --help                this text
 
 up keeps everything under DIR: data, logs, and state.json (who runs, under which
@@ -27,12 +28,18 @@ pid, at which address). When every region has its healthy voters it prints one l
 ` + "`ready pd=127.0.0.1:PORT`" + `. Starting again on a DIR with data goes on with the data.
 
   --stores N          3 or 1 (default 3); a DIR keeps the number it was made with
+  --pds N             1 or 3 (default 1); the others are pd-2 and pd-3, at PORT+2 and PORT+4
+  --tls               mutual TLS; DIR/tls has ca.pem, client.pem and client.key
+  --keyspaces         API version 2, with the keyspaces DEFAULT and other
   --base-port PORT    PD at PORT (peers PORT+1), store i at PORT+10+i (status PORT+20+i);
                       0 picks free ports, which DIR remembers (default 23790)
   --memory SIZE       soft limit of each store's heap, such as 400MiB (default 400MiB)
   --disk-limit SIZE   a store that holds more answers writes with disk_full (default: none)
   --pd-server PATH    PD's program (default: pd-server beside this program)
   --until-eof         also end when standard input ends, so that nothing outlives a test
+
+  CAIRN_TIKV_SERVERS  a folder with pd-server and tikv-server, to run in place of unistore
+  CAIRN_TIKV_CONFIG   a configuration file for that tikv-server
 
   SIGTERM, SIGINT     ends everything, within 5 s
   SIGHUP              starts again whatever has fallen; nothing is restarted by itself
@@ -79,6 +86,8 @@ func run(arguments []string) error {
 			return err
 		}
 		return serveStore(options)
+	case "split":
+		return split(arguments[1:])
 	case tikvServer:
 		options, err := parsePod(arguments[1:])
 		if err != nil {
@@ -89,7 +98,7 @@ func run(arguments []string) error {
 		fmt.Print(help)
 		return nil
 	default:
-		return misuse("%q is not a command: up, store, tikv-server and --help are", arguments[0])
+		return misuse("%q is not a command: up, store, tikv-server, split and --help are", arguments[0])
 	}
 }
 

@@ -36,6 +36,9 @@ type upOptions struct {
 	// PD's program, and this one, which is also a store's.
 	pdServer, own string
 	untilEOF      bool
+	// TiKV's own server, or "" for unistore.
+	tikvServer string
+	features
 }
 
 func parseUp(arguments []string) (upOptions, error) {
@@ -46,6 +49,9 @@ func parseUp(arguments []string) (upOptions, error) {
 	memory := flags.String("memory", "", "")
 	diskLimit := flags.String("disk-limit", "", "")
 	flags.StringVar(&options.pdServer, "pd-server", "", "")
+	flags.IntVar(&options.PDs, "pds", 0, "")
+	flags.BoolVar(&options.TLS, "tls", false, "")
+	flags.BoolVar(&options.Keyspaces, "keyspaces", false, "")
 	flags.BoolVar(&options.untilEOF, "until-eof", false, "")
 	positional, err := parseMixed(flags, arguments)
 	if err != nil {
@@ -61,6 +67,9 @@ func parseUp(arguments []string) (upOptions, error) {
 		return options, misuse("--stores %d: 1 or 3 would do", *stores)
 	}
 	options.stores = *stores
+	if options.PDs != 0 && options.PDs != 1 && options.PDs != 3 {
+		return options, misuse("--pds %d: 1 or 3 would do", options.PDs)
+	}
 	if *basePort > 0 && (*basePort < 1024 || *basePort > 65535-portsSpan) || *basePort < -1 {
 		return options, misuse("--base-port %d: 0 or 1024 to %d would do", *basePort, 65535-portsSpan)
 	}
@@ -81,8 +90,12 @@ func parseUp(arguments []string) (upOptions, error) {
 	if options.own, err = os.Executable(); err != nil {
 		return options, err
 	}
+	programs := filepath.Dir(options.own)
+	if folder := os.Getenv("CAIRN_TIKV_SERVERS"); folder != "" {
+		programs, options.tikvServer = folder, filepath.Join(folder, tikvServer)
+	}
 	if options.pdServer == "" {
-		options.pdServer = filepath.Join(filepath.Dir(options.own), "pd-server")
+		options.pdServer = filepath.Join(programs, "pd-server")
 	}
 	if information, err := os.Stat(options.pdServer); err != nil || information.IsDir() || information.Mode()&0o111 == 0 {
 		return options, misuse("%s is not a program: build.sh makes one beside this one, or name it with --pd-server", options.pdServer)
@@ -95,6 +108,11 @@ type storeOptions struct {
 	diskLimit                int64
 	// Where others reach it: only in a pod is that not where it listens.
 	advertised string
+	// The folder with the certificates, or "".
+	tls       string
+	keyspaces bool
+	// Which of how many stores this is, from 1.
+	number, stores int
 }
 
 func (o storeOptions) reachedAt() string {
@@ -119,6 +137,10 @@ func parseStore(arguments []string) (storeOptions, error) {
 	flags.StringVar(&options.pd, "pd", "", "")
 	flags.StringVar(&options.address, "addr", "", "")
 	flags.StringVar(&options.status, "status-addr", "", "")
+	flags.StringVar(&options.tls, "tls", "", "")
+	flags.BoolVar(&options.keyspaces, "keyspaces", false, "")
+	flags.IntVar(&options.number, "number", 1, "")
+	flags.IntVar(&options.stores, "stores", 1, "")
 	flags.Int64Var(&options.diskLimit, "disk-limit", 0, "")
 	positional, err := parseMixed(flags, arguments)
 	if err != nil {
@@ -130,7 +152,7 @@ func parseStore(arguments []string) (storeOptions, error) {
 	if options.dir == "" {
 		return options, misuse("store needs --dir, a folder of its own")
 	}
-	for name, address := range map[string]string{"--pd": options.pd, "--addr": options.address, "--status-addr": options.status} {
+	for name, address := range map[string]string{"--pd": strings.Split(options.pd, ",")[0], "--addr": options.address, "--status-addr": options.status} {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
 			return options, misuse("%s %q: HOST:PORT would do", name, address)

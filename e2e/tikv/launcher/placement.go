@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"strings"
 	"time"
 )
 
@@ -19,16 +21,26 @@ const (
 )
 
 type placement struct {
-	base   string
-	client http.Client
+	scheme  string
+	members []string
+	client  http.Client
 }
 
-func newPlacement(address string) *placement {
-	return &placement{base: "http://" + address + "/pd/api/v1/", client: http.Client{Timeout: requestTimeout}}
+func newPlacement(endpoints string) *placement {
+	return &placement{scheme: "http", members: strings.Split(endpoints, ","), client: http.Client{Timeout: requestTimeout}}
 }
 
-func (p *placement) call(ctx context.Context, method, path string, answer any) error {
-	request, err := http.NewRequestWithContext(ctx, method, p.base+path, nil)
+func (p *placement) call(ctx context.Context, method, path string, answer any) (err error) {
+	for _, member := range p.members {
+		if err = p.callMember(ctx, member, method, path, answer); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+func (p *placement) callMember(ctx context.Context, member, method, path string, answer any) error {
+	request, err := http.NewRequestWithContext(ctx, method, p.scheme+"://"+member+"/pd/api/v1/"+path, nil)
 	if err != nil {
 		return err
 	}
@@ -47,13 +59,15 @@ func (p *placement) call(ctx context.Context, method, path string, answer any) e
 }
 
 func (p *placement) healthy(ctx context.Context) bool {
-	var members []struct {
-		Health bool `json:"health"`
+	var leader struct {
+		Name string `json:"name"`
 	}
-	return p.call(ctx, http.MethodGet, "health", &members) == nil && len(members) == 1 && members[0].Health
+	return p.call(ctx, http.MethodGet, "leader", &leader) == nil && leader.Name != ""
 }
 
 type region struct {
+	StartKey     string `json:"start_key"`
+	EndKey       string `json:"end_key"`
 	Leader       *peer  `json:"leader"`
 	Peers        []peer `json:"peers"`
 	PendingPeers []peer `json:"pending_peers"`
@@ -74,8 +88,13 @@ func (p *placement) replicated(ctx context.Context, stores int) bool {
 	if p.call(ctx, http.MethodGet, "regions", &answer) != nil || len(answer.Regions) == 0 {
 		return false
 	}
+	starts := map[string]bool{}
 	for _, region := range answer.Regions {
-		if !region.healthy(stores) {
+		starts[region.StartKey] = true
+	}
+	for _, region := range answer.Regions {
+		// Where no region follows, one has not reported yet.
+		if !region.healthy(stores) || !starts[region.EndKey] {
 			return false
 		}
 	}
@@ -105,14 +124,18 @@ func (p *placement) keepRuleAway(ctx context.Context) {
 }
 
 func (p *placement) dropRule(ctx context.Context) bool {
-	var rules []json.RawMessage
+	var rules []struct {
+		ID string `json:"id"`
+	}
 	if p.call(ctx, http.MethodGet, "config/region-label/rules", &rules) != nil {
 		return false
 	}
-	if len(rules) == 0 {
-		return true
+	for _, rule := range rules {
+		if p.call(ctx, http.MethodDelete, "config/region-label/rule/"+url.PathEscape(rule.ID), nil) != nil {
+			return false
+		}
 	}
-	return p.call(ctx, http.MethodDelete, "config/region-label/rule/keyspaces%2F0", nil) == nil
+	return true
 }
 
 // pause waits, or says false at once when the context ends.

@@ -52,6 +52,12 @@ func parsePod(arguments []string) (storeOptions, error) {
 			return options, misuse("%s %q: HOST:PORT would do", name, address)
 		}
 	}
+	pod, _, _ := strings.Cut(options.advertised, ".")
+	ordinal, err := strconv.Atoi(pod[strings.LastIndexByte(pod, '-')+1:])
+	if err != nil || ordinal > 2 {
+		return options, misuse("--advertise-addr %q: unistore runs as a StatefulSet of three pods", options.advertised)
+	}
+	options.number, options.stores = ordinal+1, 3
 	return options, nil
 }
 

@@ -29,7 +29,7 @@ var served = map[string]bool{
 	"KvPrewrite": true, "KvCommit": true, "KvBatchRollback": true, "KvCleanup": true,
 	"KvPessimisticLock": true, "KVPessimisticRollback": true, "KvTxnHeartBeat": true,
 	"KvCheckTxnStatus": true, "KvScanLock": true, "KvResolveLock": true,
-	"Raft": true, "BatchRaft": true, "Snapshot": true,
+	"Raft": true, "BatchRaft": true, "Snapshot": true, "SplitRegion": true,
 }
 
 func refusal(fullMethod string) error {
@@ -56,12 +56,14 @@ func refuseStream(server interface{}, stream grpc.ServerStream, information *grp
 
 type service struct {
 	tikvpb.TikvServer
-	inner   *tikv.Server
-	regions tikv.RegionManager
-	locks   *lockstore.MemStore
-	storeID uint64
-	pending *pending
-	full    atomic.Bool
+	inner     *tikv.Server
+	regions   tikv.RegionManager
+	locks     *lockstore.MemStore
+	storeID   uint64
+	pending   *pending
+	full      atomic.Bool
+	scans     atomic.Uint64
+	keyspaces bool
 }
 
 func newService(inner *tikv.Server, regions tikv.RegionManager, locks *lockstore.MemStore, storeID uint64) *service {
@@ -93,6 +95,7 @@ func (s *service) KvBatchGet(ctx context.Context, request *kvrpcpb.BatchGetReque
 
 // KvScan stays within its region and leaves values out when asked to.
 func (s *service) KvScan(ctx context.Context, request *kvrpcpb.ScanRequest) (*kvrpcpb.ScanResponse, error) {
+	s.scans.Add(1)
 	region, regionError := s.regions.GetRegionFromCtx(request.Context)
 	if regionError != nil {
 		return &kvrpcpb.ScanResponse{RegionError: regionError}, nil
@@ -132,6 +135,10 @@ func clip(low, high, regionLow, regionHigh []byte) ([]byte, []byte) {
 func (s *service) KvPrewrite(ctx context.Context, request *kvrpcpb.PrewriteRequest) (*kvrpcpb.PrewriteResponse, error) {
 	if s.full.Load() {
 		return &kvrpcpb.PrewriteResponse{RegionError: s.diskFull()}, nil
+	}
+	// The module's messages predate field 21, the API version.
+	if request.Context != nil && bytes.Contains(request.Context.XXX_unrecognized, []byte{0xa8, 0x01, 2}) != s.keyspaces {
+		return &kvrpcpb.PrewriteResponse{Errors: []*kvrpcpb.KeyError{{Abort: "Error(ApiVersionNotMatched)"}}}, nil
 	}
 	if request.UseAsyncCommit {
 		// The client takes min_commit_ts for the answer even where it is 0, so

@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"math"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
+	"strings"
 	"syscall"
 	"time"
 
@@ -31,6 +33,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/resolver"
 )
 
 const (
@@ -56,23 +59,34 @@ func serveStore(options storeOptions) error {
 	if err := logTo(options.logFile()); err != nil {
 		return err
 	}
-	pdClient, err := pd.NewClient([]string{options.pd}, "")
+	listen := net.Listen
+	if options.tls != "" {
+		config, err := loadTLS(options.tls)
+		if err != nil {
+			return err
+		}
+		config.NextProtos = []string{"h2"}
+		resolver.Register(tunnels{config})
+		listen = func(network, address string) (net.Listener, error) { return tls.Listen(network, address, config) }
+	}
+	pdClient, err := pd.NewClient(strings.Split(options.pd, ","), "")
 	if err != nil {
 		return fmt.Errorf("cannot reach PD at %s: %w", options.pd, err)
 	}
-	service, err := openStore(storeConfig(options), pdClient)
+	service, err := openStore(options, pdClient)
 	if err != nil {
 		return fmt.Errorf("cannot open the store in %s: %w", options.dir, err)
 	}
 	if options.diskLimit > 0 {
 		go service.watchDisk(options.dir, options.diskLimit)
 	}
-	listener, err := net.Listen("tcp", options.address)
+	service.keyspaces = options.keyspaces
+	listener, err := listen("tcp", options.address)
 	if err != nil {
 		return err
 	}
 	server := newGrpcServer(service)
-	go serveStatus(options.status)
+	go serveStatus(options.status, service)
 	go func() {
 		// What was acknowledged is on disk (sync writes), and SIGKILL is what
 		// tests do all day: ending at once is the path that is proven.
@@ -101,9 +115,12 @@ func newGrpcServer(service *service) *grpc.Server {
 }
 
 // serveStatus answers 200 on /status once the store serves.
-func serveStatus(address string) {
+func serveStatus(address string, service *service) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/status", func(writer http.ResponseWriter, _ *http.Request) { writer.WriteHeader(http.StatusOK) })
+	mux.HandleFunc("/metrics", func(writer http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(writer, "tikv_grpc_msg_duration_seconds_count{type=\"kv_scan\"} %d\n", service.scans.Load())
+	})
 	if err := http.ListenAndServe(address, mux); err != nil {
 		fmt.Fprintf(os.Stderr, "cairn-tikv-dev: status at %s: %v\n", address, err)
 		os.Exit(1)
@@ -170,7 +187,12 @@ func raftConfig(conf *config.Config, snapshots string) *raftstore.Config {
 	return raftConf
 }
 
-func openStore(conf *config.Config, pdClient pd.Client) (*service, error) {
+func openStore(options storeOptions, pdClient pd.Client) (*service, error) {
+	isNew, err := beginFounding(options.dir)
+	if err != nil {
+		return nil, err
+	}
+	conf := storeConfig(options)
 	root := conf.Engine.DBPath
 	kvPath, raftPath, snapshots := filepath.Join(root, "kv"), filepath.Join(root, "raft"), filepath.Join(root, "snap")
 	for _, folder := range []string{kvPath, raftPath, snapshots} {
@@ -201,7 +223,13 @@ func openStore(conf *config.Config, pdClient pd.Client) (*service, error) {
 		return nil, fmt.Errorf("the locks cannot be restored: %w", err)
 	}
 	opened := raftDB.GetVLogOffset()
-	inner := raftstore.NewRaftInnerServer(conf, raftstore.NewEngines(bundle, raftDB, kvPath, raftPath), raftConfig(conf, snapshots))
+	engines := raftstore.NewEngines(bundle, raftDB, kvPath, raftPath)
+	if isNew {
+		if err := found(options, engines, pdClient); err != nil {
+			return nil, err
+		}
+	}
+	inner := raftstore.NewRaftInnerServer(conf, engines, raftConfig(conf, snapshots))
 	inner.Setup(pdClient)
 	router := inner.GetRaftstoreRouter()
 	store := tikv.NewMVCCStore(&conf.Config, bundle, root, safePoint, raftstore.NewDBWriter(conf, router), pdClient)

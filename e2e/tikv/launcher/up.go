@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -16,7 +17,6 @@ import (
 )
 
 const (
-	formTries    = 4
 	startTimeout = 2 * time.Minute
 	stopTimeout  = 5 * time.Second
 )
@@ -55,7 +55,17 @@ func up(options upOptions) error {
 	revive := make(chan os.Signal, 1)
 	signal.Notify(revive, syscall.SIGHUP)
 
-	s := &supervisor{layout: plan, options: options, placement: newPlacement(plan.pd())}
+	s := &supervisor{layout: plan, options: options, placement: newPlacement(plan.pdEndpoints())}
+	if plan.TLS {
+		if !plan.Formed {
+			err = writeCertificates(plan.path("tls"))
+		}
+		config, loading := loadTLS(plan.path("tls"))
+		if err := errors.Join(err, loading); err != nil {
+			return err
+		}
+		s.placement.scheme, s.placement.client.Transport = "https", &http.Transport{TLSClientConfig: config}
+	}
 	s.plan()
 	defer s.stop()
 	if err := s.form(ctx); err != nil {
@@ -65,7 +75,7 @@ func up(options upOptions) error {
 		return err
 	}
 	go s.placement.keepRuleAway(ctx)
-	fmt.Printf("ready pd=%s\n", plan.pd())
+	fmt.Printf("ready pd=%s\n", plan.pdEndpoints())
 	return s.watch(ctx, revive)
 }
 
@@ -83,69 +93,34 @@ func lockFolder(path string) (*os.File, error) {
 }
 
 func (s *supervisor) plan() {
-	l := s.layout
-	s.processes = []*process{{
-		name: "pd", address: l.pd(), program: s.options.pdServer, output: l.path("pd.out"),
-		arguments: []string{
-			"--name=pd0", "--data-dir=" + l.path("pd"), "--log-file=" + l.path("pd.log"), "--config=" + l.path("pd.toml"),
-			"--client-urls=http://" + l.pd(), "--peer-urls=http://" + l.pdPeers(),
-		},
-	}}
-	for i := 1; i <= l.Stores; i++ {
-		s.processes = append(s.processes, &process{
-			name: storeName(i), address: l.store(i), program: s.options.own, output: l.path(storeName(i) + ".out"),
-			arguments: []string{
-				"store", "--dir=" + l.path(storeName(i)), "--pd=" + l.pd(), "--addr=" + l.store(i),
-				"--status-addr=" + l.storeStatus(i), fmt.Sprintf("--disk-limit=%d", s.options.diskLimit),
-			},
-			environment: []string{"GOMEMLIMIT=" + fmt.Sprint(s.options.memory), "GOMAXPROCS=2"},
-		})
+	s.processes = nil
+	for i := range s.layout.pds() {
+		s.processes = append(s.processes, s.pdProcess(i))
+	}
+	for i := 1; i <= s.layout.Stores; i++ {
+		s.processes = append(s.processes, s.storeProcess(i))
 	}
 	s.fallen = make(chan *process, 16*len(s.processes))
 }
 
-func (s *supervisor) pdConfig() string {
-	return fmt.Sprintf(`[log]
-level = "warn"
-[log.file]
-max-size = %d
-max-backups = %d
-[schedule]
-max-store-down-time = "24h"
-patrol-region-interval = "100ms"
-[replication]
-max-replicas = %d
-`, logFileMiB, logFiles, s.layout.Stores)
-}
-
-// form starts everything and waits for the voters. Now and then a store panics
-// while the first replicas are made; a cluster that never had data is then
-// wiped and started again.
+// form starts everything and waits for the voters.
 func (s *supervisor) form(ctx context.Context) error {
-	if err := os.WriteFile(s.layout.path("pd.toml"), []byte(s.pdConfig()), 0o644); err != nil {
+	if err := s.writeConfigs(); err != nil {
 		return err
 	}
-	for try := 1; ; try++ {
-		if !s.layout.Formed {
-			if err := s.layout.wipe(); err != nil {
-				return err
-			}
-		}
-		err := s.startFallen(ctx)
-		if err == nil {
-			err = s.awaitVoters(ctx)
-		}
-		if err == nil {
-			s.layout.Formed = true
-			return errors.Join(s.layout.save(), s.saveState())
-		}
-		if ctx.Err() != nil || s.layout.Formed || try == formTries {
+	if !s.layout.Formed {
+		if err := s.layout.wipe(); err != nil {
 			return err
 		}
-		fmt.Fprintf(os.Stderr, "cairn-tikv-dev: the fresh cluster did not form (%v); starting again, %d of %d\n", err, try+1, formTries)
-		s.stop()
-		s.plan()
 	}
+	if err := s.startFallen(ctx); err != nil {
+		return err
+	}
+	if err := s.awaitVoters(ctx); err != nil {
+		return err
+	}
+	s.layout.Formed = true
+	return errors.Join(s.layout.save(), s.saveState())
 }
 
 // startFallen starts whatever does not run, PD first, and waits until each serves.
@@ -158,8 +133,11 @@ func (s *supervisor) startFallen(ctx context.Context) error {
 			return err
 		}
 		serves := s.placement.healthy
-		if i > 0 {
-			serves = func(ctx context.Context) bool { return storeServes(ctx, s.layout.storeStatus(i)) }
+		if store := i + 1 - s.layout.pds(); store > 0 {
+			serves = func(ctx context.Context) bool { return storeServes(ctx, s.layout.storeStatus(store)) }
+		} else if store < 0 {
+			// A PD serves only together with the others.
+			continue
 		}
 		// The first store bootstraps the cluster: the others join it, so one
 		// after the other.
@@ -174,8 +152,8 @@ func (s *supervisor) startFallen(ctx context.Context) error {
 }
 
 func storeServes(ctx context.Context, status string) bool {
-	store := &placement{base: "http://" + status + "/", client: http.Client{Timeout: requestTimeout}}
-	return store.call(ctx, http.MethodGet, "status", nil) == nil
+	connection, err := (&net.Dialer{Timeout: requestTimeout}).DialContext(ctx, "tcp", status)
+	return err == nil && connection.Close() == nil
 }
 
 func (s *supervisor) awaitVoters(ctx context.Context) error {
@@ -266,7 +244,7 @@ type processState struct {
 }
 
 func (s *supervisor) saveState() error {
-	now := state{Supervisor: os.Getpid(), PD: s.layout.pd()}
+	now := state{Supervisor: os.Getpid(), PD: s.layout.pdEndpoints()}
 	for _, process := range s.processes {
 		now.Processes = append(now.Processes, processState{process.name, process.pid(), process.address})
 	}
