@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cairn-cluster
-description: One BlockchainCluster, from a preset and your values, and a small TiKV for it if you ask
+description: One BlockchainCluster, from a preset and your values, and optionally a small TiKV and a Prometheus for it
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -31,3 +31,17 @@ tikv:
       limits: {memory: 2Gi}
   networkPolicy:
     enabled: true
+
+# A small Prometheus, for a cluster that has none. It scrapes the validators of these values and the operator, and
+# evaluates their alerts. It keeps two days, and loses them with its pod.
+prometheus:
+  enabled: false
+  image: prom/prometheus:v2.53.5
+  # The headless Service of the operator's chart, as NAME.NAMESPACE.
+  operatorService: cairn-operator-replicas.cairn-system
+  resources:
+    requests: {cpu: 50m, memory: 256Mi}
+  podSecurityContext:
+    runAsNonRoot: true
+    runAsUser: 65534
+    seccompProfile: {type: RuntimeDefault}

@@ -32,5 +32,3 @@ annotations:
       image: ghcr.io/cairndb/cairn-operator:0.1.0
     - name: cairn
       image: ghcr.io/cairndb/cairn:0.1.0
-    - name: prometheus
-      image: prom/prometheus:v2.53.5

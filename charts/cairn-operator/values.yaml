@@ -101,16 +101,6 @@ prometheusRule:
   enabled: false
   labels: {}
 
-# Runs a small Prometheus, for a cluster that has none. It scrapes the operator and all ledgers, and evaluates their
-# alerts. It keeps two days, and loses them with its pod. A ledger admits it in spec.networkPolicy.metricsFrom.
-prometheus:
-  enabled: false
-  image:
-    repository: prom/prometheus
-    tag: v2.53.5
-  resources:
-    requests: {cpu: 50m, memory: 256Mi}
-
 # Creates a ConfigMap for each Grafana dashboard, which Grafana's sidecar imports. docs/guides/monitoring.md shows
 # the dashboards.
 dashboards:

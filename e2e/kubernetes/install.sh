@@ -126,19 +126,19 @@ give_servers() {
   fi
   load "$servers"/*.tar
   for server in pd tikv prometheus; do
-    image=$(sed -n "s|^ *image: \(.*/$server:.*\)|\1|p" charts/{cairn-tikv,cairn-operator}/Chart.yaml)
+    image=$(sed -n "s|^ *image: \(.*/$server:.*\)|\1|p" charts/{cairn-tikv,cairn-cluster}/values.yaml)
     "$scripts/cluster.sh" tag "cairn.test/$server:1" "docker.io/$image"
   done
 }
 
 charts() {
-  local there prometheus=()
-  if [ "$backend" = tikv ]; then prometheus=(--set prometheus.enabled=true); fi
+  local there dashboards=()
+  if [ "$backend" = tikv ]; then dashboards=(--set dashboards.enabled=true); fi
   step "installing the charts cairn-crds and cairn-operator"
   there=$(kubectl --namespace cairn-system get deployment cairn-operator --ignore-not-found --output name 2>/dev/null || true)
   helm upgrade --install cairn-crds charts/cairn-crds >/dev/null
   # `helm upgrade` does not update a chart's crds/ folder; cairn-crds has the CRDs among its templates.
-  helm upgrade --install cairn-operator charts/cairn-operator --namespace cairn-system --create-namespace "${prometheus[@]}" \
+  helm upgrade --install cairn-operator charts/cairn-operator --namespace cairn-system --create-namespace "${dashboards[@]}" \
     --set "image.repository=$repository/cairn-operator" --set "image.tag=$(tag_of cairn-operator)" \
     --set "validatorImage.repository=$repository/cairn" --set "validatorImage.tag=$(tag_of cairn)" >/dev/null
   # On an existing cluster the tag stays the same when the image changes, so the pods must be restarted.
@@ -160,14 +160,14 @@ require_same_backend() {
 }
 
 install_federation_on_tikv() {
-  local values=preset=tikv-small,tikv.enabled=true
+  local values=preset=tikv-small,tikv.enabled=true,prometheus.enabled=true
   [ "$whose" = existing ] || give_servers
-  step "creating PD, stores and a federation of four: helm install bikes charts/cairn-cluster --set $values"
+  step "creating PD, stores, Prometheus and a federation of four: helm install bikes charts/cairn-cluster --set $values"
   [ "$whose" = existing ] || values+=",spec.image.repository=$repository/cairn,spec.image.tag=$(tag_of cairn)"
   [[ ${CAIRN_CLUSTER_NETWORK:-} != *:* ]] || values+=",tikv.listenAddress=[::]"
   helm upgrade --install bikes charts/cairn-cluster --reset-then-reuse-values --set "$values" >/dev/null
-  kubectl --namespace cairn-system rollout status deployment/cairn-operator-prometheus --timeout=180s >/dev/null ||
-    die "Prometheus does not start: kubectl --namespace cairn-system describe pods"
+  kubectl rollout status deployment/bikes-prometheus --timeout=180s >/dev/null ||
+    die "Prometheus does not start: kubectl describe pods bikes-prometheus"
 }
 
 apply_federation() {

@@ -17,11 +17,3 @@ storage:
     size: 2Gi
   retention:
     whenDeleted: Retain
-networkPolicy:
-  # The Prometheus of the operator's chart, or one in the namespace `monitoring`.
-  metricsFrom:
-    - namespaceSelector:
-        matchExpressions:
-          - {key: kubernetes.io/metadata.name, operator: In, values: [cairn-system, monitoring]}
-      podSelector:
-        matchLabels: {app.kubernetes.io/name: prometheus}

@@ -1,16 +1,5 @@
 {{- $name := .Values.name | default .Release.Name }}
-{{- $spec := dict }}
-{{- if ne .Values.preset "none" }}
-{{- $spec = .Files.Get (printf "presets/%s.yaml" .Values.preset) | fromYaml }}
-{{- end }}
-{{- with .Subcharts.tikv }}
-{{- if or ($.Values.spec.tikv).pdEndpoints ($.Values.spec.tikv).tls }}
-{{- fail "tikv.enabled installs a TiKV without TLS, and spec.tikv describes another one: remove tikv.enabled, or spec.tikv.pdEndpoints and spec.tikv.tls" }}
-{{- end }}
-{{- $tikv := dict "pdEndpoints" (include "cairn-tikv.pdEndpoints" . | splitList ",") "keyPrefix" $name "plaintext" true }}
-{{- $spec = mergeOverwrite $spec (dict "tikv" $tikv "order" (dict "type" "TiKV") "store" (dict "type" "TiKV")) }}
-{{- end }}
-{{- $spec = mergeOverwrite $spec (deepCopy .Values.spec) }}
+{{- $spec := include "cairn-cluster.spec" . | fromYaml }}
 {{- if not (or $spec.validators $spec.observers) }}
 {{- fail "spec.validators is empty: name at least one, as `--set spec.validators[0].name=alice`, or take a preset" }}
 {{- end }}

@@ -35,6 +35,12 @@ spec:
   {{- if not $isSingle }}
   # No PD is ready before two of them run.
   podManagementPolicy: Parallel
+  {{- if .Values.pd.join }}
+  # A restart of one of the other two would end their quorum.
+  updateStrategy: {type: OnDelete}
+  {{- else }}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
+  {{- end }}
   {{- end }}
   selector:
     matchLabels: {{- include "cairn-tikv.selector" (dict "component" "pd" "root" .) | nindent 6 }}
@@ -57,7 +63,7 @@ spec:
             - --advertise-peer-urls=http://$(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc:2380
             {{- if $isSingle }}
             {{- else if .Values.pd.join }}
-            - --join=http://{{ include "cairn-tikv.pdEndpoints" . | replace "," ",http://" }}
+            - --join=http://{{ $name }}.{{ .Release.Namespace }}.svc:2379
             {{- else }}
             - --initial-cluster={{ range $number, $host := $hosts }}{{ if $number }},{{ end }}{{ $name }}-{{ $number }}=http://{{ $host }}:2380{{ end }}
             {{- end }}

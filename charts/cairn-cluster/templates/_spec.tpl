@@ -1,0 +1,15 @@
+{{/* The spec of the ledger: the preset, then the chart's own TiKV, then `spec`. */}}
+{{- define "cairn-cluster.spec" -}}
+{{- $spec := dict }}
+{{- if ne .Values.preset "none" }}
+{{- $spec = .Files.Get (printf "presets/%s.yaml" .Values.preset) | fromYaml }}
+{{- end }}
+{{- with .Subcharts.tikv }}
+{{- if or ($.Values.spec.tikv).pdEndpoints ($.Values.spec.tikv).tls }}
+{{- fail "tikv.enabled installs a TiKV without TLS, and spec.tikv describes another one: remove tikv.enabled, or spec.tikv.pdEndpoints and spec.tikv.tls" }}
+{{- end }}
+{{- $tikv := dict "pdEndpoints" (include "cairn-tikv.pdEndpoints" . | splitList ",") "keyPrefix" ($.Values.name | default $.Release.Name) "plaintext" true }}
+{{- $spec = mergeOverwrite $spec (dict "tikv" $tikv "order" (dict "type" "TiKV") "store" (dict "type" "TiKV")) }}
+{{- end }}
+{{- mergeOverwrite $spec .Values.spec | toYaml }}
+{{- end }}
