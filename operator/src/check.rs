@@ -255,14 +255,14 @@ fn choose_backends(checked: &mut Checked, cluster: &BlockchainCluster, observed:
 fn rivals(cluster: &BlockchainCluster, observed: &Observed) -> Option<Refusal> {
     let spec = &cluster.spec;
     let uses_tikv = spec.order.kind == OrderKind::TiKV || spec.store.kind == StoreKind::TiKV;
-    let prefix = spec.tikv.as_ref().filter(|_| uses_tikv).map(|tikv| &tikv.key_prefix)?;
+    let range = spec.tikv.as_ref().filter(|_| uses_tikv)?.key_range();
     let rival = observed.prefix_rivals.first()?;
     Some(Refusal {
         reason: "PrefixConflict",
         condition: "SpecValid",
         field: "spec.tikv.keyPrefix".into(),
         message: format!(
-            "the cluster {rival} uses the prefix {prefix} in this TiKV cluster: each ledger needs its own"
+            "the cluster {rival} uses {range} in this TiKV cluster: each ledger needs its own"
         ),
     })
 }

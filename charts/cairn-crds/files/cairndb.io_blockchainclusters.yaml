@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: b16050edc129a31f3347a951ff247aa8
+    cairndb.io/schema-hash: 23bf4586df6d6bb950f1f59e1ab04dc7
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -714,6 +714,8 @@ spec:
                   log_format:
                     maxLength: 1024
                     type: string
+                  log_wait_ms:
+                    type: integer
                   member_key:
                     maxLength: 1024
                     type: string
@@ -731,6 +733,9 @@ spec:
                     type: string
                   tikv:
                     properties:
+                      keyspace:
+                        maxLength: 1024
+                        type: string
                       pd:
                         items:
                           maxLength: 1024
@@ -765,6 +770,8 @@ spec:
                   rule: "!has(self.peers)"
                 - message: "config.order is written by the operator: set spec.order instead"
                   rule: "!has(self.order)"
+                - message: "config.log_wait_ms is written by the operator: set spec.logWait instead"
+                  rule: "!has(self.log_wait_ms)"
                 - message: "config.store is written by the operator: set spec.store instead"
                   rule: "!has(self.store)"
                 - message: "config.log_format is written by the operator: it is always json"
@@ -773,8 +780,8 @@ spec:
                   rule: "!has(self.api) || !has(self.api.tls)"
                 - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
                   rule: "!has(self.api) || !has(self.api.keys)"
-                - message: "config.tikv: pd, prefix and tls are written by the operator: set spec.tikv instead; only collect_garbage can be set here"
-                  rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.tls))"
+                - message: "config.tikv: pd, prefix, keyspace and tls are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
+                  rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))"
               federation:
                 description: The validators of this ledger that other organisations run. None by default.
                 properties:
@@ -1045,6 +1052,13 @@ spec:
                   rule: >-
                     has(self.keysSecretName) || !has(self.ledgers) || self.ledgers.all(l,
                     !has(l.apiKey))
+              logWait:
+                description: "How long a proposer waits for the log to order a batch: 1ms to 500ms; see docs/guides/tikv.md#when-tikv-orders. A change restarts the validators, one at a time. 50ms by default."
+                maxLength: 16
+                type: string
+                x-kubernetes-validations:
+                - message: must be 1ms to 500ms, for example "200ms"
+                  rule: self.matches('^([1-9][0-9]?|[1-4][0-9]{2}|500)ms$')
               monitoring:
                 default:
                   podMonitor: false
@@ -1419,6 +1433,8 @@ spec:
                       log_format:
                         maxLength: 1024
                         type: string
+                      log_wait_ms:
+                        type: integer
                       member_key:
                         maxLength: 1024
                         type: string
@@ -1436,6 +1452,9 @@ spec:
                         type: string
                       tikv:
                         properties:
+                          keyspace:
+                            maxLength: 1024
+                            type: string
                           pd:
                             items:
                               maxLength: 1024
@@ -1470,6 +1489,8 @@ spec:
                       rule: "!has(self.peers)"
                     - message: "config.order is written by the operator: set spec.order instead"
                       rule: "!has(self.order)"
+                    - message: "config.log_wait_ms is written by the operator: set spec.logWait instead"
+                      rule: "!has(self.log_wait_ms)"
                     - message: "config.store is written by the operator: set spec.store instead"
                       rule: "!has(self.store)"
                     - message: "config.log_format is written by the operator: it is always json"
@@ -1478,8 +1499,8 @@ spec:
                       rule: "!has(self.api) || !has(self.api.tls)"
                     - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
                       rule: "!has(self.api) || !has(self.api.keys)"
-                    - message: "config.tikv: pd, prefix and tls are written by the operator: set spec.tikv instead; only collect_garbage can be set here"
-                      rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.tls))"
+                    - message: "config.tikv: pd, prefix, keyspace and tls are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
+                      rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))"
                   egressPorts:
                     description: >-
                       Further TCP ports that the NetworkPolicy lets observers connect to. Open
@@ -1502,7 +1523,7 @@ spec:
                   keySecret:
                     description: >-
                       A Secret with the private key that all replicas share, as "cairn key new"
-                      writes it. The validators of this object admit it by themselves.
+                      writes it. The validators of this object admit it by themselves. It is required.
                     properties:
                       key:
                         description: The key in the Secret.
@@ -2289,12 +2310,12 @@ spec:
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
-                required:
-                - keySecret
                 type: object
                 x-kubernetes-validations:
+                - message: "observers need keySecret, and kubectl scale changes only the number of observers. Validators are added and removed by name: edit spec.validators, or run kubectl cairn members add LEDGER NAME. spec.suspend stops all of them"
+                  rule: has(self.keySecret)
                 - message: "sinks.postgres.resolve submits transactions: set forwardWrites to true"
-                  rule: self.forwardWrites || !has(self.sinks.postgres) || !self.sinks.postgres.resolve
+                  rule: "!has(self.sinks) || self.forwardWrites || !has(self.sinks.postgres) || !self.sinks.postgres.resolve"
               order:
                 default:
                   type: Raft
@@ -2604,6 +2625,13 @@ spec:
                       rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                     - message: "keyPrefix is immutable: the ledger's data has this prefix"
                       rule: self == oldSelf
+                  keyspace:
+                    description: "An existing keyspace, which a TiKV with storage.api-version = 2 needs: 1 to 64 letters, digits, - and _. None by default. Cannot be added, changed or removed."
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a keyspace must be 1 to 64 letters, digits, - and _, for example "ledgers"
+                      rule: self.matches('^[-A-Za-z0-9_]+$')
                   pdEndpoints:
                     description: "Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the others."
                     items:
@@ -2643,6 +2671,10 @@ spec:
                 x-kubernetes-validations:
                 - message: "set exactly one of tls and plaintext: true; plaintext is for networks that you trust"
                   rule: has(self.tls) != self.plaintext
+                - message: "keyspace is immutable, because it says where the ledger's data is: restore a backup into another object instead"
+                  rule: >-
+                    has(self.keyspace) == has(oldSelf.keyspace) && (!has(self.keyspace) ||
+                    self.keyspace == oldSelf.keyspace)
               tolerations:
                 description: Taints that the validators tolerate. None by default.
                 items:
@@ -3137,7 +3169,7 @@ spec:
               rule: "!has(self.observers) || !self.validators.exists(v, v.name.startsWith('observers'))"
             - fieldPath: .observers.keySecret
               message: "this is a validator's member key: make another for the observers with cairn key new"
-              rule: "!has(self.observers) || !self.validators.exists(v, has(v.memberKeySecret) && v.memberKeySecret.name == self.observers.keySecret.name && v.memberKeySecret.key == self.observers.keySecret.key)"
+              rule: "!has(self.observers) || !has(self.observers.keySecret) || !self.validators.exists(v, has(v.memberKeySecret) && v.memberKeySecret.name == self.observers.keySecret.name && v.memberKeySecret.key == self.observers.keySecret.key)"
             - fieldPath: .storage
               message: "storageClassName is immutable for validators that exist: their volumes cannot be moved; only new validators can have another class"
               rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? (has(v.storage.storageClassName) ? v.storage.storageClassName : '(default)') : (has(self.storage.data.storageClassName) ? self.storage.data.storageClassName : '(default)')) == (has(o.storage) ? (has(o.storage.storageClassName) ? o.storage.storageClassName : '(default)') : (has(oldSelf.storage.data.storageClassName) ? oldSelf.storage.data.storageClassName : '(default)'))))"

@@ -44,11 +44,11 @@ impl Backend {
         Self { order: spec.order.kind, store: spec.store.kind, tikv: spec.tikv.clone() }
     }
 
-    /// Whether both have the same log, or none. Another prefix in TiKV is another log.
+    /// Whether both have the same log, or none. Another prefix or keyspace in TiKV is another log.
     fn has_order_of(&self, other: &Self) -> bool {
-        let prefixes = self.tikv.as_ref().zip(other.tikv.as_ref());
-        let is_same_prefix = prefixes.is_some_and(|(a, b)| a.key_prefix == b.key_prefix);
-        self.order == other.order && (self.order != OrderKind::TiKV || is_same_prefix)
+        let both = self.tikv.as_ref().zip(other.tikv.as_ref());
+        let is_same_range = both.is_some_and(|(a, b)| a.key_range() == b.key_range());
+        self.order == other.order && (self.order != OrderKind::TiKV || is_same_range)
     }
 
     /// This order beside the store of the spec. The store's TiKV follows the spec at any time.
@@ -248,6 +248,7 @@ fn tikv_in(config: &Value, template: &Value) -> Option<TikvSpec> {
     Some(TikvSpec {
         pd_endpoints: serde_json::from_value(tikv["pd"].clone()).ok()?,
         key_prefix: tikv["prefix"].as_str()?.to_owned(),
+        keyspace: tikv["keyspace"].as_str().map(str::to_owned),
         tls: secret.map(|name| TikvTlsSpec { secret_name: name.to_owned() }),
         plaintext: secret.is_none(),
     })

@@ -54,6 +54,9 @@ pub(super) fn refusals(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
             refuse("spec.fencedValidators", format!("{name} is not in spec.validators"));
         }
     }
+    if spec.log_wait.is_some() && spec.log_wait_ms().is_none() {
+        refuse("spec.logWait", "must be 1ms to 500ms".into());
+    }
     let uses_tikv = spec.order.kind == OrderKind::TiKV || spec.store.kind == StoreKind::TiKV;
     if uses_tikv != spec.tikv.is_some() {
         let fine = "must be set if spec.order or spec.store is of type TiKV, and only then";

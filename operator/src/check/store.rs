@@ -65,20 +65,20 @@ fn step(
 ) -> (Backend, Option<String>) {
     let with_blocks = has.tikv.as_ref().filter(|_| is_mixed || has.store == StoreKind::TiKV);
     if let Some((old, new)) = with_blocks.zip(wanted.tikv.as_ref())
-        && old.key_prefix != new.key_prefix
+        && old.key_range() != new.key_range()
     {
         let why = format!(
-            "blocks are still under the prefix {}: remove tikv, and wait until status.store is Embedded",
-            old.key_prefix
+            "blocks are still under {}: remove tikv, and wait until status.store is Embedded",
+            old.key_range()
         );
         return (has.clone(), Some(why));
     }
     // Log and store share one prefix, and a validator keeps its log while a change of the order is held.
     if let Some((old, new)) = has.tikv.as_ref().zip(wanted.tikv.as_ref())
-        && old.key_prefix != new.key_prefix
+        && old.key_range() != new.key_range()
         && [has.order, wanted.order] == [OrderKind::TiKV; 2]
     {
-        let why = format!("their log is still under the prefix {}", old.key_prefix);
+        let why = format!("their log is still under {}", old.key_range());
         return (has.clone(), Some(why));
     }
     let held = obstacle.filter(|_| has.store != wanted.store).map(str::to_owned);

@@ -1,5 +1,7 @@
 //! Where the ordered log and the blocks are stored: by the validators, or in a TiKV cluster.
 
+use std::fmt;
+
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -94,7 +96,7 @@ impl From<StoreKind> for StoreState {
 /// An existing TiKV cluster. Exactly one of tls and plaintext must be set.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = rules::tls_or_plaintext())]
+#[x_kube(validation = rules::tls_or_plaintext(), validation = rules::keyspace_stays())]
 pub struct TikvSpec {
     /// Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the
     /// others.
@@ -106,6 +108,12 @@ pub struct TikvSpec {
     #[x_kube(validation = rules::key_prefix())]
     #[x_kube(validation = rules::immutable("keyPrefix", "the ledger's data has this prefix"))]
     pub key_prefix: String,
+    /// An existing keyspace, which a TiKV with storage.api-version = 2 needs: 1 to 64 letters, digits, - and _.
+    /// None by default. Cannot be added, changed or removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    #[x_kube(validation = rules::keyspace())]
+    pub keyspace: Option<String>,
     /// TLS for connections to PD and TiKV.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<TikvTlsSpec>,
@@ -113,6 +121,28 @@ pub struct TikvSpec {
     /// the data. False by default.
     #[serde(default)]
     pub plaintext: bool,
+}
+
+impl TikvSpec {
+    /// Where the ledger's keys are in this TiKV cluster.
+    #[must_use]
+    pub fn key_range(&self) -> KeyRange<'_> {
+        KeyRange { keyspace: self.keyspace.as_deref(), prefix: &self.key_prefix }
+    }
+}
+
+/// The keys of one ledger. Ranges that differ have no key in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyRange<'a> {
+    keyspace: Option<&'a str>,
+    prefix: &'a str,
+}
+
+impl fmt::Display for KeyRange<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the prefix {}", self.prefix)?;
+        self.keyspace.map_or(Ok(()), |name| write!(f, " of the keyspace {name}"))
+    }
 }
 
 /// TLS for connections to PD and TiKV.

@@ -11,14 +11,15 @@ use super::{SecretKeyRef, ServiceSpec, SinksSpec, VolumeSpec, rules, schemas, sp
 /// The observers that this object runs.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = rules::resolver_may_write())]
+#[x_kube(validation = rules::observers_have_a_key(), validation = rules::resolver_may_write())]
 pub struct ObserversSpec {
     /// Number of pods: 0 to 32. kubectl scale and a HorizontalPodAutoscaler set it. 1 by default.
     #[serde(default = "one")]
     #[schemars(range(min = 0, max = 32))]
     pub replicas: u32,
     /// A Secret with the private key that all replicas share, as "cairn key new" writes it. The validators of
-    /// this object admit it by themselves.
+    /// this object admit it by themselves. It is required.
+    #[schemars(with = "Option<SecretKeyRef>")]
     pub key_secret: SecretKeyRef,
     /// Validators to fetch blocks from, besides those of spec.validators and spec.federation.members. An
     /// object without validators needs at least one. None by default.

@@ -204,6 +204,30 @@ pub(super) fn key_prefix() -> Rule {
     )
 }
 
+/// The names that PD accepts.
+pub(super) fn keyspace() -> Rule {
+    rule(
+        "self.matches('^[-A-Za-z0-9_]+$')",
+        "a keyspace must be 1 to 64 letters, digits, - and _, for example \"ledgers\"",
+    )
+}
+
+/// Also immutable if it is absent.
+pub(super) fn keyspace_stays() -> Rule {
+    rule(
+        "has(self.keyspace) == has(oldSelf.keyspace) && (!has(self.keyspace) || self.keyspace == oldSelf.keyspace)",
+        "keyspace is immutable, because it says where the ledger's data is: restore a backup into another object instead",
+    )
+}
+
+/// The range of the validator's `log_wait_ms`, which ends at `cairn_direct::LOG_WAIT_MAX`.
+pub(super) fn log_wait() -> Rule {
+    rule(
+        "self.matches('^([1-9][0-9]?|[1-4][0-9]{2}|500)ms$')",
+        "must be 1ms to 500ms, for example \"200ms\"",
+    )
+}
+
 /// A field that cannot be changed.
 pub(super) fn immutable(field: &str, instead: &str) -> Rule {
     rule("self == oldSelf", &format!("{field} is immutable: {instead}"))
@@ -443,7 +467,7 @@ pub(super) fn pod_metadata_is_ours() -> Vec<Rule> {
 }
 
 /// Fields of `config` that the operator writes, their types, and what to set instead.
-pub(super) const CONFIG_FIELDS: [(&str, &str, &str); 12] = [
+pub(super) const CONFIG_FIELDS: [(&str, &str, &str); 13] = [
     ("name", "string", "set spec.validators instead"),
     ("data", "string", "set spec.storage instead"),
     ("genesis", "string", "set spec.bootstrap instead"),
@@ -452,6 +476,7 @@ pub(super) const CONFIG_FIELDS: [(&str, &str, &str); 12] = [
     ("listen", "object", "set spec.api instead"),
     ("peers", "object", "set spec.federation.members instead"),
     ("order", "string", "set spec.order instead"),
+    ("log_wait_ms", "integer", "set spec.logWait instead"),
     ("store", "string", "set spec.store instead"),
     ("log_format", "string", "it is always json"),
     ("api.tls", "object", "set spec.api.tls instead"),
@@ -468,8 +493,8 @@ pub(super) fn config_fields_are_ours() -> Vec<Rule> {
         rule(&there, &format!("config.{field} is written by the operator: {instead}"))
     };
     let tikv = rule(
-        "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.tls))",
-        "config.tikv: pd, prefix and tls are written by the operator: set spec.tikv instead; only collect_garbage can be set here",
+        "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))",
+        "config.tikv: pd, prefix, keyspace and tls are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here",
     );
     CONFIG_FIELDS.into_iter().map(one).chain([tikv]).collect()
 }

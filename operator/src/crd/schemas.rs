@@ -53,7 +53,7 @@ pub(super) fn config(_: &mut SchemaGenerator) -> Schema {
         };
     }
     top.insert("api".into(), open(api.into()));
-    let tikv = [("pd", "array"), ("prefix", "string"), ("tls", "object")];
+    let tikv = [("pd", "array"), ("prefix", "string"), ("keyspace", "string"), ("tls", "object")];
     let tikv: serde_json::Map<_, _> = tikv
         .into_iter()
         .map(|(field, kind)| match kind {

@@ -60,6 +60,14 @@ pub struct ShardedLedgerSpec {
     pub backup_schedule: Option<Value>,
 }
 
+impl ShardedLedgerSpec {
+    /// The URLs of a shard from outside.
+    #[must_use]
+    pub fn external_urls_of(&self, shard: &str) -> Vec<String> {
+        self.external_urls.iter().map(|it| it.replace("{shard}", shard)).collect()
+    }
+}
+
 /// The differences of one shard.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ShardOverride {
@@ -90,7 +98,7 @@ pub struct ShardedLedgerStatus {
     /// The shards, in their order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shards: Vec<ShardStatus>,
-    /// The conditions Ready, Reconciling and Stalled.
+    /// The conditions Ready, Reconciling, Stalled and Restorable.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schemas::conditions")]
     pub conditions: Vec<Condition>,

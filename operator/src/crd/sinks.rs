@@ -24,6 +24,16 @@ pub struct SinksSpec {
 }
 
 impl SinksSpec {
+    /// The field that has the sink with one of [`Self::names`].
+    #[must_use]
+    pub fn field_of(sink: &str) -> String {
+        match sink.split_once('.') {
+            Some(("webhook", name)) => format!("webhooks[{name}]"),
+            Some((kind, name)) => format!("{kind}[{name}]"),
+            None => "postgres".to_owned(),
+        }
+    }
+
     /// The names under which an observer reports these sinks.
     #[must_use]
     pub fn names(&self) -> Vec<String> {

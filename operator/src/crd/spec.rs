@@ -108,6 +108,13 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub order: OrderSpec,
 
+    /// How long a proposer waits for the log to order a batch: 1ms to 500ms; see
+    /// docs/guides/tikv.md#when-tikv-orders. A change restarts the validators, one at a time. 50ms by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16))]
+    #[x_kube(validation = rules::log_wait())]
+    pub log_wait: Option<String>,
+
     /// Where blocks and state are stored. After a change each validator copies them while it votes.
     #[serde(default)]
     pub store: StoreSpec,
@@ -229,6 +236,17 @@ impl BlockchainClusterSpec {
     #[must_use]
     pub fn observer_replicas(&self) -> u32 {
         self.observers.as_ref().filter(|_| !self.suspend).map_or(0, |it| it.replicas)
+    }
+
+    /// `logWait` in milliseconds. `None` if it is unset or invalid.
+    #[must_use]
+    pub fn log_wait_ms(&self) -> Option<u16> {
+        self.log_wait
+            .as_deref()?
+            .strip_suffix("ms")?
+            .parse()
+            .ok()
+            .filter(|ms| (1..=500).contains(ms))
     }
 
     /// The protocol of a chain that this object creates.

@@ -47,6 +47,7 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
         "member_key": member_key_path(validator),
         "create_keys": true,
         "order": backend.order.in_config(),
+        "log_wait_ms": spec.log_wait_ms(),
         "store": backend.store.in_config(),
         "listen": { "mesh": any_address(PORT_MESH) },
         "peers": peers(checked, validator),
@@ -124,11 +125,12 @@ fn peers(checked: &Checked, validator: &ValidatorSpec) -> Value {
 }
 
 fn tikv(tikv: &TikvSpec) -> Value {
-    let TikvSpec { pd_endpoints, key_prefix, tls, plaintext: _ } = tikv;
+    let TikvSpec { pd_endpoints, key_prefix, keyspace, tls, plaintext: _ } = tikv;
     let file = |name: &str| format!("{}/{name}", mounts::TIKV_TLS);
     json!({
         "pd": pd_endpoints,
         "prefix": key_prefix,
+        "keyspace": keyspace,
         "tls": tls.as_ref().map(|_| json!({
             "ca_file": file("ca.crt"),
             "certificate_file": file("tls.crt"),

@@ -251,7 +251,7 @@ fn rivals(cluster: &BlockchainCluster, all: &[Arc<BlockchainCluster>]) -> Vec<St
         let other_tikv = other.spec.tikv.as_ref();
         other_tikv.is_some_and(|other_tikv| {
             // Prefixes end with a slash, so one that starts with another is no conflict.
-            other_tikv.key_prefix == tikv.key_prefix
+            other_tikv.key_range() == tikv.key_range()
                 && is_same_tikv(&cluster_name(other), other_tikv, &cluster_name(cluster), tikv)
         })
     };
@@ -309,6 +309,18 @@ mod tests {
             let found = all.each_ref().map(|cluster| rivals(cluster, &all).len());
             assert_eq!(found, expected, "the older cluster runs {order_of_older}");
         }
+    }
+
+    #[test]
+    fn a_prefix_is_taken_only_within_its_keyspace() {
+        let all = [("1", "a"), ("2", "b"), ("3", "a")].map(|(uid, keyspace)| {
+            let tikv =
+                json!({ "pdEndpoints": ["pd:2379"], "keyPrefix": "p", "keyspace": keyspace });
+            let object =
+                json!({ "metadata": { "name": uid, "uid": uid }, "spec": { "tikv": tikv } });
+            Arc::new(serde_json::from_value::<BlockchainCluster>(object).unwrap())
+        });
+        assert_eq!(all.each_ref().map(|cluster| rivals(cluster, &all).len()), [0, 0, 1]);
     }
 
     #[test]

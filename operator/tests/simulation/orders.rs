@@ -198,3 +198,24 @@ fn no_chain_of_an_earlier_protocol_is_founded_with_direct() {
     assert!(ready(&simulation).contains("Direct needs protocol 3"), "{}", ready(&simulation));
     assert!(simulation.objects.is_empty());
 }
+
+#[test]
+fn the_wait_for_the_log_reaches_the_validators_only_if_it_is_set_and_valid() {
+    let mut simulation = running(&FOUR, 3, "TiKV");
+    assert_eq!(config_of(&simulation, "alice").get("log_wait_ms"), None);
+    for (wait, restarted, ms) in [("200ms", 4, 200), ("500ms", 4, 500), ("501ms", 0, 500)] {
+        edit(&mut simulation, "/logWait", wait);
+        assert_eq!(restarts(&mut simulation).split_whitespace().count(), restarted, "{wait}");
+        assert_eq!(config_of(&simulation, "alice")["log_wait_ms"], ms, "{wait}");
+    }
+    assert!(ready(&simulation).starts_with("SpecInvalid: spec.logWait"), "{}", ready(&simulation));
+}
+
+#[test]
+fn another_keyspace_is_another_log() {
+    let mut simulation = running(&FOUR, 3, "TiKV");
+    edit(&mut simulation, "/tikv/keyspace", "team");
+    // The last validator leaves the old log by its restart with the new one.
+    assert_eq!(restarts(&mut simulation), "direct direct direct tikv tikv tikv tikv");
+    assert_eq!(config_of(&simulation, "alice")["tikv"]["keyspace"], "team");
+}

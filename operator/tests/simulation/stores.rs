@@ -144,3 +144,19 @@ fn a_restore_into_tikv_has_the_configuration_and_its_files() {
         assert!(container.contains(expected), "{expected}: {container}");
     }
 }
+
+#[test]
+fn validators_keep_their_keyspace_while_it_has_their_blocks() {
+    let mut simulation = Simulation::new(json!({
+        "validators": [{ "name": "alice" }],
+        "store": { "type": "TiKV" },
+        "tikv": { "pdEndpoints": ["pd:2379"], "keyPrefix": "a", "keyspace": "team", "plaintext": true },
+    }));
+    report(&mut simulation, &["alice"], "tikv");
+    for prefix in [None, Some("a")] {
+        set_store(&mut simulation, prefix);
+        assert_eq!(config_of(&simulation, "alice")["tikv"]["keyspace"], "team");
+    }
+    let said = ready(&simulation);
+    assert!(said.contains("still under the prefix a of the keyspace team"), "{said}");
+}

@@ -58,20 +58,28 @@ pub(in crate::crd) fn observer_keys_differ() -> Rule {
     )
 }
 
+/// `kubectl scale` makes `spec.observers` with only `replicas`. A rule can explain that, and `required` cannot.
+pub(in crate::crd) fn observers_have_a_key() -> Rule {
+    rule(
+        "has(self.keySecret)",
+        "observers need keySecret, and kubectl scale changes only the number of observers. Validators are added and removed by name: edit spec.validators, or run kubectl cairn members add LEDGER NAME. spec.suspend stops all of them",
+    )
+}
+
 /// Observers serve clients, and must not hold a key that votes in elections.
 pub(in crate::crd) fn observers_have_their_own_key() -> Rule {
     rule(
-        "!has(self.observers) || !self.validators.exists(v, has(v.memberKeySecret) \
+        "!has(self.observers) || !has(self.observers.keySecret) || !self.validators.exists(v, has(v.memberKeySecret) \
          && v.memberKeySecret.name == self.observers.keySecret.name && v.memberKeySecret.key == self.observers.keySecret.key)",
         "this is a validator's member key: make another for the observers with cairn key new",
     )
     .field_path(".observers.keySecret")
 }
 
-/// The resolver submits transactions.
+/// The resolver submits transactions. What `kubectl scale` makes is checked before it has its defaults.
 pub(in crate::crd) fn resolver_may_write() -> Rule {
     rule(
-        "self.forwardWrites || !has(self.sinks.postgres) || !self.sinks.postgres.resolve",
+        "!has(self.sinks) || self.forwardWrites || !has(self.sinks.postgres) || !self.sinks.postgres.resolve",
         "sinks.postgres.resolve submits transactions: set forwardWrites to true",
     )
 }

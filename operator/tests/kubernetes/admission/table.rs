@@ -55,7 +55,7 @@ const VALIDATORS: &[Row<'static>] = &[
 const OBSERVERS: &[Row<'static>] = &[
     ("observers have a key",
         "observers: {keySecret: {name: k, key: k}}",
-        "observers: {replicas: 1}", "keySecret: Required"),
+        "observers: {replicas: 1}", "observers need keySecret"),
     ("replicas have a limit",
         "observers: {keySecret: {name: k, key: k}, replicas: 32}",
         "observers: {keySecret: {name: k, key: k}, replicas: 33}", "less than or equal to 32"),
@@ -114,6 +114,12 @@ const BACKENDS: &[Row<'static>] = &[
     ("C14: plain text is said aloud",       "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: demo, tls: {secretName: t}}", "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: demo}", "exactly one of tls and plaintext: true"),
     ("one of the two",                     "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: demo, plaintext: true}", "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: demo, plaintext: true, tls: {secretName: t}}", "exactly one of tls and plaintext: true"),
     ("a prefix is a label",            "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a-1, plaintext: true}", "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a/b, plaintext: true}", "for example \"demo\""),
+    ("a keyspace has a name of PD's",  IN_KEYSPACE, "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, keyspace: a/b, plaintext: true}", "a keyspace must be"),
+    ("a keyspace has one field",       IN_KEYSPACE, "config: {tikv: {keyspace: a}}", "set spec.tikv instead"),
+    ("the wait for the log is not 0",  "logWait: 1ms", "logWait: 0ms", "1ms to 500ms"),
+    ("it has a limit",                 "logWait: 500ms", "logWait: 501ms", "1ms to 500ms"),
+    ("it has a unit",                  "logWait: 50ms", "logWait: '50'", "1ms to 500ms"),
+    ("it has one field",               "logWait: 200ms", "config: {log_wait_ms: 200}", "set spec.logWait instead"),
     ("a prefix is not empty",          "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: '', plaintext: true}", "for example \"demo\""),
 ];
 
@@ -306,6 +312,8 @@ type Change = (&'static str, &'static str, &'static str, &'static str, &'static 
 const TIKV: &str =
     "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}";
 
+const IN_KEYSPACE: &str = "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, keyspace: Team_1, plaintext: true}";
+
 const STORE_IN_TIKV: &str =
     "store: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}";
 
@@ -327,6 +335,9 @@ const CHANGES: &[Change] = &[
     ("a store keeps its TiKV",      STORE_IN_TIKV, "order: {type: Direct}\nstore: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "order: {type: Direct}\nstore: {type: TiKV}", "tikv is missing"),
     ("a store may move to TiKV",    "{}", STORE_IN_TIKV, "store: {type: TiKV}", "tikv is missing"),
     ("TiKV may move, keys may not", TIKV, "order: {type: TiKV}\ntikv: {pdEndpoints: ['other:2379'], keyPrefix: a, tls: {secretName: t}}", "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: b, plaintext: true}", "keyPrefix is immutable"),
+    ("a keyspace stays",            IN_KEYSPACE, IN_KEYSPACE, "order: {type: TiKV}\ntikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, keyspace: b, plaintext: true}", "keyspace is immutable"),
+    ("and does not come",           TIKV, TIKV, IN_KEYSPACE, "keyspace is immutable"),
+    ("and goes only with TiKV",     IN_KEYSPACE, "order: {type: Direct}", TIKV, "keyspace is immutable"),
     ("TiKV goes with the order",    TIKV, "order: {type: Direct}", "tikv: {pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true}", "used by nothing"),
     ("a chain's name stays",        "chain: {name: a}", "chain: {name: a}", "chain: {name: b}", "name is immutable"),
     ("and does not come",           "{}", "chain: {}", "chain: {name: b}", "name is immutable"),
@@ -443,5 +454,18 @@ fn every_field_is_explained() {
         };
         let flat = text.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(flat.contains(words), "{path}: {text}");
+    }
+}
+
+#[test]
+fn kubectl_scale_without_observers_says_how_validators_are_added() {
+    let (servers, place) = (installed(), "admission-scale");
+    namespace(servers, place);
+    let ledger = cluster("demo", "validators: [{name: a, memberKeySecret: {name: k, key: a}}]");
+    servers.kubectl_with(&["-n", place, "create", "-f", "-"], &ledger.to_string()).unwrap();
+    for replicas in ["--replicas=5", "--replicas=0"] {
+        let refusal = servers.kubectl(&["-n", place, "scale", "bcc/demo", replicas]).unwrap_err();
+        assert!(refusal.contains("Validators are added and removed by name"), "{refusal}");
+        assert_eq!(refusal.matches("Invalid value").count(), 1, "{refusal}");
     }
 }
