@@ -15,7 +15,7 @@ const KIND: Label = ("kind", Values::UpTo(24, "plural name of the resource, such
 const CODE: Label = ("code", Values::UpTo(8, "HTTP status, or `none` without an answer"));
 const REASON: Label = ("reason", Values::UpTo(32, "reason of the condition Ready"));
 const CONDITION: Label =
-    ("type", Values::UpTo(20, "type of a condition, see docs/guides/kubernetes.md"));
+    ("type", Values::UpTo(21, "type of a condition, see docs/guides/kubernetes.md"));
 
 cairn_metrics::metrics! {
     /// All metrics of the operator.

@@ -29,6 +29,7 @@ mod members;
 mod membership;
 mod observers;
 mod ready;
+mod restorable;
 mod work;
 
 pub use events::{ConditionEvent, condition_events};

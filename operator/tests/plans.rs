@@ -26,6 +26,9 @@ mod properties;
 mod refusals;
 #[path = "simulation/released.rs"]
 mod released;
+#[cfg(test)]
+#[path = "simulation/restorable.rs"]
+mod restorable;
 #[path = "simulation/serving.rs"]
 mod serving;
 #[cfg(test)]

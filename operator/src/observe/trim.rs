@@ -21,7 +21,7 @@ const METADATA: &[&str] = &[
 
 /// Fields of a pod's `spec` that are used.
 const POD_SPEC: &[&str] = &["containers", "nodeName"];
-const POD_CONTAINER: &[&str] = &["image", "name", "ports"];
+const POD_CONTAINER: &[&str] = &["image", "name", "ports", "volumeMounts"];
 const POD_STATUS: &[&str] = &[
     "conditions",
     "containerStatuses",

@@ -102,7 +102,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     // Links and shards.
     ("Linking",              "nothing, unless it stays: both ledgers need a quorum, and other organisations the same link"),
     ("LinkFailing",          "bring the other ledger back, or correct its URL, API key or certificate authority in spec.links"),
-    ("LinkFrozen",           "compare both ledgers with cairn link check; then the members vote with cairn link reopen"),
+    ("LinkFrozen",           "compare both ledgers with cairn link check; then the members vote with cairn link reopen. For restored shards, kubectl cairn reopen does both"),
     ("LinkClosed",           "a closed link never opens again: remove it from spec.links"),
     ("LinkMismatch",         "a link keeps its chain: correct chainId, or give the new link another name"),
     ("ShardsMissing",        "raise spec.shards: kubectl edit shardedledger LEDGER"),
@@ -112,7 +112,8 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("BackupFailed",         "correct what the message names, then: kubectl cairn backup LEDGER"),
     ("BackupOutdated",       "back up again; after a restore to an earlier block, to a new place"),
     ("RehearsalFailed",      "correct what the message names: a real restore would fail, too; then create the rehearsal anew"),
-    ("MemberKeysOnVolumes",  "give each validator a memberKeySecret, and keep a copy of it"),
+    ("MemberKeysOnVolumes",  "give each validator a memberKeySecret, as \"Keep the member keys\" in the backup guide shows"),
+    ("SomeKeysOnVolumes",    "give each validator a memberKeySecret, as \"Keep the member keys\" in the backup guide shows"),
     ("Overdue",              "kubectl get jobs,cronjobs --selector cairndb.io/rehearsal-of=LEDGER says what it waits for"),
     ("Stale",                "kubectl get ledgerbackups --output wide says what the last ones wait for"),
     ("Unverified",           "make a backup with verify: true; if that fails, begin a new backup at another place"),

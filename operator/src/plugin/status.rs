@@ -25,6 +25,7 @@ const NOTABLE: &[&str] = &[
     "AwaitingApproval",
     "AwaitingDeletion",
     "NotCaughtUp",
+    "SomeKeysOnVolumes",
 ];
 
 /// Conditions about choices that a person made once.
@@ -212,7 +213,7 @@ fn attention(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> 
     }
 }
 
-fn needs_attention(condition: &Condition) -> bool {
+pub(super) fn needs_attention(condition: &Condition) -> bool {
     let Condition { type_, status, reason, .. } = condition;
     let fine = if FINE_IF_FALSE.contains(&type_.as_str()) { "False" } else { "True" };
     let is_asked = reason != "NotRequested" && !CHOICES.contains(&type_.as_str());

@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::{
     ReportInput, availability, certificates, federation, gitops, links, membership, observers,
-    ready::ready, work,
+    ready::ready, restorable, work,
 };
 use crate::{
     check::Refusal, health::Health, manifest::Kind, names::ClusterName, observe::NodeReport,
@@ -74,6 +74,7 @@ pub(super) fn conditions(input: &ReportInput<'_>) -> Vec<Condition> {
         Some(suspended(input)),
         of_validators(federation::trusted),
         of_validators(membership::condition),
+        restorable::condition(input),
         links::condition(input),
     ];
     let known: Vec<_> = known.into_iter().flatten().chain(observers::conditions(input)).collect();

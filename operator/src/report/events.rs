@@ -23,7 +23,7 @@ pub(super) const PROBLEMS: &[&str] = &["Degraded", "QuorumAtRisk", "MembershipCh
 
 /// Conditions without Events: they follow from the others, or only from an edit of the spec.
 const WITHOUT_EVENTS: &[&str] =
-    &["Ready", "Reconciling", "Stalled", "FederationTrust", "MonitoringConfigured"];
+    &["Ready", "Reconciling", "Stalled", "FederationTrust", "MonitoringConfigured", "Restorable"];
 
 /// The Events for the differences between two statuses. Pure. A new condition has an Event only if
 /// it reports a problem, or is `Progressing`. Conditions with the same reason have one cause, and one

@@ -38,7 +38,22 @@ pub fn status(
     let rank = |it: &Obstacle| (!it.is_stalled, ["Linking", "LinkFailing"].contains(&&*it.reason));
     let worst = failure.or_else(|| obstacles.into_iter().min_by_key(rank));
     status.conditions = conditions(observed, &status.conditions, worst.as_ref());
+    status.conditions.extend(plan.and_then(|plan| restorable(observed, plan)));
     status
+}
+
+/// The condition `Restorable` of the shard that would fare worst.
+fn restorable(observed: &ObservedShards<'_>, plan: &ShardPlan) -> Option<Condition> {
+    let all = plan.shards.iter().filter_map(|shard| {
+        Some((shard, shard.status.conditions.iter().find(|it| it.type_ == "Restorable")?))
+    });
+    let (shard, worst) =
+        all.min_by_key(|(_, it)| (it.status == "True", it.reason == "MemberKeysKept"))?;
+    Some(Condition {
+        message: format!("{}: {}", shard.cluster.name, worst.message),
+        observed_generation: observed.ledger.metadata.generation,
+        ..worst.clone()
+    })
 }
 
 fn obstacle(shard: &Shard, is_published: bool) -> Option<Obstacle> {

@@ -252,3 +252,17 @@ fn a_link_restarts_no_validator_and_counts_only_when_it_works() {
         );
     }
 }
+
+#[test]
+fn the_ledger_repeats_the_warning_of_a_shard_that_could_not_be_restored() {
+    let mut namespace = Namespace::of_two_linked_shards();
+    for (cluster, status) in namespace.clusters.iter_mut().zip(["True", "False"]) {
+        cluster["status"]["conditions"].as_array_mut().unwrap().push(json!({
+            "type": "Restorable", "status": status, "reason": "Any", "message": "why", "lastTransitionTime": "2030-01-01T00:00:00Z",
+        }));
+    }
+    namespace.pass();
+    let last = namespace.ledger.status.as_ref().unwrap().conditions.last().unwrap();
+    assert_eq!([&last.type_, &last.status, &last.message], ["Restorable", "False", "m-1: why"]);
+    assert_eq!(namespace.reason(), "Ready");
+}
