@@ -93,7 +93,7 @@ pub(crate) async fn applied(
     let count = timed(connection.query_typed(&query, &[(&component, Type::TEXT)])).await?.len();
     if count > steps.len() {
         return Err(Error::Config(format!(
-            "a newer version of cairn has migrated the schema {name}: use that version, or another --schema"
+            "a newer version of cairn has migrated the schema {name}: use that version, or another `schema`"
         )));
     }
     Ok(Some(count))

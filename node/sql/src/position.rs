@@ -33,7 +33,7 @@ pub(crate) async fn read(
 pub fn other_chain(schema: &Schema, found: &str, chain: ChainId) -> SinkError {
     SinkError::stop(format!(
         "the schema {} has the chain {found}, and the ledger is another chain, {chain}: \
-         correct --url, or use another --schema",
+         choose another `schema`, unless the sink reads the wrong ledger",
         schema.name()
     ))
 }
@@ -81,4 +81,15 @@ fn values(position: &Position) -> String {
     let time = format!("timestamptz 'epoch' + nullif({time_ms}, 0) * interval '1 millisecond'");
     let cursor = position.to_string().replace('\\', r"\\").replace('\'', "''");
     format!("'{chain}', {height}, '{block}', {time}, {time_ms}, E'{cursor}'")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_for_another_chain_names_no_flag() {
+        let said = other_chain(&Schema::default(), "ab", ChainId([0; 32])).to_string();
+        assert!(said.contains("another `schema`") && !said.contains("--"), "{said}");
+    }
 }

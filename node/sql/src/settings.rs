@@ -1,4 +1,6 @@
 //! The flags of the command, which are also the keys of `[sinks.postgres]`.
+//!
+//! An error of a running sink names a setting as `schema`, not as a flag, because a sink in a node has no flags.
 
 use std::{
     fmt,

@@ -34,8 +34,8 @@ pub(crate) async fn check_settings(
         || applied(connection, merged, LEDGER, &LEDGER_STEPS).await? > Some(0)
     {
         return Err(Error::Config(format!(
-            "the schema {} is for the tables of one ledger: give each shard its own --schema, and all of them \
-             a further one as --merge-into",
+            "the schema {} is for the tables of one ledger: give each shard its own `schema`, and all of them \
+             a further one to merge into",
             merged.name()
         )));
     }
@@ -46,7 +46,7 @@ pub(crate) async fn check_settings(
 pub(crate) async fn reject_merged(connection: &Connection, schema: &Schema) -> Result<(), Error> {
     if applied(connection, schema, SHARDS, &STEPS).await? > Some(0) {
         return Err(Error::Config(format!(
-            "the schema {0} has the views over all shards: name the --schema of this shard, which {0}.shards lists",
+            "the schema {0} has the views over all shards: name the `schema` of this shard, which {0}.shards lists",
             schema.name()
         )));
     }
@@ -91,8 +91,8 @@ async fn register(
         format!("SELECT shard FROM members WHERE chain_id = '{chain}' AND shard <> '{name}'");
     if let Some(twin) = connection.texts(&twin).await?.pop() {
         return Err(Error::Config(format!(
-            "the schema {twin} has this shard already, and its shares would count twice: use --schema {twin}, \
-             or drop the schema {name} and correct --url"
+            "the schema {twin} has this shard already, and its shares would count twice: set `schema` to {twin}, \
+             or drop the schema {name} and let the sink read the right shard"
         )));
     }
     let names = connection.texts("SELECT shard FROM members ORDER BY shard").await?;

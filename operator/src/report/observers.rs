@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     check::observer_key,
-    crd::{ObserversStatus, UpdateStrategy},
+    crd::{ObserversStatus, SinksSpec, UpdateStrategy},
     health::{Health, one_line},
     manifest::Kind,
     names::{ClusterName, selector_text},
@@ -207,7 +207,14 @@ fn sink_problem(sink: Option<&SinkStatus>) -> Option<Problem> {
     let Some(sink) = sink else {
         return Some(("SinkStarting", "the pod does not run it yet".into()));
     };
-    let error = || one_line(sink.error.as_deref().unwrap_or("it reports no reason"));
+    // A node names settings as its `cairn.toml` has them.
+    let error = || {
+        let error = one_line(sink.error.as_deref().unwrap_or("it reports no reason"));
+        let field = SinksSpec::field_of(&sink.name);
+        format!(
+            "{error} (its settings are in spec.observers.sinks.{field}, and further ones in spec.observers.config.sinks)"
+        )
+    };
     match sink.state {
         SinkState::Stopped => Some(("SinkStopped", error())),
         SinkState::Failing | SinkState::Other => Some(("SinkFailing", error())),

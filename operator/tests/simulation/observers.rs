@@ -216,3 +216,27 @@ fn a_cluster_of_observers_only_names_the_key_that_a_member_has_to_admit() {
     assert_eq!(ready, "False NotAdmitted");
     assert!(message.ends_with(&format!("cairn observer admit demo {}", key("own"))), "{message}");
 }
+
+#[test]
+fn the_error_of_a_sink_names_its_field_of_the_spec() {
+    let secret = json!({ "name": "s", "key": "k" });
+    let sinks = json!({
+        "postgres": { "urlSecret": secret, "resolve": true },
+        "webhooks": [{ "name": "shop", "url": "https://shop.example", "signingSecret": secret }],
+        "nats": [{ "name": "bus", "servers": ["nats://nats:4222"] }],
+    });
+    for (name, state, field) in [
+        ("postgres", SinkState::Stopped, "postgres"),
+        ("resolve", SinkState::Stopped, "postgres"),
+        ("webhook.shop", SinkState::Failing, "webhooks[shop]"),
+        ("nats.bus", SinkState::Stopped, "nats[bus]"),
+    ] {
+        let mut simulation = with_observers(settled());
+        edit(&mut simulation, "/observers/sinks", &sinks.to_string());
+        let sink = &mut report(&mut simulation, 0).sinks[0];
+        (sink.name, sink.state) = (name.into(), state);
+        simulation.pass(usize::MAX);
+        let (_, message) = condition(&simulation, "SinksHealthy");
+        assert!(message.contains(&format!("in spec.observers.sinks.{field},")), "{message}");
+    }
+}
