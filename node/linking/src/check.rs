@@ -1,7 +1,7 @@
 //! `cairn link check`: whether two ledgers agree about their links and about every move. It compares the answers of
 //! one validator of each.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use cairn_base::exit::Failure;
 use cairn_client::{
@@ -11,13 +11,31 @@ use cairn_client::{
 use cairn_console::print::{self, Printed};
 use cairn_context::{Context, client::failure};
 use cairn_ledger::{ids::Hash, link::Move};
+use clap::Args;
 use serde_json::json;
 
-use crate::sides::{BothSides, Side};
+use crate::{
+    sides::{BothSides, Side},
+    trust,
+};
 
-pub(crate) fn run(arguments: &BothSides, context: &Context) -> Result<Printed, Failure> {
-    let own = Side::own(&arguments.connection, context)?;
-    let other = arguments.other(&own, &arguments.link(&own)?)?;
+/// The arguments of `cairn link check`.
+#[derive(Debug, Args)]
+pub struct CheckLink {
+    /// Create a trust file of the other ledger for `cairn link reopen`. It is the word of one node: confirm its
+    /// recoveries with the members before you vote
+    #[arg(long, value_name = "FILE")]
+    save_trust: Option<PathBuf>,
+    #[command(flatten)]
+    sides: BothSides,
+}
+
+pub(crate) fn run(
+    CheckLink { save_trust, sides }: &CheckLink,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let own = Side::own(&sides.connection, context)?;
+    let other = sides.other(&own, &sides.link(&own)?)?;
     let (mut problems, mut moves, mut open) = (Vec::new(), BTreeMap::new(), 0);
     for (side, far) in [(&own, &other), (&other, &own)] {
         problems.extend(link_problem(side, far));
@@ -40,6 +58,7 @@ pub(crate) fn run(arguments: &BothSides, context: &Context) -> Result<Printed, F
             );
         }
     }
+    save_trust.iter().try_for_each(|path| trust::save(&other, path))?;
     let (height, other_height) = (own.state.as_of, other.state.as_of);
     let mut fields = vec![
         (

@@ -9,6 +9,7 @@ mod elect;
 pub mod moves;
 mod show;
 mod sides;
+mod trust;
 
 use std::path::Path;
 
@@ -41,7 +42,7 @@ Examples:
     Show(show::ShowLink),
     /// Compare the links and all moves of both ledgers; exit code 1 if they differ
     #[command(after_help = "Example:\n  cairn link check south")]
-    Check(sides::BothSides),
+    Check(check::CheckLink),
     /// Carry the open moves in both directions, in place of the validators
     #[command(
         after_help = "It needs no key. Over a closed link it refunds the moves that are past their deadline.\n\n\

@@ -15,7 +15,7 @@ use clap::Args;
 
 /// A link, and how to reach both of its ledgers.
 #[derive(Debug, Args)]
-pub struct BothSides {
+pub(crate) struct BothSides {
     /// The name that this ledger has for the other one
     #[arg(value_parser = crate::link_name)]
     pub(crate) name: String,
