@@ -4,7 +4,7 @@
 //! `kubectl` runs it, `status` lays out the state of a ledger, `advice` has the next step for each reason of
 //! a condition, `details` reads what the status of the object lacks, `report` collects what a bug report
 //! needs, `validators` changes them, `entry` describes them to others, and `forward` reaches their ports.
-//! `shards` shows and uses a ShardedLedger.
+//! `shards` shows and uses a ShardedLedger, and `reopen` links its shards again after a restore.
 
 use std::{ffi::OsString, process::Command as Process};
 
@@ -26,7 +26,9 @@ mod entry;
 mod forward;
 mod kubectl;
 mod recover;
+mod reopen;
 mod report;
+mod scratch;
 mod shards;
 pub mod status;
 mod validators;
@@ -73,6 +75,8 @@ enum Command {
     Backup(backup::Arguments),
     /// Continue a chain after the volumes of a third of the voting power or more were lost
     Recover(recover::Arguments),
+    /// Compare all shards of a ShardedLedger after a restore or a recovery, and reopen their links
+    Reopen(reopen::Arguments),
     /// Print the logs of the validators, or of the observers
     Logs {
         /// The BlockchainCluster
@@ -197,6 +201,7 @@ impl Arguments {
             }
             Command::Other(command) => return run_on_the_only_ledger(kubectl, command),
             Command::Backup(arguments) => return backup::run(&kubectl, &arguments),
+            Command::Reopen(arguments) => reopen::run(&kubectl, &arguments)?,
             Command::Recover(arguments) => return recover::run(&kubectl, &arguments),
         }
         Ok(0)
@@ -303,8 +308,10 @@ fn program() -> Process {
 
 /// Runs the command of validators and their users, with the terminal.
 fn cairn(command: &mut Process) -> Result<u8, String> {
-    let ended = command.status().map_err(|error| {
-        format!("cairn cannot be run: {error}; README.md says how to install it")
-    })?;
+    let ended = command.status().map_err(cannot_run_cairn)?;
     Ok(ended.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+}
+
+fn cannot_run_cairn(error: std::io::Error) -> String {
+    format!("cairn cannot be run: {error}; README.md says how to install it")
 }

@@ -183,8 +183,7 @@ impl ObservedShards<'_> {
         }
         let is_current =
             live.is_some_and(|it| it.metadata.generation == status.observed_generation);
-        let external_urls =
-            ledger.spec.external_urls.iter().map(|it| it.replace("{shard}", &name)).collect();
+        let external_urls = ledger.spec.external_urls_of(&name);
         Ok(Shard { name, cluster, spec, url, external_urls, chain, status, is_current })
     }
 }

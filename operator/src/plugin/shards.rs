@@ -5,9 +5,11 @@ use std::{ffi::OsString, fs, io::Write};
 use kube::ResourceExt;
 use serde_json::Value;
 
-use super::{advice::next_step, cairn, forward_api, kubectl::Kubectl, program};
+use super::{
+    advice::next_step, cairn, forward_api, kubectl::Kubectl, program, scratch::ScratchFile,
+    status::needs_attention,
+};
 use crate::{
-    clock,
     crd::{BlockchainCluster, ShardedLedger},
     names::{LABEL_SHARDED_LEDGER, shard_list},
     shards::ShardList,
@@ -54,10 +56,18 @@ pub(super) fn screen(ledger: &ShardedLedger) -> String {
     }
     if ready.status != "True" {
         let shard = status.shards.iter().find(|it| it.reason == ready.reason);
-        let step = shard.map(|it| format!("kubectl cairn status {}", it.cluster));
+        let step = match &*ready.reason {
+            "LinkFrozen" => {
+                Some(format!("after a restore: kubectl cairn reopen {}", ledger.name_any()))
+            }
+            _ => shard.map(|it| format!("kubectl cairn status {}", it.cluster)),
+        };
         let step =
             step.or_else(|| Some(next_step(&ready.reason)?.replace("LEDGER", &ledger.name_any())));
         text += &format!("\n  {}\n    -> {}\n", ready.message, step.unwrap_or_default());
+    }
+    for it in status.conditions.iter().filter(|it| needs_attention(it)) {
+        text += &format!("\n  {}: {}\n    {}\n", it.type_, it.reason, it.message);
     }
     text
 }
@@ -81,12 +91,9 @@ pub(super) fn run(kubectl: &Kubectl, ledger: &str, command: &[OsString]) -> Resu
         shard.urls = vec![format!("http://127.0.0.1:{}", forward.port)];
         forwards.push(forward);
     }
-    let path = std::env::temp_dir().join(format!("cairn-shards-{:016x}.json", clock::random()));
+    let file = ScratchFile::new("shards");
     let written =
-        fs::File::create_new(&path).and_then(|mut file| file.write_all(list.text().as_bytes()));
-    written.map_err(|error| format!("{}: {error}", path.display()))?;
-    let code = cairn(program().args(command).env_remove("CAIRN_URL").env("CAIRN_SHARDS", &path));
-    // Ignore errors: the file has no secret.
-    let _ = fs::remove_file(&path);
-    code
+        fs::File::create_new(&file.0).and_then(|mut it| it.write_all(list.text().as_bytes()));
+    written.map_err(|error| file.describe(&error))?;
+    cairn(program().args(command).env_remove("CAIRN_URL").env("CAIRN_SHARDS", &file.0))
 }

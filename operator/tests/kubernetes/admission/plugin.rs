@@ -14,6 +14,8 @@ use super::{
     *,
 };
 
+mod reopen;
+
 /// A ledger of a, b, c and d, and a directory at the front of the plugin's PATH.
 struct Ledger {
     name: &'static str,
