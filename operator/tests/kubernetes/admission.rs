@@ -18,6 +18,7 @@ mod examples;
 mod plugin;
 mod policies;
 mod table;
+mod tikv_production;
 mod upgrade;
 
 /// The shared servers, with the CRD installed.
