@@ -24,6 +24,8 @@ mod federation;
 mod full_disk;
 #[path = "tikv/independence.rs"]
 mod independence;
+#[path = "tikv/leftovers.rs"]
+mod leftovers;
 #[path = "tikv/limits.rs"]
 mod limits;
 #[path = "processes/members.rs"]
@@ -36,6 +38,8 @@ mod outages;
 mod parity;
 #[path = "tikv/partial_writes.rs"]
 mod partial_writes;
+#[path = "tikv/production.rs"]
+mod production;
 #[path = "tikv/servers.rs"]
 mod servers;
 #[path = "tikv/state.rs"]

@@ -3,11 +3,15 @@ package main
 // The command lines and configuration files of the servers that `up` starts.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
 )
+
+// capacityDefault is the size of a volume in the chart. Without a capacity, TiKV reserves 5 % of the whole disk.
+const capacityDefault = 5 << 30
 
 func (s *supervisor) pdProcess(i int) *process {
 	l, name := s.layout, pdName(i)
@@ -31,7 +35,7 @@ func (s *supervisor) storeProcess(i int) *process {
 	addresses := []string{"--pd=" + l.pdEndpoints(), "--addr=" + l.store(i), "--status-addr=" + l.storeStatus(i)}
 	if s.options.tikvServer != "" {
 		store.program = s.options.tikvServer
-		store.arguments = append(addresses, "--data-dir="+l.path(name), "--config="+l.path("tikv.toml"), fmt.Sprintf("--capacity=%d", s.options.diskLimit))
+		store.arguments = append(addresses, "--data-dir="+l.path(name), "--config="+l.path("tikv.toml"), fmt.Sprintf("--capacity=%d", cmp.Or(s.options.diskLimit, capacityDefault)))
 		return store
 	}
 	store.program = s.options.own

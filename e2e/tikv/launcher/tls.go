@@ -21,7 +21,7 @@ import (
 )
 
 // writeCertificates makes ca.pem, and NAME.pem with NAME.key for the servers, for a client, and for a stranger
-// whose name PD does not allow.
+// that has signed its own certificate.
 func writeCertificates(folder string) error {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err
@@ -39,7 +39,7 @@ func writeCertificates(folder string) error {
 			NotAfter:    time.Now().AddDate(1, 0, 0),
 			IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		}
-		if authority == nil {
+		if holder[1] != allowedName {
 			template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign
 			authority, authorityKey = template, key
 		}

@@ -75,6 +75,7 @@ mod thread;
 mod timers;
 
 pub use abstention::{AbstainError, AbstentionRequest, Precommitted};
+pub use cairn_direct::{LOG_WAIT_DEFAULT, LOG_WAIT_MAX};
 pub use direct::DirectEvent;
 pub use host::{Clock, Host};
 pub use peer_reports::PeerReports;
@@ -198,6 +199,8 @@ pub struct Parts {
     pub store_repaired: StoreRepaired,
     /// The ordered log.
     pub order: Arc<dyn Order>,
+    /// How long this validator waits for the log to order a batch.
+    pub log_wait: Duration,
     /// The connections to the other validators.
     pub mesh: Arc<Mesh>,
     /// The mempool, which waits for decisions.
@@ -294,7 +297,7 @@ impl Parts {
             history: self.history.clone(),
             set: self.set().clone(),
             tip,
-            has_log: !self.order.is_absent(),
+            log_wait: if self.order.is_absent() { Duration::ZERO } else { self.log_wait },
             executor: Executor::new(store, self.history.tip()),
             clock: Arc::new(SystemClock(Stopwatch::start())),
             metrics: self.metrics.clone(),
@@ -530,8 +533,8 @@ pub struct ChainStart {
     pub set: Arc<ValidatorSet>,
     /// The last block in the executor's store.
     pub tip: Tip,
-    /// Whether this validator has an ordered log.
-    pub has_log: bool,
+    /// How long this validator waits for the log to order a batch. Zero if it has no log.
+    pub log_wait: Duration,
     /// Executes and stores blocks.
     pub executor: Executor,
     /// The clocks.
@@ -594,10 +597,10 @@ impl<H: Host> Chain<H> {
     pub fn new(mut start: ChainStart, role: Role<Signer>, host: H) -> Self {
         let me = role.index();
         let (signing, signer) = SigningState::new(role, &mut start);
-        let ChainStart { history, set, tip, has_log, executor, clock, metrics } = start;
+        let ChainStart { history, set, tip, log_wait, executor, clock, metrics } = start;
         let direct = me.filter(|_| history.rules().has_direct_path()).map(|me| {
             let (set, me, epoch) = (set.clone(), me.peer(), history.epoch().made);
-            DirectPath::new(&cairn_direct::Start { set, me, epoch, tip: tip.height, has_log })
+            DirectPath::new(&cairn_direct::Start { set, me, epoch, tip: tip.height, log_wait })
         });
         let turns = first_turns(&history, tip.height, &executor);
         metrics.duplicate_identity.set(0);

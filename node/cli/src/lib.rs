@@ -32,6 +32,7 @@ mod sink;
 mod status;
 mod support;
 mod swap;
+mod tikv;
 mod top;
 mod transactions;
 mod trust;
@@ -162,6 +163,9 @@ enum Command {
     Support(support::Arguments),
     /// Check and repair the files of a stopped validator
     Doctor(doctor::Arguments),
+    /// List the keys of a ledger in TiKV, and delete those that no node needs
+    #[command(subcommand)]
+    Tikv(tikv::Command),
     /// Write the ledger of a stopped validator into a file
     Export(ledger::Export),
     /// Create a validator's data directory from an exported ledger, or move a BigchainDB network
@@ -333,6 +337,7 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         Command::Logs(arguments) => logs::run(&arguments, context.output),
         Command::Support(arguments) => support::run(&arguments, context),
         Command::Version => Ok(version()),
+        Command::Tikv(command) => tikv::run(command),
         Command::Doctor(arguments) => doctor::run(&arguments, context.output),
         Command::Export(arguments) => ledger::export(&arguments),
         Command::Import(ImportCommand {
@@ -438,6 +443,11 @@ mod tests {
         ("cairn query assets --since 2026-12-01 --until 2026-12-31 -o json", true, "by date"),
         ("cairn query assets --since yesterday",                             false, "when?"),
         ("cairn doctor --config c.toml -o json",                             true,  "a stopped validator"),
+        ("cairn tikv list --config c.toml",                                   true,  "the prefix of a node"),
+        ("cairn tikv delete gold/v-bob/ --pd a:1,b:1 --yes",                  true,  "a former validator"),
+        ("cairn tikv delete gold// --pd a:1 --yes",                           false, "a name is missing"),
+        ("cairn tikv delete gold --yes",                                      false, "in which TiKV?"),
+        ("cairn tikv list gold --pd a:1 --ca-file ca.pem",                    false, "TLS needs three files"),
         ("cairn doctor",                                                     false, "whose files?"),
         ("cairn dev stop --data d",                                          true,  "from another terminal"),
         ("cairn dev --validators 7 stop",                                    false, "start, or stop?"),

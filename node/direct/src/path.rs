@@ -38,8 +38,8 @@ pub struct Start {
     pub epoch: Height,
     /// The last stored block.
     pub tip: Height,
-    /// Whether this validator has an ordered log.
-    pub has_log: bool,
+    /// How long this validator waits for the log to order a batch. Zero if it has no log.
+    pub log_wait: Duration,
 }
 
 /// The state of the votes.

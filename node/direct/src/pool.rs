@@ -23,7 +23,11 @@ use crate::{
 
 /// How long a proposer waits for the log to order a batch. It does not wait for the next batches of that
 /// origin, until the log orders one within this time again.
-pub const PATIENCE: Duration = Duration::from_millis(50);
+pub const LOG_WAIT_DEFAULT: Duration = Duration::from_millis(50);
+
+/// The longest wait: half of the time that voters allow for a proposal. Their time may begin when the batch
+/// arrives, so a proposer that waited much longer would lose its round.
+pub const LOG_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The number of blocks in which a batch may be. After them all validators drop it, and its origin makes
 /// a new one.
@@ -102,7 +106,7 @@ struct Queue {
 pub(crate) struct Pool {
     me: Peer,
     limits: Limits,
-    has_log: bool,
+    log_wait: Duration,
     tip: Height,
     first_tip: Height,
     /// The last block of the previous validators, whose batches do not count.
@@ -125,7 +129,7 @@ impl Pool {
         Self {
             me: start.me,
             limits: Limits::of(&start.set),
-            has_log: start.has_log,
+            log_wait: start.log_wait,
             tip: start.tip,
             first_tip: start.tip,
             epoch: start.epoch,
@@ -287,7 +291,7 @@ impl Pool {
         };
         match arrival {
             Some((origin, arrived)) => {
-                self.queues[usize::from(origin)].is_log_late = now > arrived + PATIENCE;
+                self.queues[usize::from(origin)].is_log_late = now > arrived + self.log_wait;
             }
             None => self.references.add(id, place),
         }
@@ -309,8 +313,8 @@ impl Pool {
         }
         if held.batch.origin().previous.is_some_and(|previous| !self.knows(&previous)) {
             held.arrived + GAP_PATIENCE
-        } else if self.has_log && !queue.is_log_late && held.ordered.is_none() {
-            held.arrived + PATIENCE
+        } else if !queue.is_log_late && held.ordered.is_none() {
+            held.arrived + self.log_wait
         } else {
             held.arrived
         }
@@ -444,7 +448,7 @@ impl Pool {
             let (id, validator) = (batch.id(), batch.origin().validator);
             let Held { arrived, .. } = self.remove(&id).expect("it was held");
             self.queues[usize::from(validator)].is_log_late |=
-                *ending == Ending::Direct && now >= arrived + PATIENCE;
+                *ending == Ending::Direct && now >= arrived + self.log_wait;
             self.ended.add(id, (validator, arrived));
         }
         let unused = self.all().filter(|held| held.is_for_vote_only).map(|held| held.batch.id());

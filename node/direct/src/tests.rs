@@ -31,9 +31,13 @@ struct Validator {
 
 impl Validator {
     fn new(has_log: bool) -> Self {
+        Self::waiting(if has_log { LOG_WAIT_DEFAULT } else { Duration::ZERO })
+    }
+
+    fn waiting(log_wait: Duration) -> Self {
         let federation = Federation::newest(4);
         let set = Arc::clone(federation.genesis.set());
-        let start = Start { set, me: 0, epoch: Height(5), tip: Height(10), has_log };
+        let start = Start { set, me: 0, epoch: Height(5), tip: Height(10), log_wait };
         let mut path = DirectPath::new(&start);
         (1..4).for_each(|peer| path.connected(peer));
         path.take_actions();
@@ -128,7 +132,7 @@ fn a_proposer_waits_for_the_log_only_while_it_is_in_time() {
     let mut validator = Validator::new(true);
     let batches = [1, 2, 3].map(|at| validator.batch(1, at, &[&at.to_string()]));
     validator.receive(&batches[0], 0);
-    assert_eq!(validator.path.deadline(false), Some(PATIENCE));
+    assert_eq!(validator.path.deadline(false), Some(ms(50)));
     assert_eq!(validator.path.decided(Height(11), &body(&["1"]), ms(60)), [Ending::Direct]);
     validator.receive(&batches[1], 100);
     assert!(validator.path.has_work(ms(100)), "the log was late");
@@ -140,6 +144,18 @@ fn a_proposer_waits_for_the_log_only_while_it_is_in_time() {
     let mut without_log = Validator::new(false);
     without_log.receive(&batches[0], 0);
     assert!(without_log.path.has_work(ms(0)));
+}
+
+#[test]
+fn a_longer_wait_lets_a_slow_log_order() {
+    let mut validator = Validator::waiting(ms(300));
+    let batches = [1, 2].map(|at| validator.batch(1, at, &[&at.to_string()]));
+    validator.receive(&batches[0], 0);
+    assert!(!validator.path.has_work(ms(199)));
+    validator.path.ordered(&[batches[0].id()], ms(200));
+    assert_eq!(validator.path.decided(Height(11), &body(&["1"]), ms(210)), [Ending::Ordered]);
+    validator.receive(&batches[1], 1000);
+    assert_eq!(validator.path.deadline(false), Some(ms(1300)), "the log was in time");
 }
 
 #[test]

@@ -52,12 +52,15 @@ use tokio::{
     time::Instant,
 };
 
-pub use self::prefix::Prefix;
 use self::{
     append_queue::AppendQueue,
     keys::{ChainKeys, Keys},
     slot::{NUMBER_MAX, SLOT_BYTES_MAX, Slot, SlotError},
     view::LogView,
+};
+pub use self::{
+    prefix::Prefix,
+    repair::{SlotState, delete_damaged_slot},
 };
 use super::{
     AppendError, Batch, Lead, Order, Ordered, ReadError,
@@ -73,6 +76,7 @@ mod lease;
 mod prefix;
 mod purge;
 mod read;
+mod repair;
 mod retention;
 mod slot;
 mod supervised;

@@ -15,6 +15,7 @@ use serde::Deserialize;
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_base::toml_text::parse_toml;
+use cairn_chain::shell::{LOG_WAIT_DEFAULT, LOG_WAIT_MAX};
 use cairn_links::LinksFile;
 use cairn_mempool::MempoolLimits;
 use cairn_query::streams::StreamLimits;
@@ -115,6 +116,8 @@ pub struct Config {
     pub recovers: bool,
     /// The implementation of the ordered log.
     pub order: OrderKind,
+    /// How long this validator waits for the log to order a batch, before it proposes the batch anyway.
+    pub log_wait: Duration,
     /// Where blocks and the state are stored.
     pub store: StoreKind,
     /// The TiKV cluster; `Some` whenever the log or the store uses one.
@@ -175,6 +178,9 @@ pub struct Overrides {
     /// Which log orders the transactions
     #[arg(long, env = "CAIRN_ORDER", ignore_case = true)]
     pub order: Option<OrderKind>,
+    /// How long a proposer waits for that log to order a batch: 1 to 500 [default: 50]
+    #[arg(long, env = "CAIRN_LOG_WAIT_MS", value_name = "MS")]
+    pub log_wait_ms: Option<u64>,
     /// Where blocks and the state after them are
     #[arg(long, env = "CAIRN_STORE", ignore_case = true)]
     pub store: Option<StoreKind>,
@@ -236,6 +242,7 @@ struct ConfigFile {
     federation: FederationSection,
     #[serde(default)]
     order: Option<OrderKind>,
+    log_wait_ms: Option<u64>,
     #[serde(default)]
     store: Option<StoreKind>,
     #[serde(default)]
@@ -399,6 +406,7 @@ impl Config {
             desired_observers: federation.observers.map(|file| base.join(file)),
             desired_members: federation.members.map(|file| base.join(file)),
             order,
+            log_wait: checked_log_wait(overrides.log_wait_ms.or(written.log_wait_ms))?,
             store,
             tikv,
             mempool: mempool.checked()?,
@@ -481,6 +489,15 @@ impl WrittenJoin {
     fn min_outputs(&self) -> Option<u64> {
         self.snapshot.unwrap_or(true).then(|| self.min_outputs.unwrap_or(100_000))
     }
+}
+
+fn checked_log_wait(ms: Option<u64>) -> Result<Duration, String> {
+    let wait = ms.map_or(LOG_WAIT_DEFAULT, Duration::from_millis);
+    if wait.is_zero() || wait > LOG_WAIT_MAX {
+        let (ms, most) = (wait.as_millis(), LOG_WAIT_MAX.as_millis());
+        return Err(format!("log_wait_ms: {ms} must be from 1 to {most}"));
+    }
+    Ok(wait)
 }
 
 impl WrittenScrub {
@@ -699,6 +716,19 @@ mod tests {
             let overrides = Overrides { admin: Some(admin.to_owned()), ..Overrides::default() };
             let config = Config::parse(&text, Path::new("/etc/cairn"), &overrides).unwrap();
             assert_eq!(config.listen.admin.to_string(), expected, "{admin:?}");
+        }
+    }
+
+    #[test]
+    fn the_wait_for_the_log_has_a_default_and_limits() {
+        let wait =
+            |line: &str| parse(&format!("{LEAST}{line}\n")).map(|it| it.log_wait.as_millis());
+        assert_eq!((wait(""), wait("log_wait_ms = 500")), (Ok(50), Ok(500)));
+        for ms in [0, 501] {
+            assert_eq!(
+                wait(&format!("log_wait_ms = {ms}")),
+                Err(format!("log_wait_ms: {ms} must be from 1 to 500"))
+            );
         }
     }
 

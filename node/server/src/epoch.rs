@@ -132,6 +132,8 @@ pub(crate) struct OpenedEpoch {
     pub(crate) consensus_key: PublicKey,
     /// The highest block that was ever stored here, by the journal.
     pub(crate) highest_stored_height: Height,
+    /// Whether the store had fewer blocks than that when the epoch was opened.
+    pub(crate) has_lost_blocks: bool,
     /// Why the role is not that of a voter, in one sentence.
     pub(crate) not_voting_because: watch::Sender<Option<String>>,
     pub(crate) mesh: Arc<Mesh>,
@@ -208,6 +210,7 @@ impl EpochOpener {
             me,
             consensus_key,
             highest_stored_height,
+            has_lost_blocks: highest_stored_height > tip.height,
             not_voting_because: watch::Sender::new(not_because),
             mesh,
             order,
@@ -255,6 +258,7 @@ impl EpochOpener {
             credential: node.credential.clone(),
             store: Arc::clone(&node.store),
             order: Arc::clone(&epoch.order),
+            log_wait: node.config.log_wait,
             mesh: Arc::clone(&epoch.mesh),
             mempool: Arc::clone(&node.mempool),
             metrics: Arc::clone(&node.metrics),

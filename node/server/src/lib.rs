@@ -14,6 +14,7 @@
 //! | `pruning` | asks the validators which blocks they keep, and drops old ones |
 //! | `status` | reports readiness, quorum, votes and free space |
 //! | `examination` | checks and repairs the files of a stopped validator |
+//! | `tikv_keys` | lists and deletes the keys of a chain in TiKV |
 //! | `failures` | gives each error its exit code |
 
 mod certified;
@@ -30,6 +31,7 @@ mod purge;
 mod recovery;
 mod start;
 mod status;
+mod tikv_keys;
 
 pub use cairn_api::openapi;
 pub use cairn_api::server::Expiry;
@@ -42,5 +44,6 @@ pub use governance::{RunningMembers, power_advice};
 pub use observer::{ObserverSetup, ObserverSetupReport};
 pub use recovery::signed_by_earlier_version;
 pub use start::{discard_store_in, genesis_of, open_store, open_store_in, run};
+pub use tikv_keys::{KeyRange, TikvKeys};
 
 const LOG_TARGET: &str = "cairn_node::node";

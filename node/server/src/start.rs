@@ -28,7 +28,11 @@ use self::{
     founding::FoundedNode, listeners::Listeners, pid_file::PidFile, running::Running,
     shutdown::ShutdownSignal,
 };
-pub(crate) use self::{opened::OpenedNode, store::read_history, tikv::Tikv};
+pub(crate) use self::{
+    opened::OpenedNode,
+    store::read_history,
+    tikv::{Tikv, claim_failure},
+};
 use crate::{LOG_TARGET, config::Config};
 
 /// Runs one validator until SIGTERM, SIGINT, or an error after which it must not continue.

@@ -85,6 +85,7 @@ impl StatusPublisher {
             has_no_key: epoch.not_voting_because.subscribe(),
             unconnected_because: self.unconnected_because.subscribe(),
             highest_stored_height: epoch.highest_stored_height,
+            has_lost_blocks: epoch.has_lost_blocks,
             known_height: KnownHeight::open(&node.config.data),
             reports: shell.reports(),
             mesh: Arc::clone(&epoch.mesh),

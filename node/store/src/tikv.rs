@@ -55,7 +55,7 @@ use cairn_ledger::{
     rules::{Reads, View},
     state::{Changes, StateHash},
 };
-use cairn_tikv::Space;
+use cairn_tikv::{CallError, Space};
 use parking_lot::{Mutex, RwLock};
 pub use scrub::ScrubReport;
 use tokio::sync::watch;
@@ -210,6 +210,25 @@ impl TikvStore {
         directory.join(SECRET).exists()
     }
 
+    /// Where the store of a directory has its keys, below the chain's prefix. `None` if it has no such store.
+    ///
+    /// # Errors
+    /// When the store's secret cannot be read.
+    pub fn path_in_tikv(directory: &Path, validator: &str) -> Result<Option<String>, StoreError> {
+        let secret = Self::is_in(directory).then(|| Secret::read(&directory.join(SECRET)));
+        Ok(secret.transpose()?.map(|secret| format!("v-{validator}/{}", secret.volume())))
+    }
+
+    /// The tip among the keys of any volume. Only that volume's secret could prove it.
+    ///
+    /// # Errors
+    /// When TiKV does not respond.
+    pub async fn unverified_tip(keys: &Space) -> Result<Option<Tip>, CallError> {
+        let value = keys.client().get(keys.key(families::TIP)).await?.unwrap_or_default();
+        let encoded = &value[..value.len().saturating_sub(authenticated::MAC_BYTES)];
+        Ok(stored_tip::StoredTip::decode(encoded).ok().map(|stored| stored.tip))
+    }
+
     /// Checks that TiKV has keys of the store in a directory. With a wrong prefix or name it has none.
     ///
     /// # Errors
@@ -219,12 +238,12 @@ impl TikvStore {
         directory: &Path,
         validator: &str,
     ) -> Result<(), StoreError> {
-        if !Self::is_in(directory) || !directory.join(index::DIRECTORY).exists() {
+        let path = Self::path_in_tikv(directory, validator)?;
+        let Some(path) = path.filter(|_| directory.join(index::DIRECTORY).exists()) else {
             return Ok(());
-        }
-        let volume = Secret::read_or_make(&directory.join(SECRET))?.volume();
-        let keys = TikvKeys::new(space_of(validator, space).below(&volume));
-        if keys.scan(vec![0]..vec![0xFF], 1, false)?.is_empty() {
+        };
+        let keys = TikvKeys::new(space.below(&path));
+        if keys.scan_keys(vec![0]..vec![0xFF], 1)?.is_empty() {
             return Err(StoreError::Foreign(format!("TiKV has no keys below {}", keys.name())));
         }
         Ok(())
@@ -247,12 +266,10 @@ impl TikvStore {
             "rows.damaged",
             NOTE,
         ])?;
-        if let Some(space) = space.filter(|_| Self::is_in(directory.path())) {
-            let volume = Secret::read_or_make(&directory.join(SECRET))?.volume();
-            remove_range(
-                &TikvKeys::new(space_of(validator, space).below(&volume)),
-                vec![0]..vec![0xFF],
-            )?;
+        if let Some(space) = space
+            && let Some(path) = Self::path_in_tikv(directory.path(), validator)?
+        {
+            remove_range(&TikvKeys::new(space.below(&path)), vec![0]..vec![0xFF])?;
         }
         // Last, because it names the keys.
         directory.remove(&[SECRET])

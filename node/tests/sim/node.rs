@@ -351,7 +351,7 @@ impl Node {
             history: Arc::clone(history),
             set: Arc::clone(&self.roster.set),
             tip,
-            has_log,
+            log_wait: if has_log { cairn_direct::LOG_WAIT_DEFAULT } else { Duration::ZERO },
             executor,
             clock: clock.clone(),
             metrics: Arc::clone(&METRICS),

@@ -51,7 +51,8 @@ impl TikvFederation {
 /// A TiKV client that can change any key.
 pub(crate) struct TikvAdmin {
     client: Client,
-    prefix: String,
+    pub(crate) pd: String,
+    pub(crate) prefix: String,
 }
 
 /// The header of a slot of the log.
@@ -67,7 +68,7 @@ pub(crate) struct Slot {
 impl TikvAdmin {
     pub(crate) fn of(backend: &Backend) -> Self {
         let [pd, prefix] = [1, 3].map(|at| backend.section.split('"').nth(at).unwrap().to_owned());
-        Self { client: Client::open(Settings::of(vec![pd])).unwrap(), prefix }
+        Self { client: Client::open(Settings::of(vec![pd.clone()])).unwrap(), pd, prefix }
     }
 
     /// A key of the log.
@@ -196,7 +197,7 @@ pub(crate) fn pending_transactions(node: &Node) -> Option<u64> {
     metrics.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
 }
 
-/// The store that leads the only region, according to PD.
+/// The store that leads the first region, according to PD.
 pub(crate) fn leading_store(servers: &Servers) -> String {
     until("a store leads", || {
         let ask = |path: &str| -> Option<serde_json::Value> {

@@ -23,7 +23,7 @@ fn command(node: &Node, line: &str) -> Command {
     command
 }
 
-fn run(node: &Node, code: i32, line: &str) -> Vec<u8> {
+pub(crate) fn run(node: &Node, code: i32, line: &str) -> Vec<u8> {
     let done = command(node, line).output().unwrap();
     assert_eq!(done.status.code(), Some(code), "{line}: {}", String::from_utf8_lossy(&done.stderr));
     done.stdout

@@ -26,7 +26,7 @@ const PROGRAMS_WITH_SERVERS: [&str; 3] = ["cluster", "tikv_federation", "tikv_se
 
 /// PD and stores, supervised by `cairn-tikv-dev up`.
 pub(crate) struct Servers {
-    /// PD's endpoint, as HOST:PORT.
+    /// PD's endpoints, as HOST:PORT with commas between them.
     pub(crate) pd: String,
     directory: PathBuf,
     supervisor: Child,
@@ -42,6 +42,31 @@ impl Servers {
     /// The same with more options for `cairn-tikv-dev up`.
     pub(crate) fn start_with(directory: &Path, options: &[&str]) -> Self {
         Self::start_by(Command::new(program()), directory, options)
+    }
+
+    /// Starts a single store, which takes less time.
+    pub(crate) fn with_one_store(directory: &Path, options: &[&str]) -> Self {
+        Self::start_with(directory, &[&["--base-port", "0", "--stores", "1"], options].concat())
+    }
+
+    pub(crate) fn endpoints(&self) -> Vec<String> {
+        self.pd.split(',').map(str::to_owned).collect()
+    }
+
+    /// Makes a region begin at each key.
+    pub(crate) fn split(&self, keys: impl Iterator<Item = Vec<u8>>) {
+        let hex = |key: Vec<u8>| {
+            key.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+        };
+        let status = Command::new(program()).args(["split", &self.pd]).args(keys.map(hex)).status();
+        assert!(status.expect("the program starts").success());
+    }
+
+    /// Where a store serves its metrics.
+    pub(crate) fn status_address(&self, store: &str) -> String {
+        let (_, address) = self.addresses().into_iter().find(|it| it.0 == store).expect("a store");
+        let address: std::net::SocketAddr = address.parse().expect("an address");
+        format!("{}:{}", address.ip(), address.port() + 10)
     }
 
     /// Restarts the servers with the ticks and heartbeats of a TiKV in production.

@@ -6,6 +6,7 @@ use cairn_tikv::Write;
 
 use super::{
     admin::{TikvFederation, pending_transactions},
+    archives::run,
     client::Load,
     federation::{Federation, Node, until},
     outages::further,
@@ -116,7 +117,9 @@ fn occupy_next_slot(world: &mut TikvFederation) -> cairn_ledger::ids::Transactio
     });
     // The validator that reported the key is killed: another one has to notice that it was removed.
     federation.nodes[writer].kill();
-    hand.remove(hand.slot_key(next));
+    let delete = |slot| format!("tikv delete-slot {} {slot} --config cairn.toml", hand.prefix);
+    run(&federation.nodes[0], 1, &delete(last.first));
+    run(&federation.nodes[0], 0, &delete(next));
     let id = federation.nodes[(writer + 2) % 4].commits();
     federation.nodes[writer].start_and_serve();
     id

@@ -193,18 +193,21 @@ impl Call {
         outcome
     }
 
-    /// Asks PD for the time. Success does not prove that the stores are reachable.
+    /// Asks PD for the time.
     pub(crate) async fn timestamp(&self) -> Result<Timestamp, CallError> {
-        let mut retries = RetryState::new();
-        loop {
-            let asked = |client: TransactionClient| async move {
-                client.current_timestamp().await.map_err(AttemptError::from)
-            };
-            match self.try_once(asked, false).await {
-                Ok(timestamp) => return Ok(timestamp),
-                Err(failure) => self.pause(&mut retries, failure).await?,
-            }
-        }
+        self.retry_at_pd(|client| async move { Ok(client.current_timestamp().await?) }).await
+    }
+
+    /// Like [`Call::retry`], for a request whose success does not prove that the stores are reachable.
+    pub(crate) async fn retry_at_pd<T, F>(
+        &self,
+        request: impl Fn(TransactionClient) -> F,
+    ) -> Result<T, CallError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, AttemptError>> + Send + 'static,
+    {
+        self.repeat(request, false).await
     }
 
     /// Repeats attempts until one succeeds, the error is final, or the time is over.
@@ -216,9 +219,21 @@ impl Call {
         T: Send + 'static,
         F: Future<Output = Result<T, AttemptError>> + Send + 'static,
     {
+        self.repeat(request, true).await
+    }
+
+    async fn repeat<T, F>(
+        &self,
+        request: impl Fn(TransactionClient) -> F,
+        asks_stores: bool,
+    ) -> Result<T, CallError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, AttemptError>> + Send + 'static,
+    {
         let mut retries = RetryState::new();
         loop {
-            match self.attempt(&request).await {
+            match self.try_once(&request, asks_stores).await {
                 Ok(result) => return Ok(result),
                 Err(failure) => self.pause(&mut retries, failure).await?,
             }

@@ -1,5 +1,5 @@
-//! The client: its shared state, opening and closing. The calls are in [`crate::reads`] and
-//! [`crate::writes`].
+//! The client: its shared state, opening and closing. The calls are in [`crate::reads`],
+//! [`crate::scan`] and [`crate::writes`].
 
 use std::{
     future::Future,
@@ -24,9 +24,12 @@ use tokio::{
 use crate::{
     CallError, Settings,
     call::{Call, CallKind, Observer},
-    connection::{ConnectionManager, OwnedRuntime},
+    connection::ConnectionManager,
     error::AttemptError,
+    pd::Pd,
     reachability::{ReachabilityTracker, Reachable},
+    regions::BoundaryCache,
+    runtime::OwnedRuntime,
     settings::{CALLS_MAX, KIB_UNDER_WAY_MAX},
 };
 
@@ -41,6 +44,8 @@ pub struct Client {
 
 pub(crate) struct Shared {
     pub(crate) settings: Settings,
+    pub(crate) pd: Arc<Pd>,
+    pub(crate) boundaries: BoundaryCache,
     pub(crate) connection: ConnectionManager,
     pub(crate) reachability: ReachabilityTracker,
     pub(crate) calls: Arc<Semaphore>,
@@ -79,8 +84,11 @@ impl Client {
         let settings = settings.checked()?;
         let runtime =
             OwnedRuntime::start("tikv").map_err(|error| CallError::Refused(error.to_string()))?;
+        let pd = Arc::new(Pd::new(settings.clone()));
         let shared = Shared {
-            connection: ConnectionManager::new(settings.clone()),
+            connection: ConnectionManager::new(Arc::clone(&pd)),
+            pd,
+            boundaries: BoundaryCache::default(),
             settings,
             reachability: ReachabilityTracker::new(),
             calls: Arc::new(Semaphore::new(CALLS_MAX)),

@@ -19,83 +19,19 @@ use std::{
 
 use parking_lot::Mutex;
 use tikv_client::TransactionClient;
-use tokio::{
-    runtime::{Builder, Handle, Runtime},
-    sync::OnceCell,
-    task::{AbortHandle, JoinError, JoinHandle},
-    time::{Instant, Sleep},
-};
+use tokio::{sync::OnceCell, time::Instant};
 
 use crate::{
-    Settings,
+    dial::dial,
     error::{AttemptError, RetryAction},
+    pd::Pd,
+    runtime::{AbortOnDrop, OwnedRuntime},
 };
 
 /// Minimum age of a connection before it is replaced. After a connection that never worked, the
 /// next attempt to connect waits this long, then twice as long each time, up to the maximum.
 const RECONNECT_PAUSE_MIN: Duration = Duration::from_millis(250);
 const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
-
-/// A runtime that may be dropped on any thread, including its own.
-pub(crate) struct OwnedRuntime(Option<Runtime>);
-
-impl OwnedRuntime {
-    pub(crate) fn start(name: &'static str) -> std::io::Result<Self> {
-        let mut builder = Builder::new_multi_thread();
-        builder.worker_threads(2).thread_name(name).enable_all();
-        Ok(Self(Some(builder.build()?)))
-    }
-
-    pub(crate) fn handle(&self) -> &Handle {
-        self.0.as_ref().expect("only drop takes the runtime").handle()
-    }
-
-    /// A timer that works on any runtime, including one without timers.
-    pub(crate) fn sleep_until(&self, at: Instant) -> Sleep {
-        let _inside = self.handle().enter();
-        tokio::time::sleep_until(at)
-    }
-
-    /// The output of `future`, or `None` when it is not ready at `at`.
-    pub(crate) async fn until<F: Future>(&self, at: Instant, future: F) -> Option<F::Output> {
-        let alarm = self.sleep_until(at);
-        tokio::select! {
-            biased;
-            output = future => Some(output),
-            () = alarm => None,
-        }
-    }
-}
-
-impl Drop for OwnedRuntime {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
-    }
-}
-
-/// A task that is aborted when this handle is dropped.
-pub(crate) struct AbortOnDrop<T> {
-    handle: JoinHandle<T>,
-    abort: AbortHandle,
-}
-
-impl<T> AbortOnDrop<T> {
-    pub(crate) fn of(handle: JoinHandle<T>) -> Self {
-        Self { abort: handle.abort_handle(), handle }
-    }
-
-    pub(crate) async fn result(mut self) -> Result<T, JoinError> {
-        (&mut self.handle).await
-    }
-}
-
-impl<T> Drop for AbortOnDrop<T> {
-    fn drop(&mut self) {
-        self.abort.abort();
-    }
-}
 
 /// A `tikv-client` client with its runtime.
 pub(crate) struct Connection {
@@ -107,6 +43,22 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
+    async fn open(pd: &Pd) -> ConnectResult {
+        let leader = pd.leader_url().await?;
+        // `tikv-client` takes an unknown keyspace for an outage, and uses a disabled one.
+        pd.keyspace().await?;
+        let mut config = pd.settings().config();
+        config.keyspace.clone_from(&pd.settings().keyspace);
+        let (client, runtime) =
+            dial(TransactionClient::new_with_config(vec![leader], config)).await?;
+        Ok(Arc::new(Self {
+            client,
+            runtime,
+            since: Instant::now(),
+            worked: AtomicBool::new(false),
+        }))
+    }
+
     pub(crate) fn spawn<T, F>(&self, request: impl FnOnce(TransactionClient) -> F) -> AbortOnDrop<T>
     where
         T: Send + 'static,
@@ -122,11 +74,11 @@ impl Connection {
 
 /// Holds the current connection and replaces it.
 pub(crate) struct ConnectionManager {
-    settings: Settings,
+    pd: Arc<Pd>,
     current: Mutex<CurrentConnection>,
 }
 
-type ConnectResult = Result<Arc<Connection>, String>;
+type ConnectResult = Result<Arc<Connection>, AttemptError>;
 
 struct CurrentConnection {
     number: u64,
@@ -141,7 +93,7 @@ struct CurrentConnection {
 }
 
 impl ConnectionManager {
-    pub(crate) fn new(settings: Settings) -> Self {
+    pub(crate) fn new(pd: Arc<Pd>) -> Self {
         let current = CurrentConnection {
             number: 0,
             connection: Arc::default(),
@@ -150,11 +102,11 @@ impl ConnectionManager {
             why: String::new(),
             proven: None,
         };
-        Self { settings, current: Mutex::new(current) }
+        Self { pd, current: Mutex::new(current) }
     }
 
     /// The current connection. Connects if there is none, unless the last attempt failed a moment
-    /// ago. Takes at most [`Settings::request_within`].
+    /// ago.
     pub(crate) async fn get(
         &self,
         runtime: &OwnedRuntime,
@@ -166,36 +118,17 @@ impl ConnectionManager {
             }
             (current.number, Arc::clone(&current.connection))
         };
-        match connection.get_or_init(|| self.connect(runtime, number)).await {
-            Ok(connection) => Ok(Arc::clone(connection)),
-            Err(message) => {
-                self.replace(number, message);
-                Err(AttemptError::new(RetryAction::Later, message.clone()))
+        let connected = match connection.get() {
+            Some(connected) => connected.clone(),
+            None => {
+                // A task of its own, because passing over silent members of PD may outlast this attempt.
+                let pd = Arc::clone(&self.pd);
+                let connect =
+                    async move { connection.get_or_init(|| Connection::open(&pd)).await.clone() };
+                runtime.handle().spawn(connect).await.map_err(tikv_client::Error::from)?
             }
-        }
-    }
-
-    async fn connect(&self, runtime: &OwnedRuntime, number: u64) -> ConnectResult {
-        let settings = &self.settings;
-        let own_runtime = OwnedRuntime::start("tikv-io").map_err(|error| error.to_string())?;
-        // One endpoint per attempt: `tikv-client` tries endpoints in order without a time limit,
-        // and would never get past one that hangs. One PD member is enough to find the others.
-        let index = usize::try_from(number).unwrap_or_default() % settings.pd.len();
-        let endpoint = settings.pd[index].clone();
-        let client = TransactionClient::new_with_config(vec![endpoint.clone()], settings.config());
-        let connecting = AbortOnDrop::of(own_runtime.handle().spawn(client));
-        let within = settings.request_within();
-        match runtime.until(Instant::now() + within, connecting.result()).await {
-            Some(Ok(Ok(client))) => Ok(Arc::new(Connection {
-                client,
-                runtime: own_runtime,
-                since: Instant::now(),
-                worked: AtomicBool::new(false),
-            })),
-            Some(Ok(Err(error))) => Err(format!("PD at {endpoint}: {error}")),
-            Some(Err(error)) => Err(format!("PD at {endpoint}: {error}")),
-            None => Err(format!("PD at {endpoint} does not answer within {within:?}")),
-        }
+        };
+        connected.inspect_err(|failure| self.replace(number, &failure.message))
     }
 
     /// Records an answer, of the stores or only of PD.
@@ -256,6 +189,7 @@ impl ConnectionManager {
     pub(crate) fn close(&self) {
         let mut current = self.current.lock();
         (current.connection, current.proven) = Default::default();
+        self.pd.disconnect();
     }
 
     /// Number of tasks of the current connection.

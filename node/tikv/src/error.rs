@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use tikv_client::{Error, ProtoKeyError, ProtoRegionError};
 
+use crate::wording;
+
 /// Why a call has failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
@@ -114,12 +116,7 @@ impl From<Error> for AttemptError {
     fn from(error: Error) -> Self {
         let action = action(&error);
         let orphaned_writer = orphaned_writer(&error);
-        // Some errors contain whole requests, so the text is cut.
-        let mut message = error.to_string();
-        if let Some((end, _)) = message.char_indices().nth(300) {
-            message.truncate(end);
-            message.push('…');
-        }
+        let message = wording::sentence(&error);
         Self {
             action,
             message,
@@ -142,7 +139,6 @@ fn action(error: &Error) -> RetryAction {
         | Error::ColumnFamilyError(_)
         | Error::MaxScanLimitExceeded { .. }
         | Error::InvalidSemver(_) => RetryAction::Bug,
-        // Only settings can select a keyspace of TiKV, and this crate does not use any.
         Error::KeyspaceNotFound(_) => RetryAction::Never,
         Error::OnePcFailure => RetryAction::TwoPhases,
         // The writer that holds the lock is alive, or died within the last 3 s, the locks' time to
@@ -163,8 +159,9 @@ fn action(error: &Error) -> RetryAction {
         | Error::KvError { .. }
         | Error::InternalError { .. }
         | Error::StringError(_) => RetryAction::Reconnect,
-        Error::GrpcAPI(status) => match i32::from(status.code()) {
-            GRPC_RESOURCE_EXHAUSTED | GRPC_OUT_OF_RANGE => RetryAction::Smaller,
+        Error::GrpcAPI(status) => match status.code() {
+            // A message exceeds the limit of its sender or of its receiver.
+            tonic::Code::ResourceExhausted | tonic::Code::OutOfRange => RetryAction::Smaller,
             _ => RetryAction::Reconnect,
         },
         Error::RegionError(error) => of_region(error),
@@ -201,10 +198,6 @@ fn orphaned_writer(error: &Error) -> Option<u64> {
     }
 }
 
-/// The gRPC status codes for messages that exceed the limit of the sender or of the receiver.
-const GRPC_RESOURCE_EXHAUSTED: i32 = 8;
-const GRPC_OUT_OF_RANGE: i32 = 11;
-
 fn of_region(error: &ProtoRegionError) -> RetryAction {
     if error.raft_entry_too_large.is_some() {
         RetryAction::Never
@@ -228,6 +221,8 @@ fn of_key(error: &ProtoKeyError) -> RetryAction {
         || !error.retryable.is_empty();
     if others_were_faster {
         RetryAction::Soon
+    } else if wording::is_other_api_version(error) {
+        RetryAction::Never
     } else if error.assertion_failed.is_some() {
         // This crate sends no assertions.
         RetryAction::Bug
@@ -342,6 +337,26 @@ mod tests {
         ];
         for (error, expected) in table {
             assert_eq!(AttemptError::from(error).orphaned_writer, expected);
+        }
+    }
+
+    #[test]
+    fn messages_have_neither_debug_output_nor_source_paths() {
+        let electing =
+            || of_region(|error| error.not_leader.insert(Default::default()).region_id = 4);
+        let full =
+            of_region(|error| error.disk_full.insert(Default::default()).store_id = vec![1, 5]);
+        let conflict = of_key(|error| error.conflict = Some(Default::default()));
+        #[rustfmt::skip]
+        let table = [
+            (Error::ExtractedErrors(vec![electing(), electing()]),        "region 4 is electing a leader"),
+            (full,                                                        "the disk is full at store 1, 5, apart from storage.reserve-space"),
+            (Error::MultipleKeyErrors(vec![conflict]),                    "a write conflicts with another transaction"),
+            (Error::GrpcAPI(tonic::Status::unavailable("not leader")),    "not leader"),
+            (tikv_client::internal_err!("failed to connect to [Member]"), "failed to connect to the leader of PD"),
+        ];
+        for (error, expected) in table {
+            assert_eq!(AttemptError::from(error).message, expected);
         }
     }
 

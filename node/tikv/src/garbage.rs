@@ -1,52 +1,81 @@
-//! Garbage collection of old versions. TiKV keeps every replaced value until a client sets the time
-//! before which no client reads any more.
+//! Garbage collection of old versions. TiKV keeps every replaced value until a client sets the safe
+//! point: the time before which no client reads any more.
+//!
+//! The safe point holds for the whole cluster, and PD accepts any. So the collector has to stay below
+//! the safe points that backups have registered, and below running transactions.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use tikv_client::{Timestamp, TimestampExt};
+use tikv_client::{Timestamp, TimestampExt, TransactionClient, transaction::ResolveLocksOptions};
 
-use crate::{CallError, Client, Space, Write, call::CallKind, error::AttemptError};
+use crate::{
+    CallError, Client, Space, Write, call::CallKind, dial::dial, error::AttemptError,
+    orphaned_locks::has_expired, pd::Pd,
+};
 
 /// The time limit: garbage collection scans all regions for locks that were left behind.
 pub(crate) const WITHIN: Duration = Duration::from_secs(60);
 
+/// The service under whose name PD keeps the safe point of the cluster's collector.
+const COLLECTOR: &[u8] = b"gc_worker";
+/// The logical part of the timestamps that Cairn registers as the collector. It tells them from
+/// those of TiDB, which uses the same name.
+const OWN_LOGICAL: i64 = 0x3_CA17;
+
+/// What a garbage collection may do.
+#[derive(Clone, Copy, Debug)]
+pub struct Collection {
+    /// Values that were replaced or deleted longer ago are dropped. It must be longer than any call takes.
+    pub older_than: Duration,
+    /// Whether to collect although another program, such as TiDB, has registered as the collector.
+    pub takes_over: bool,
+}
+
+/// How far a garbage collection has moved the safe point.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Collected {
+    /// As far as requested.
+    All,
+    /// To the safe point that this service has registered.
+    UpToService(String),
+    /// To the start of a running transaction.
+    UpToTransaction,
+    /// Not at all, because another program is the collector.
+    LeftToOther,
+}
+
 impl Client {
-    /// Deletes the values that were replaced or deleted longer than `older_than` ago, and locks of
-    /// that age. It applies to the whole TiKV cluster, including keys of other clients.
-    /// `older_than` must be longer than any call takes.
+    /// Lets TiKV drop old versions, and resolves the locks of dead writers of that age. It applies to
+    /// the whole TiKV cluster, including keys of other clients.
     ///
     /// # Errors
     /// [`CallError::Refused`] when running calls may still read that far back;
     /// [`CallError::Unreachable`].
-    pub async fn collect_garbage(&self, older_than: Duration) -> Result<(), CallError> {
+    pub async fn collect_garbage(&self, collection: Collection) -> Result<Collected, CallError> {
         let call = self.begin(CallKind::CollectGarbage, 0, None).await?;
-        let collected = async {
-            let within = self.shared.settings.within;
-            if older_than < within {
-                return Err(CallError::Refused(format!(
-                    "older_than is less than the time limit of calls ({within:?})"
-                )));
+        let within = self.shared.settings.within;
+        if collection.older_than < within {
+            let why = format!("older_than is less than the time limit of calls ({within:?})");
+            return call.report(Err(CallError::Refused(why)));
+        }
+        let collected = call.retry(|client| {
+            let pd = Arc::clone(&self.shared.pd);
+            async move {
+                if pd.settings().keyspace.is_none() {
+                    return collect(&pd, &client, collection).await;
+                }
+                // The safe point holds for all keyspaces, and that client sees the locks of only one.
+                let (leader, config) = (vec![pd.leader_url().await?], pd.settings().config());
+                let (client, _runtime) =
+                    dial(TransactionClient::new_with_config_api_v2_no_prefix(leader, config))
+                        .await?;
+                collect(&pd, &client, collection).await
             }
-            let now = call.timestamp().await?;
-            let before = i64::try_from(older_than.as_millis())
-                .ok()
-                .and_then(|older_than| u64::try_from(now.physical - older_than).ok())
-                .ok_or_else(|| {
-                    CallError::Refused("older_than reaches back before 1970".to_owned())
-                })?;
-            let safepoint = Timestamp::from_version(before << 18);
-            // The result is false when a later time was set already, which is fine.
-            let collect = |client: tikv_client::TransactionClient| async move {
-                client.gc(safepoint).await.map_err(AttemptError::from)
-            };
-            call.attempt(collect).await.map(|_| ()).map_err(AttemptError::into_call_error)
-        };
-        let collected = collected.await;
-        call.report(collected)
+        });
+        call.report(collected.await)
     }
 
-    /// Collects garbage unless any client has done so within `every`. Returns whether this call did
-    /// it.
+    /// Collects garbage, or returns `None` if any client has done so within `every`.
     ///
     /// # Errors
     /// As [`Client::collect_garbage`].
@@ -54,8 +83,8 @@ impl Client {
         &self,
         space: &Space,
         every: Duration,
-        older_than: Duration,
-    ) -> Result<bool, CallError> {
+        collection: Collection,
+    ) -> Result<Option<Collected>, CallError> {
         let key = space.key(b"gc");
         let claim = Claim::at(&self.now().await?);
         let claim_turn = {
@@ -69,11 +98,53 @@ impl Client {
             }
         };
         if self.update(vec![key], claim_turn).await?.is_err() {
-            return Ok(false);
+            return Ok(None);
         }
-        self.collect_garbage(older_than).await?;
-        Ok(true)
+        self.collect_garbage(collection).await.map(Some)
     }
+}
+
+async fn collect(
+    pd: &Pd,
+    client: &TransactionClient,
+    collection: Collection,
+) -> Result<Collected, AttemptError> {
+    let mut lowest = pd.lowest_safe_point().await?;
+    let is_own =
+        lowest.safe_point == 0 || Timestamp::from_version(lowest.safe_point).logical == OWN_LOGICAL;
+    if lowest.service == COLLECTOR && !is_own && !collection.takes_over {
+        return Ok(Collected::LeftToOther);
+    }
+
+    let now = client.current_timestamp().await?;
+    let age_ms = i64::try_from(collection.older_than.as_millis()).unwrap_or(i64::MAX);
+    let (mut safe_point, mut collected) = (just_before(now.physical - age_ms), Collected::All);
+    // A running transaction extends the time to live of its primary lock. The limit 0 returns all locks.
+    let locks = client.scan_locks(&safe_point, .., 0).await?;
+    let running =
+        locks.iter().filter(|lock| !has_expired(lock, &now)).map(|lock| lock.lock_version);
+    if let Some(start) = running.min() {
+        safe_point = just_before(Timestamp::from_version(start).physical);
+        collected = Collected::UpToTransaction;
+    }
+
+    // PD refuses a new safe point below all registered ones, so no backup can begin below the result.
+    if lowest.service == COLLECTOR {
+        lowest = pd.register_safe_point(COLLECTOR, safe_point.version(), i64::MAX).await?;
+    }
+    if lowest.safe_point < safe_point.version() {
+        safe_point = Timestamp::from_version(lowest.safe_point);
+        collected = Collected::UpToService(String::from_utf8_lossy(&lowest.service).into_owned());
+    }
+    // The record that decides an old lock may be among the dropped versions.
+    client.cleanup_locks(.., &safe_point, ResolveLocksOptions::default()).await?;
+    pd.advance_safe_point(safe_point.version()).await?;
+    Ok(collected)
+}
+
+/// A safe point in the millisecond before a time.
+fn just_before(ms: i64) -> Timestamp {
+    Timestamp { physical: (ms - 1).max(0), logical: OWN_LOGICAL, ..Timestamp::default() }
 }
 
 /// A client's claim to the next collection: a timestamp of PD, which no other client gets.

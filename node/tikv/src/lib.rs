@@ -16,26 +16,35 @@
 //! Inserts and rows use one-phase commit, which TiKV offers for transactions that fit into one
 //! request. Transactions that read before they write never use it. Async commit is never used,
 //! because the locks of a dead writer would remain.
+//!
+//! `docs/internals/tikv.md` lists what this crate assumes of TiKV, PD and `tikv-client`.
 
 mod call;
 mod client;
 mod compression;
 mod connection;
+mod dial;
 mod error;
 mod garbage;
 mod key_tree;
 mod limits;
 mod orphaned_locks;
+mod pd;
 mod reachability;
 mod reads;
+mod regions;
+mod runtime;
+mod scan;
 mod settings;
 mod space;
+mod wording;
 mod writes;
 
 pub use call::{Called, Observer};
 pub use client::Client;
 pub use compression::{pack, unpack};
 pub use error::CallError;
+pub use garbage::{Collected, Collection};
 pub use key_tree::{KeyTree, TreeKey};
 pub use reachability::Reachable;
 pub use settings::{Settings, TlsFiles};

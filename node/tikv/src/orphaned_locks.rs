@@ -7,7 +7,8 @@
 use std::ops::Range;
 
 use tikv_client::{
-    BoundRange, Key, Timestamp, TimestampExt, TransactionClient, transaction::ResolveLocksOptions,
+    BoundRange, Key, ProtoLockInfo, Timestamp, TimestampExt, TransactionClient,
+    transaction::ResolveLocksOptions,
 };
 
 use crate::error::AttemptError;
@@ -35,15 +36,19 @@ pub(crate) async fn release(
             }
             continue;
         };
-        let now = client.current_timestamp().await?;
-        let lives_until = began.physical.saturating_add(i64::try_from(lock.lock_ttl).unwrap_or(0));
-        if now.physical > lives_until {
+        if has_expired(&lock, &client.current_timestamp().await?) {
             tracing::info!(writer, "releasing the locks of a dead writer");
             client.cleanup_locks(only(&lock.key), &began, ResolveLocksOptions::default()).await?;
         }
         return Ok(());
     }
     Ok(())
+}
+
+/// Whether the time to live of a lock is over.
+pub(crate) fn has_expired(lock: &ProtoLockInfo, now: &Timestamp) -> bool {
+    let began = Timestamp::from_version(lock.lock_version).physical;
+    now.physical > began.saturating_add_unsigned(lock.lock_ttl)
 }
 
 fn bounds(keys: Range<Vec<u8>>) -> BoundRange {

@@ -11,7 +11,7 @@ pub(crate) const CALLS_MAX: usize = 64;
 /// Maximum size of all values that are being written, in KiB.
 pub(crate) const KIB_UNDER_WAY_MAX: usize = 64 << 10;
 /// Maximum size of an answer, in bytes. Requests are made for much smaller ones.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+pub(crate) const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// The files for mutual TLS with PD and TiKV, in PEM.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,10 +27,12 @@ pub struct TlsFiles {
 /// Where PD is, and how long calls may take.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// PD's client endpoints, as host:port. One is enough to find the others.
+    /// PD's client endpoints, as host:port. Any that answers leads to the leader.
     pub pd: Vec<String>,
     /// The files for TLS; without them connections are not encrypted.
     pub tls: Option<TlsFiles>,
+    /// The keyspace, for a TiKV with API version 2.
+    pub keyspace: Option<String>,
     /// Time limit of a call, including retries.
     pub within: Duration,
     /// Time limit of an attempt. Later attempts may take as long as the call has taken before.
@@ -43,6 +45,7 @@ impl Settings {
         Self {
             pd,
             tls: None,
+            keyspace: None,
             within: Duration::from_secs(10),
             attempt_within: Duration::from_secs(3),
         }
@@ -85,6 +88,7 @@ impl Settings {
         self.attempt_within * 2 / 3
     }
 
+    /// The configuration of `tikv-client`, without the keyspace.
     pub(crate) fn config(&self) -> Config {
         let config = Config::default()
             .with_timeout(self.request_within())

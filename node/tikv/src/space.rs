@@ -4,11 +4,15 @@
 
 use std::ops::Range;
 
-use crate::{CallError, Client, Inserted};
+use crate::{CallError, Client, Inserted, Write, orphaned_locks::after};
 
 /// The version of the format of all keys below a prefix. Raised when older programs would misread
 /// them.
 const FORMAT: u8 = 3;
+/// The key of the record with the format and the chain's id.
+const CLAIM: &[u8] = b"chain";
+/// The number of keys that one transaction deletes.
+const DELETED_AT_ONCE: u32 = 256;
 
 /// Why a prefix cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -57,22 +61,74 @@ impl Space {
     /// # Errors
     /// [`ClaimError`].
     pub async fn claim(client: Client, name: &str, chain: [u8; 32]) -> Result<Self, ClaimError> {
-        check_name(name)?;
-        let space = Self { client, prefix: format!("{name}/").into_bytes() };
-        let mut ours = vec![FORMAT];
-        ours.extend(chain);
-        match space.client.insert(space.key(b"chain"), ours.clone()).await? {
+        let space = Self::named(client, name)?;
+        let ours = [&[FORMAT], &chain[..]].concat();
+        match space.client.insert(space.key(CLAIM), ours).await? {
             Inserted::Yes => Ok(space),
-            Inserted::Taken(there) => match there.first() {
-                Some(found) if *found > FORMAT => {
-                    Err(ClaimError::TooNew { name: name.to_owned(), found: *found })
-                }
-                Some(found) if *found < FORMAT => {
-                    Err(ClaimError::TooOld { name: name.to_owned(), found: *found })
-                }
-                _ => Err(ClaimError::Foreign(name.to_owned())),
-            },
+            Inserted::Taken(there) => {
+                check_format(name, &there)?;
+                Err(ClaimError::Foreign(name.to_owned()))
+            }
         }
+    }
+
+    /// Opens a prefix without claiming it, and returns the id of its chain. `None` if no chain has claimed it.
+    ///
+    /// # Errors
+    /// [`ClaimError`].
+    pub async fn inspect(
+        client: Client,
+        name: &str,
+    ) -> Result<Option<(Self, [u8; 32])>, ClaimError> {
+        let space = Self::named(client, name)?;
+        let Some(claim) = space.client.get(space.key(CLAIM)).await? else { return Ok(None) };
+        check_format(name, &claim)?;
+        let chain = claim.get(1..).and_then(|chain| chain.try_into().ok());
+        Ok(Some((space, chain.ok_or_else(|| ClaimError::Foreign(name.to_owned()))?)))
+    }
+
+    fn named(client: Client, name: &str) -> Result<Self, ClaimError> {
+        check_name(name)?;
+        Ok(Self { client, prefix: format!("{name}/").into_bytes() })
+    }
+
+    /// The names of the longer prefixes that have keys, as [`Space::below`] takes them.
+    ///
+    /// # Errors
+    /// [`CallError::Unreachable`].
+    pub async fn parts(&self) -> Result<Vec<String>, CallError> {
+        let (mut parts, mut rest) = (vec![], self.all());
+        while let Some(key) = self.client.scan_keys(rest.clone(), 1).await?.pop() {
+            let name = self.rest(&key).unwrap_or_default();
+            rest.start = match name.iter().position(|byte| *byte == b'/') {
+                Some(slash) => {
+                    parts.push(String::from_utf8_lossy(&name[..slash]).into_owned());
+                    self.key(&[&name[..slash], b"0"].concat())
+                }
+                None => after(&key),
+            };
+        }
+        Ok(parts)
+    }
+
+    /// Deletes all keys with this prefix, and returns their number. The claim goes last, so that no
+    /// chain begins among the keys of an interrupted deletion.
+    ///
+    /// # Errors
+    /// [`CallError::Unreachable`]. A repeated call continues.
+    pub async fn delete_all(&self) -> Result<usize, CallError> {
+        let (all, claim) = (self.all(), self.key(CLAIM));
+        let mut count = 0;
+        for mut rest in [after(&claim)..all.end, all.start..after(&claim)] {
+            loop {
+                let keys = self.client.scan_keys(rest.clone(), DELETED_AT_ONCE).await?;
+                let Some(last) = keys.last() else { break };
+                rest.start = after(last);
+                count += keys.len();
+                self.client.write(keys.into_iter().map(Write::Delete).collect()).await?;
+            }
+        }
+        Ok(count)
     }
 
     /// The keys below a longer prefix: this one, `part` and a slash.
@@ -105,6 +161,15 @@ impl Space {
     /// The client that these keys are accessed with.
     pub fn client(&self) -> &Client {
         &self.client
+    }
+}
+
+fn check_format(name: &str, claim: &[u8]) -> Result<(), ClaimError> {
+    let name = name.to_owned();
+    match claim.first().copied() {
+        Some(found) if found > FORMAT => Err(ClaimError::TooNew { name, found }),
+        Some(found) if found < FORMAT => Err(ClaimError::TooOld { name, found }),
+        _ => Ok(()),
     }
 }
 

@@ -3,9 +3,10 @@
 use std::{
     collections::{BTreeMap, HashMap},
     sync::Arc,
+    time::Duration,
 };
 
-use tikv_client::{Timestamp, Transaction, TransactionClient};
+use tikv_client::{Timestamp, TimestampExt, Transaction, TransactionClient};
 
 use crate::{
     CallError, Client, Inserted, Pair, Write,
@@ -322,6 +323,11 @@ async fn verify_commit(
 ) -> Result<(), AttemptError> {
     let unproven = |message: &str| Err(AttemptError::new(RetryAction::Reconnect, message));
     let Some(at) = at else { return unproven("a commit has no time") };
+    // A store gives a one-phase commit the timestamp after the latest read that it has served. A read at
+    // that timestamp would push the next commit beyond PD's clock, where a new snapshot misses it.
+    while client.current_timestamp().await?.version() < at.version() {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
     let mut snapshot = client.snapshot(at, options());
     let is_in = match proof {
         CommitProof::All(writes) => {

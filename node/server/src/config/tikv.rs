@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use cairn_tikv::{Settings, TlsFiles};
 use serde::Deserialize;
 
 /// A TiKV cluster and the prefix of this federation's keys in it.
@@ -12,11 +13,38 @@ pub struct TikvConfig {
     /// All keys begin with this prefix and a slash. Federations that share a TiKV cluster need
     /// different prefixes.
     pub prefix: String,
+    /// The keyspace, in a TiKV with API version 2.
+    pub keyspace: Option<String>,
     /// TLS files; `None` for plain text.
     pub tls: Option<TikvTls>,
     /// Whether the validators advance TiKV's safe point, so that old versions of keys are removed.
     /// False where TiDB or another program does so for this cluster.
     pub collect_garbage: bool,
+    /// Whether they do so although another program has registered at PD as the collector.
+    pub replace_collector: bool,
+}
+
+impl TikvConfig {
+    /// The defaults for a cluster and a prefix.
+    pub fn new(pd: Vec<String>, prefix: String) -> Self {
+        Self {
+            pd,
+            prefix,
+            keyspace: None,
+            tls: None,
+            collect_garbage: true,
+            replace_collector: false,
+        }
+    }
+
+    pub(crate) fn settings(&self) -> Settings {
+        let tls = self.tls.clone().map(|tls| TlsFiles {
+            authority: tls.ca_file,
+            certificate: tls.certificate_file,
+            key: tls.key_file,
+        });
+        Settings { tls, keyspace: self.keyspace.clone(), ..Settings::of(self.pd.clone()) }
+    }
 }
 
 /// Files for TLS connections to TiKV.
@@ -40,6 +68,9 @@ pub(super) struct TikvSection {
     tls: Option<TlsSection>,
     #[serde(default)]
     collect_garbage: Option<bool>,
+    #[serde(default)]
+    replace_collector: bool,
+    keyspace: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -68,6 +99,15 @@ impl TikvSection {
             key_file: base.join(tls.key_file),
         });
         let collect_garbage = self.collect_garbage.unwrap_or(true);
-        Ok(TikvConfig { pd: self.pd, prefix, tls, collect_garbage })
+        let Self { pd, keyspace, replace_collector, .. } = self;
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+        if let Some(name) =
+            keyspace.as_ref().filter(|it| it.is_empty() || !it.bytes().all(is_plain))
+        {
+            return Err(format!(
+                "tikv.keyspace: {name:?} must be a name of letters, digits, - and _, such as \"DEFAULT\""
+            ));
+        }
+        Ok(TikvConfig { pd, prefix, keyspace, tls, collect_garbage, replace_collector })
     }
 }

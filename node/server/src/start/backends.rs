@@ -18,6 +18,7 @@ use crate::{
     CannotStart, LOG_TARGET,
     config::{Config, OrderKind, StoreKind},
     store_failure,
+    tikv_keys::Presence,
 };
 
 /// Opens the store of a validator that does not run. During a change of the store it is the active one.
@@ -93,6 +94,14 @@ impl StoreLocation {
         let cluster = config.tikv.as_ref().filter(|_| is_used);
         let tikv = cluster.map(|it| Tikv::open(it, genesis.chain(), &metrics)).transpose()?;
         let (path, validator) = (path.to_owned(), config.name.clone());
+        if let Some(tikv) = &tikv {
+            let uses_log = config.order == OrderKind::Tikv;
+            tikv.record_presence(Presence {
+                name: validator.clone(),
+                data: path.clone(),
+                uses_log,
+            });
+        }
         Ok(Self {
             path,
             validator,

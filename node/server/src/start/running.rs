@@ -179,9 +179,9 @@ impl Running {
             Arc::clone(metrics),
         ));
         if let Some(tikv) = tikv
-            && config.tikv.as_ref().is_some_and(|tikv| tikv.collect_garbage)
+            && let Some(section) = config.tikv.as_ref().filter(|it| it.collect_garbage)
         {
-            tokio::spawn(tikv.clone().collect_garbage());
+            tokio::spawn(tikv.clone().collect_garbage(section.replace_collector));
         }
         tracing::info!(
             target: LOG_TARGET,

@@ -8,9 +8,9 @@ use cairn_ledger::{
     ids::{ChainId, Position},
     validator_set::ValidatorSet,
 };
-use cairn_tikv::{CallError, Called, ClaimError, Client, Settings, Space, TlsFiles};
+use cairn_tikv::{CallError, Called, ClaimError, Client, Collected, Collection, Space};
 
-use crate::{CannotStart, config::TikvConfig, store_failure};
+use crate::{CannotStart, config::TikvConfig, store_failure, tikv_keys::Presence};
 use cairn_base::clock::Stopwatch;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_mesh::{Channel, Mesh, Peer};
@@ -38,7 +38,8 @@ const COLLECT_AFTER: Duration = Duration::from_secs(600);
 
 /// The advice for a node that does not find its blocks in TiKV.
 pub(super) const KEEP_SETTINGS: &str = "keep name and [tikv] as they were, also during a change of the store; \
-    if TiKV is lost for good and peers have the blocks, move tikv.*, tip.pinned, rows and store-change.json out of the data directory";
+    if TiKV is lost for good and peers have the blocks, move tikv.*, tip.pinned, rows and store-change.json out of the data directory; \
+    if no peer has them, restore a backup under a new prefix";
 
 /// The keys of this federation's chain in a TiKV cluster.
 #[derive(Clone, Debug)]
@@ -56,17 +57,11 @@ impl Tikv {
         chain: ChainId,
         metrics: &Arc<Metrics>,
     ) -> Result<Self, Failure> {
-        let tls = config.tls.as_ref().map(|tls| TlsFiles {
-            authority: tls.ca_file.clone(),
-            certificate: tls.certificate_file.clone(),
-            key: tls.key_file.clone(),
-        });
-        let settings = Settings { tls, ..Settings::of(config.pd.clone()) };
         let calls = metrics.tikv_calls.clone();
         let observer = move |called: &Called| {
             calls.with_label_values(&[called.kind, called.outcome]).observe(called.seconds);
         };
-        let client = Client::open_observed(settings, Arc::new(observer))
+        let client = Client::open_observed(config.settings(), Arc::new(observer))
             .map_err(|error| Failure::new(ExitCode::Config, format!("[tikv]: {error}")))?;
         let prefix = Arc::new(Prefix::new(client.clone(), config.prefix.clone(), chain));
         Ok(Self { client, prefix, pd: config.pd.join(",") })
@@ -79,7 +74,8 @@ impl Tikv {
             tokio::time::timeout(BRIEF_TIMEOUT, prefix.space()).await.map(|it| it.map(drop))
         };
         match self.client.wait(|_| claim) {
-            Ok(Ok(()) | Err(ClaimError::Call(_))) | Err(_) => Ok(()),
+            Ok(Ok(()) | Err(ClaimError::Call(CallError::Unreachable(_) | CallError::Bug(_))))
+            | Err(_) => Ok(()),
             Ok(Err(error)) => Err(claim_failure(&error)),
         }
     }
@@ -185,20 +181,33 @@ impl Tikv {
         self.client.wait(move |_| prefix.delete_logged_transactions())
     }
 
-    /// Has old versions collected now and then, for as long as the node runs.
-    pub(crate) async fn collect_garbage(self) {
-        let mut has_failed = false;
+    /// Records which keys this process uses, from the claim of the prefix on.
+    pub(super) fn record_presence(&self, presence: Presence) {
+        let recording = presence.keep_recorded(Arc::downgrade(&self.prefix));
+        self.client.wait(|_| async { drop(tokio::spawn(recording)) });
+    }
+
+    /// Collects old versions when it is this node's turn. Each obstacle is logged once.
+    pub(crate) async fn collect_garbage(self, takes_over: bool) {
+        let collection = Collection { older_than: COLLECT_AFTER, takes_over };
+        let mut last = Some(Collected::All);
         loop {
             tokio::time::sleep(COLLECT_EVERY / 10).await;
             let Some(space) = self.prefix.claimed() else { continue };
-            match self.client.housekeep(space, COLLECT_EVERY, COLLECT_AFTER).await {
-                Ok(has_collected) => has_failed &= !has_collected,
-                Err(_) if has_failed => {}
-                Err(error) => {
-                    tracing::warn!(target: LOG_TARGET, %error, "old versions were not collected");
-                    has_failed = true;
-                }
+            let outcome = self.client.housekeep(space, COLLECT_EVERY, collection).await;
+            let Some(outcome) = outcome.transpose() else { continue };
+            if std::mem::replace(&mut last, outcome.clone().ok()) == last {
+                continue;
             }
+            let error = match outcome {
+                Ok(Collected::All) => continue,
+                Ok(Collected::UpToService(name)) => format!("the service {name:?} has registered an earlier safe point"),
+                Ok(Collected::UpToTransaction) => "a transaction of another program still runs".to_owned(),
+                Ok(Collected::LeftToOther) => "another program, such as TiDB, collects them: set tikv.collect_garbage = false, \
+                    or tikv.replace_collector = true if that program is gone".to_owned(),
+                Err(error) => error.to_string(),
+            };
+            tracing::warn!(target: LOG_TARGET, %error, "old versions were not collected");
         }
     }
 }
@@ -220,11 +229,11 @@ fn wait_for<T>(call: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError
     }
 }
 
-fn claim_failure(error: &ClaimError) -> Failure {
+pub(crate) fn claim_failure(error: &ClaimError) -> Failure {
     let code = match error {
         ClaimError::Foreign(_) | ClaimError::TooOld { .. } => ExitCode::DataDirectory,
         ClaimError::TooNew { .. } => ExitCode::FormatTooNew,
-        ClaimError::Name(_) => ExitCode::Config,
+        ClaimError::Name(_) | ClaimError::Call(CallError::Refused(_)) => ExitCode::Config,
         ClaimError::Call(_) => ExitCode::StorageFailed,
     };
     Failure::new(code, error)

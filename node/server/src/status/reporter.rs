@@ -78,6 +78,7 @@ pub(super) struct StatusReporter {
     pub(super) unconnected_because: watch::Receiver<Option<&'static str>>,
     /// The ledger was so high here once.
     pub(super) highest_stored_height: Height,
+    pub(super) has_lost_blocks: bool,
     pub(super) known_height: KnownHeight,
     pub(super) reports: Arc<PeerReports>,
     pub(super) mesh: Arc<Mesh>,
@@ -432,6 +433,7 @@ impl StatusReporter {
         let facts = VotingFacts {
             has_no_key: has_no_key.as_deref(),
             signs_from: chain.signs_from,
+            has_lost_blocks: self.has_lost_blocks,
             has_promised: self.recovery.promised() == Some(chain.tip.height.next()),
             behind,
             log_is_behind: self.log_behind.is_some_and(|(since, height)| {
@@ -457,7 +459,12 @@ impl StatusReporter {
             Some(why)
         } else if chain.tip.height < self.highest_stored_height {
             let (tip, highest) = (chain.tip.height, self.highest_stored_height);
-            Some(format!("it has {tip} blocks of the {highest} that it had once"))
+            let remedy = if chain.best_peer > tip {
+                ""
+            } else {
+                "; if its peers have lost them too, restore a backup, in TiKV under a new prefix"
+            };
+            Some(format!("it has {tip} blocks of the {highest} that it had once{remedy}"))
         } else if behind > READY_WITHIN_BLOCKS {
             Some(format!("{behind} blocks behind the best peer"))
         } else if let Some(why) = self.store.incomplete_because() {

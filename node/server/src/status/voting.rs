@@ -13,6 +13,8 @@ pub(super) struct VotingFacts<'s> {
     pub(super) has_no_key: Option<&'s str>,
     /// The first height at which it may sign, if it has to wait for that.
     pub(super) signs_from: Option<Height>,
+    /// Whether it began with fewer blocks than it had stored before.
+    pub(super) has_lost_blocks: bool,
     /// Whether it has approved a recovery of the next block.
     pub(super) has_promised: bool,
     /// How many blocks its peers have more.
@@ -35,9 +37,12 @@ impl VotingFacts<'_> {
                     .to_owned(),
             )
         } else if let Some(height) = self.signs_from {
-            Some(format!(
-                "it is not sure what it signed before its signing state was damaged, and signs again from height {height}"
-            ))
+            let cause = if self.has_lost_blocks {
+                "it has voted on blocks that its store then lost"
+            } else {
+                "it is not sure what it signed before its signing state was damaged"
+            };
+            Some(format!("{cause}, and signs again from height {height}"))
         } else if self.behind > CATCHING_UP {
             Some("it is far behind its peers, and votes once it has caught up".to_owned())
         } else if self.log_is_behind {
@@ -62,6 +67,7 @@ mod tests {
         let well = VotingFacts {
             has_no_key: None,
             signs_from: None,
+            has_lost_blocks: false,
             has_promised: false,
             behind: 0,
             log_is_behind: false,

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The size of the keyed hash (MAC). Guessing one takes 2^128 attempts.
-const MAC_BYTES: usize = 16;
+pub(super) const MAC_BYTES: usize = 16;
 /// The context for the derivation of the MAC key.
 const CONTEXT: &str = "cairn 2026 rows of a store in TiKV";
 
@@ -37,15 +37,18 @@ impl Secret {
     /// Reads the secret from a file, which is created the first time.
     pub(super) fn read_or_make(path: &Path) -> Result<Self, StoreError> {
         if path.exists() {
-            let bytes = fs::read(path).map_err(io_error("reading", path))?;
-            let secret = bytes.try_into().map_err(|bytes: Vec<u8>| {
-                corrupt(path, 0, format!("has {} bytes, 32 were written", bytes.len()))
-            })?;
-            return Ok(Self(secret));
+            return Self::read(path);
         }
         let secret: [u8; 32] = cairn_base::clock::random();
         replace_secret(path, &secret)?;
         Ok(Self(secret))
+    }
+
+    pub(super) fn read(path: &Path) -> Result<Self, StoreError> {
+        let bytes = fs::read(path).map_err(io_error("reading", path))?;
+        bytes.try_into().map(Self).map_err(|bytes: Vec<u8>| {
+            corrupt(path, 0, format!("has {} bytes, 32 were written", bytes.len()))
+        })
     }
 
     /// The prefix of this volume's keys. It differs from that of an earlier volume of the same

@@ -129,8 +129,9 @@ impl Committer {
                 _ => Err(StoreError::Corrupt {
                     path: tikv.readable(TIP),
                     at: 0,
-                    what: "the tip was removed or put back by another hand; \
-                           the next start goes on from what is there"
+                    what: "the tip was removed or put back by another hand, or TiKV has lost its data; \
+                           the next start goes on from what is there, with the blocks of peers; \
+                           if no peer has them, restore a backup under a new prefix"
                         .to_owned(),
                 }),
             }

@@ -52,7 +52,7 @@ pub(super) fn log_other_volumes(
     let ours = format!("{volume}/").into_bytes();
     let behind = format!("{volume}0").into_bytes();
     for range in [vec![0]..ours, behind..vec![0xFF]] {
-        for (key, _) in all.scan(range, 1, false)? {
+        for key in all.scan_keys(range, 1)? {
             let volume =
                 String::from_utf8_lossy(key.split(|byte| *byte == b'/').next().unwrap_or(&[]));
             let prefix = format!("{}{volume}/", all.name());
@@ -369,7 +369,9 @@ impl TipSelection<'_> {
             }
         }
         if self.tikv.keyring.pruned_to() > Height(0) {
-            let what = format!("the last blocks of a pruned store are lost: {START_ANEW}");
+            let what = format!(
+                "the last blocks of a pruned store are lost: {START_ANEW}; if no peer has, restore a backup under a new prefix"
+            );
             return Err(StoreError::Corrupt { path: prefix.to_owned(), at: 0, what });
         }
         if order.iter().any(Option::is_some) {

@@ -36,6 +36,11 @@ pub(super) trait RemoteKeys: Send + Sync + 'static {
         backwards: bool,
     ) -> Result<Vec<Pair>, StoreError>;
 
+    /// The first keys of a range, without their values.
+    fn scan_keys(&self, range: Range<Vec<u8>>, most: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+        Ok(self.scan(range, most, false)?.into_iter().map(|(key, _)| key).collect())
+    }
+
     /// Writes all rows. After an error, some of them may have been written.
     fn put_each(&self, rows: Vec<Pair>) -> Result<(), StoreError>;
 
@@ -67,16 +72,16 @@ pub(super) trait RemoteKeys: Send + Sync + 'static {
     fn close(&self);
 }
 
-/// Removes the keys of a range. It reads their values, which may be large, so it takes few at a time.
+/// Removes the keys of a range.
 pub(super) fn remove_range(
     remote: &dyn RemoteKeys,
     mut range: Range<Vec<u8>>,
 ) -> Result<(), StoreError> {
     loop {
-        let page = remote.scan(range.clone(), 32, false)?;
-        let Some((last, _)) = page.last() else { return Ok(()) };
+        let page = remote.scan_keys(range.clone(), 256)?;
+        let Some(last) = page.last() else { return Ok(()) };
         range.start.clone_from(last);
-        remote.remove_each(page.into_iter().map(|(key, _)| key).collect())?;
+        remote.remove_each(page)?;
     }
 }
 
@@ -203,6 +208,20 @@ impl RemoteKeys for TikvKeys {
             let found = client.scan(range, most, backwards).await.map_err(failed)?;
             Ok(found.into_iter().filter_map(|pair| below(&space, pair)).collect())
         })
+    }
+
+    fn scan_keys(&self, range: Range<Vec<u8>>, most: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+        if range.start >= range.end {
+            return Ok(Vec::new());
+        }
+        self.assert_reachable()?;
+        let range = self.full_key(&range.start)..self.full_key(&range.end);
+        let failed = failed("reading a range of keys", self.name());
+        let scan = move |client: Client| async move {
+            client.scan_keys(range, most).await.map_err(failed)
+        };
+        let keys = self.ask(READ_WITHIN, scan)?;
+        Ok(keys.iter().filter_map(|key| Some(self.space.rest(key)?.to_vec())).collect())
     }
 
     fn put_each(&self, rows: Vec<Pair>) -> Result<(), StoreError> {

@@ -80,7 +80,7 @@ impl TikvStore {
             return Ok(());
         };
         let mut from = vec![0];
-        while let Some((key, _)) = all.scan(from..vec![0xFF], 1, false)?.pop() {
+        while let Some(key) = all.scan_keys(from..vec![0xFF], 1)?.pop() {
             let volume = key.split(|byte| *byte == b'/').next().unwrap_or_default();
             let below = |rest: &[u8]| [volume, b"/", rest].concat();
             if !self.tikv.name().as_bytes().ends_with(&below(b"")) {

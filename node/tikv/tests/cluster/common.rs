@@ -70,3 +70,13 @@ pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T
     };
     time::timeout(DEADLINE, looking).await.unwrap_or_else(|_| panic!("timeout: {what}"))
 }
+
+/// The text of a page of PD or of a store.
+pub(crate) fn fetch(address: &str, path: &str) -> String {
+    ureq::get(format!("http://{address}/{path}"))
+        .call()
+        .unwrap()
+        .body_mut()
+        .read_to_string()
+        .unwrap()
+}

@@ -1,8 +1,8 @@
-//! Locks of dead writers, and garbage collection.
+//! Locks of dead writers.
 
 use std::time::Duration;
 
-use cairn_tikv::{Client, Write};
+use cairn_tikv::Write;
 use tikv_client::{
     BoundRange, CheckLevel, Key, TransactionClient, TransactionOptions,
     transaction::HeartbeatOption,
@@ -117,20 +117,4 @@ async fn locks_of_a_writer_that_died_before_locking_its_primary_key_do_not_block
     let test = leave_locks("headless-update", false).await;
     let decide = move |_: &[Option<Vec<u8>>]| Ok::<_, ()>((all(&test), ()));
     client.update(vec![key("zz-else", 0)], decide).await.unwrap().unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn one_of_several_clients_collects_garbage() {
-    let (one, other) = (client().await, client().await);
-    let space = cairn_tikv::Space::claim(one.clone(), "garbage", [1; 32]).await.unwrap();
-    let housekeep = async |client: &Client, every| {
-        client.housekeep(&space, every, Duration::from_secs(60)).await.unwrap()
-    };
-    let hour = Duration::from_secs(3600);
-    let (mine, yours) = tokio::join!(housekeep(&one, hour), housekeep(&other, hour));
-    assert!(mine != yours, "{mine} {yours}");
-    assert!(!housekeep(&one, hour).await, "not again within the interval");
-    assert!(housekeep(&other, Duration::ZERO).await, "again after the interval");
-    let refused = one.collect_garbage(Duration::from_secs(1)).await;
-    assert!(matches!(refused, Err(cairn_tikv::CallError::Refused(_))), "{refused:?}");
 }

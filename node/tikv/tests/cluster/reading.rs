@@ -48,3 +48,19 @@ async fn results_larger_than_a_message_are_complete() {
     let scanned = client.scan(key("large", 0)..key("large", COUNT), u32::MAX, false).await.unwrap();
     assert!(scanned == rows, "{} came", scanned.len());
 }
+
+/// Only TiKV's own server can fail this: unistore takes the timestamps of one-phase commits from PD.
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_one_phase_commits_are_visible_at_once() {
+    let client = client().await;
+    let write_and_read = |writer: usize| {
+        let client = client.clone();
+        async move {
+            for key in (0..40).map(|number| key("visible", 100 * writer + number)) {
+                client.insert(key.clone(), vec![1]).await.unwrap();
+                assert_eq!(client.get(key).await.unwrap(), Some(vec![1]));
+            }
+        }
+    };
+    (0..16).map(write_and_read).collect::<tokio::task::JoinSet<_>>().join_all().await;
+}

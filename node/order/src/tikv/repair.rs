@@ -1,0 +1,41 @@
+//! Deletes a damaged slot for an administrator. In protocols 1 and 2 the log waits at such a slot.
+
+use cairn_ledger::ids::ChainId;
+use cairn_tikv::{CallError, Space, Write};
+
+use super::slot::{self, Slot, SlotError};
+
+/// What was under the key of a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SlotState {
+    /// A slot of this chain and position.
+    Intact,
+    /// Anything else.
+    Damaged,
+    /// Nothing.
+    Missing,
+}
+
+/// Deletes the slot at a position of the log, only if it is damaged.
+///
+/// # Errors
+/// [`CallError`]. The call may be repeated.
+pub async fn delete_damaged_slot(
+    log: Space,
+    chain: ChainId,
+    position: u64,
+) -> Result<SlotState, CallError> {
+    let key = log.key(&slot::key(position));
+    let Some(value) = log.client().get(key.clone()).await? else { return Ok(SlotState::Missing) };
+    // A slot of another version has a right checksum.
+    if let Ok(_) | Err(SlotError::Version(_)) = Slot::decode(&chain, position, value.clone()) {
+        return Ok(SlotState::Intact);
+    }
+    // The writer takes the key as soon as it is free, so only the damaged value is deleted.
+    let keys = vec![key.clone()];
+    let delete = move |now: &[Option<Vec<u8>>]| {
+        let is_unchanged = now[0].as_ref() == Some(&value);
+        is_unchanged.then(|| (vec![Write::Delete(key.clone())], ())).ok_or(())
+    };
+    log.client().update(keys, delete).await.map(|_| SlotState::Damaged)
+}

@@ -1,0 +1,74 @@
+//! Each node, restore and export records in TiKV which keys it uses, so that `cairn tikv delete` spares them. An
+//! idle ledger writes nothing else from which that could be seen.
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Weak, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_order::tikv::Prefix;
+use cairn_store::tikv::TikvStore;
+use cairn_tikv::{CallError, Space, Write};
+
+use super::LOG;
+
+/// The records are below this part of the prefix. Their keys end in the path of the used keys, and their
+/// values are PD's time in milliseconds.
+pub(super) const RECORDS: &str = "used";
+/// Keys count as used for this long after a record, which also covers a restart.
+pub(super) const LIFETIME: Duration = Duration::from_secs(120);
+const RENEW_EVERY: Duration = Duration::from_secs(20);
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// What a node may have in TiKV.
+pub(crate) struct Presence {
+    pub(crate) name: String,
+    pub(crate) data: PathBuf,
+    pub(crate) uses_log: bool,
+}
+
+impl Presence {
+    /// Renews the records until the prefix is dropped.
+    pub(crate) async fn keep_recorded(self, prefix: Weak<Prefix>) {
+        let (mut recorded, mut since) = (vec![], Stopwatch::start());
+        while let Some(space) = prefix.upgrade().map(|it| it.claimed().cloned()) {
+            let paths = self.paths();
+            if let Some(space) =
+                space.filter(|_| paths != recorded || since.elapsed() >= RENEW_EVERY)
+                && record(&space, &paths).await.is_ok()
+            {
+                (recorded, since) = (paths, Stopwatch::start());
+            }
+            tokio::time::sleep(CHECK_EVERY).await;
+        }
+    }
+
+    /// A first start, a restore and a change of the store each create the store while the process runs.
+    fn paths(&self) -> Vec<String> {
+        let store = TikvStore::path_in_tikv(&self.data, &self.name).ok().flatten();
+        store.into_iter().chain(self.uses_log.then(|| LOG.to_owned())).collect()
+    }
+}
+
+async fn record(space: &Space, paths: &[String]) -> Result<(), CallError> {
+    for path in paths {
+        let (key, now) = (key_of(space, path), space.client().now_ms().await?);
+        space.client().write(vec![Write::Put(key, now.to_be_bytes().to_vec())]).await?;
+    }
+    Ok(())
+}
+
+fn key_of(space: &Space, path: &str) -> Vec<u8> {
+    space.below(RECORDS).below(path).key(b"")
+}
+
+/// The time since each path was last used.
+pub(super) async fn ages(space: &Space) -> Result<BTreeMap<String, Duration>, CallError> {
+    let records = space.below(RECORDS);
+    let pairs = space.client().scan(records.all(), u32::MAX, false).await?;
+    let now = space.client().now_ms().await?;
+    let age = |(key, value): (Vec<u8>, Vec<u8>)| {
+        let path = str::from_utf8(records.rest(&key)?).ok()?.strip_suffix('/')?.to_owned();
+        let used = u64::from_be_bytes(value.try_into().ok()?);
+        Some((path, Duration::from_millis(now.saturating_sub(used))))
+    };
+    Ok(pairs.into_iter().filter_map(age).collect())
+}
