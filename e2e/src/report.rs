@@ -179,14 +179,14 @@ fn table_of_run(out: &mut String, run: &Run) {
     let _ = writeln!(out, "\n{program}, {validators} validators");
     let _ = writeln!(
         out,
-        "  {:<36} {:>8} {:>7} {:>7} {:>7} {:>7} {:>5} {:>8} {:>7}",
-        "", "/s", "p50 ms", "p90", "p99", "p99.9", "R1", "µs each", "stolen"
+        "  {:<36} {:>8} {:>7} {:>7} {:>7} {:>7} {:>5} {:>8} {:>7} {:>7}",
+        "", "/s", "p50 ms", "p90", "p99", "p99.9", "R1", "µs each", "by log", "stolen"
     );
     for window in windows {
         let latency = &window.latency;
         let _ = writeln!(
             out,
-            "  {:<36} {:>8.0} {:>7.1} {:>7.1} {:>7.1} {:>7.1} {:>5.2} {:>8.0} {:>5.1} %{}",
+            "  {:<36} {:>8.0} {:>7.1} {:>7.1} {:>7.1} {:>7.1} {:>5.2} {:>8.0} {:>7} {:>5.1} %{}",
             window.name(),
             window.rate,
             latency.p50_ms,
@@ -195,6 +195,7 @@ fn table_of_run(out: &mut String, run: &Run) {
             latency.p999_ms,
             window.r1,
             window.validators_us,
+            window.ordered_by_log.map_or("-".to_owned(), |share| format!("{:.0} %", share * 100.0)),
             window.stolen.share * 100.0,
             mark(&window.disturbed),
         );

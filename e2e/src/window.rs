@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use crate::{
     check::Sample,
+    faults::metric,
     federation::Federation,
     http::Connection,
     latency::Percentiles,
@@ -70,6 +71,8 @@ pub(crate) struct Window {
     /// 99th percentile of the delay between due and sent, in milliseconds: how late the load
     /// generator was.
     pub(crate) late_p99_ms: f64,
+    /// The share of the batches in blocks that the log had ordered. `None` if the validators count no batches.
+    pub(crate) ordered_by_log: Option<f64>,
     /// Length of the window.
     pub(crate) seconds: f64,
     /// committed × validators × signatures ÷ the yardstick.
@@ -164,6 +167,7 @@ async fn once(federation: &Federation, task: Task, sample: &mut Sample) -> anyho
     };
     let processes = federation.processes();
     settled(&addresses, &processes).await?;
+    let batches = batches_by_path(federation).await;
     let before = yardstick::signatures_per_second();
     let threads = ThreadUsage::now(&processes);
     let (probe, usage) = (Probe::start(), Usage::now(&processes));
@@ -187,7 +191,28 @@ async fn once(federation: &Federation, task: Task, sample: &mut Sample) -> anyho
     let validators = processes.len();
     let window = window(task, &seen, validators, (before, after), stolen, shares);
     let threads_us = threads_s.into_iter().map(|(name, used)| (name, each(used, &seen))).collect();
-    Ok(Window { behind_us: each(behind_s, &seen), threads_us, ..window })
+    let ordered_by_log = batches
+        .zip(batches_by_path(federation).await)
+        .and_then(|(before, after)| share_of_log(before, after));
+    Ok(Window { behind_us: each(behind_s, &seen), threads_us, ordered_by_log, ..window })
+}
+
+/// The batches that the log has ordered and the others, summed over the validators. Programs before
+/// protocol 3 have no such metric.
+async fn batches_by_path(federation: &Federation) -> Option<[usize; 2]> {
+    let mut sums = [0; 2];
+    for address in federation.admin_addresses() {
+        for (sum, path) in sums.iter_mut().zip(["log", "direct"]) {
+            *sum +=
+                metric(&address, &format!("cairn_batches_total{{path=\"{path}\"}}")).await.ok()?;
+        }
+    }
+    Some(sums)
+}
+
+fn share_of_log(before: [usize; 2], after: [usize; 2]) -> Option<f64> {
+    let (log, direct) = (after[0].checked_sub(before[0])?, after[1].checked_sub(before[1])?);
+    (log + direct > 0).then(|| log as f64 / (log + direct) as f64)
 }
 
 /// CPU time per committed transaction, in microseconds.
@@ -267,6 +292,7 @@ fn window(
         stolen,
         validators_us: each(shares.validators_s, seen),
         generator_us: each(shares.generator_s, seen),
+        ordered_by_log: None,
         behind_us: 0.0,
         threads_us: BTreeMap::new(),
         shares,
@@ -306,6 +332,12 @@ fn line(window: &Window) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_share_of_the_log_counts_only_the_batches_of_the_window() {
+        assert_eq!(share_of_log([100, 0], [103, 1]), Some(0.75));
+        assert_eq!(share_of_log([100, 5], [100, 5]), None);
+    }
 
     #[test]
     fn a_window_is_reliable_if_nothing_disturbed_it() {
