@@ -67,7 +67,7 @@ released-build: # the released program, for the scenario that upgrades it; 75 me
 	@e2e/released.sh >/dev/null || test $$? = 75
 
 .PHONY: tikv
-tikv: tikv-build ## Starts a PD and three stores on 127.0.0.1:23790, until Ctrl-C
+tikv: tikv-build ## Starts a PD and three stores of unistore, the stand-in for TiKV, on 127.0.0.1:23790, until Ctrl-C
 	@"$(TOOLS)/tikv/cairn-tikv-dev" up target/tikv --base-port 23790
 
 .PHONY: kubernetes-build
@@ -112,7 +112,7 @@ test-deb: debug # the Debian package holds a program that runs, and a unit that 
 	@DPKG_DEB_COMPRESSOR_TYPE=none packages/test.sh $(TARGET)/debug/cairn
 
 .PHONY: cluster
-cluster: ## Starts a Kubernetes of three nodes with a federation of four on it; CLUSTER=existing uses the current one
+cluster: ## Starts a Kubernetes of three nodes with a federation of four on it; BACKEND=tikv adds TiKV and Prometheus, CLUSTER=existing uses the current one
 	@e2e/kubernetes/install.sh up
 
 .PHONY: cluster-down
@@ -187,17 +187,22 @@ needs:
 	@.ci/needs
 
 # Each has ports of its own: three run at a time, since some wait and others compile. The longest first.
-# LATER names those that the caller runs itself.
 SUITES := test-sinks test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup test-deb
 
 .PHONY: test-rest
 test-rest: licences test-images test-rust # all tests that `make test` leaves out
-	@$(MAKE) $(THREE_AT_ONCE) $(filter-out $(LATER),$(SUITES))
+	@$(MAKE) $(THREE_AT_ONCE) $(SUITES)
+
+RUST_SUITES := test-kubernetes test-outages test-tikv-federation test-tikv
+
+.PHONY: list-suites
+list-suites: # what continuous integration chooses from, beside the scenarios
+	@echo licences test-images test-cluster $(RUST_SUITES) $(SUITES)
 
 # Two at a time: a third starves them on two cores. Those with TiKV are last: its servers can be built meanwhile.
-.PHONY: test-rust test-kubernetes test-outages test-tikv-federation test-tikv
+.PHONY: test-rust $(RUST_SUITES)
 test-rust: debug kubernetes-build # the Rust tests that `make test` leaves out
-	@$(MAKE) $(TWO_AT_ONCE) test-kubernetes test-outages test-tikv-federation test-tikv
+	@$(MAKE) $(TWO_AT_ONCE) $(RUST_SUITES)
 
 test-kubernetes:
 	$(LONG_TEST) --test kubernetes --
@@ -233,8 +238,12 @@ test-dashboards: debug kubernetes-build # what the dashboards ask is answered by
 pictures: debug kubernetes-build ## Draws the dashboards of docs/guides/monitoring.md anew; some ten minutes, and chromium
 	@$(LINTED) e2e/monitoring/pictures.sh $(TARGET)/debug
 
+.PHONY: lint-launcher
+lint-launcher: tikv-build
+	cd e2e/tikv/launcher && CGO_ENABLED=0 GOWORK=off go vet -mod=readonly -trimpath .
+
 .PHONY: test-launcher
-test-launcher: tikv-build # the launcher of the TiKV stores, its pure parts
+test-launcher: lint-launcher # the launcher of unistore, its pure parts
 	cd e2e/tikv/launcher && CGO_ENABLED=0 GOWORK=off go test -mod=readonly -trimpath \
 	  -ldflags "-checklinkname=0 -X google.golang.org/protobuf/reflect/protoregistry.conflictPolicy=ignore" .
 
