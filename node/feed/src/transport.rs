@@ -74,7 +74,7 @@ pub(crate) fn rejection(status: u16, body: &[u8]) -> String {
     });
     let advice = match status {
         401 | 403 => ": set CAIRN_API_KEY or --api-key-file",
-        410 => ": add a node that keeps all blocks to --url",
+        410 => ": add a node that keeps all blocks to --url, or run the sink in such a node",
         404 => ": it is not the API of a node, or its version has no feed",
         _ => "",
     };

@@ -68,7 +68,7 @@ impl<'a> Resolver<'a> {
             if followed.is_none() && (self.context.once || self.started.elapsed() > SINK_START) {
                 let error = if self.context.once { SinkError::config } else { SinkError::retry };
                 pass.blocked = Some(error(format!(
-                    "no sink writes into the schema {schema}: correct --schema or --database, or run cairn sink postgres"
+                    "no sink writes into the schema {schema}: correct the schema or the database, or run cairn sink postgres"
                 )));
             }
             if let Some(other) = followed.filter(|it| *it != chain) {

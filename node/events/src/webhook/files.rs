@@ -62,7 +62,7 @@ pub(super) async fn off_runtime(
 pub(super) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<T, SinkError> {
     serde_json::from_slice(&fs::read(path).map_err(failed(path))?).map_err(|why| {
         let why = format!(
-            "{} is damaged ({why}); restore it, or remove it and send events again with --from",
+            "{} is damaged ({why}); restore it, or remove it and send events again with --from, which is `from` in a node or a spec",
             path.display()
         );
         Failure::new(ExitCode::Corrupt, why).into()
