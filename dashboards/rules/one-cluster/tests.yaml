@@ -367,7 +367,7 @@ tests:
     alertname: CairnLogBypassed
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"warning"}
-      exp_annotations: {"description":"The log has a leader, and orders almost no batch in time. Clients can write. Most likely the members are too far apart for a log: then the order direct is the remedy. Otherwise the leader or its disk is slow.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLogBypassed.md","summary":"95% of the batches of ledgers/demo bypass the log"}
+      exp_annotations: {"description":"The log has a leader, and orders almost no batch in time. Clients can write. If the log is slow or busy, let proposers wait longer for it with log_wait_ms (spec.logWait on Kubernetes). If the members are too far apart for a log, the order direct is the remedy.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLogBypassed.md","summary":"95% of the batches of ledgers/demo bypass the log"}
 - name: "CairnLeaderDeposed: deposed every twenty minutes"
   interval: 1m
   input_series:

@@ -85,7 +85,7 @@ const LOG_BYPASSED: Alert = Alert {
     ",
     cluster_expression: None,
     summary: "{{ $value | humanizePercentage }} of the batches of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} bypass the log",
-    description: "The log has a leader, and orders almost no batch in time. Clients can write. Most likely the members are too far apart for a log: then the order direct is the remedy. Otherwise the leader or its disk is slow.",
+    description: "The log has a leader, and orders almost no batch in time. Clients can write. If the log is slow or busy, let proposers wait longer for it with log_wait_ms (spec.logWait on Kubernetes). If the members are too far apart for a log, the order direct is the remedy.",
     tests: &[
         AlertTest {
             why: "the log is late for nineteen batches of twenty",
