@@ -1,6 +1,6 @@
 //! The model of a dashboard: rows, panels and queries.
 
-use super::promql::{only_validators, with_scope};
+use super::promql::{SILENT, only_validators, with_live_rates, with_scope};
 
 /// One dashboard.
 #[derive(Debug)]
@@ -36,6 +36,7 @@ pub(super) struct Annotation {
     pub(super) name: &'static str,
     pub(super) colour: &'static str,
     pub(super) expression: String,
+    /// Names only labels that every series has: Grafana shows the name of a label that is missing.
     pub(super) text: &'static str,
     /// Whether the value is the time to mark, in milliseconds. Otherwise, the times at which the
     /// expression has a value are marked.
@@ -55,7 +56,7 @@ pub struct Row {
 /// The visualization of a panel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// The latest value, as a number.
+    /// The value at the end of the time range, as a number.
     Stat,
     /// A time series.
     Lines,
@@ -65,7 +66,7 @@ pub(super) enum Kind {
     States,
     /// The buckets of a histogram over time.
     Heatmap,
-    /// The latest values: a column for each query.
+    /// The values at the end of the time range: a column for each query.
     Table,
 }
 
@@ -129,6 +130,8 @@ pub(super) fn rising(orange: f64, red: f64) -> Vec<Threshold> {
 pub(super) fn falling(orange: f64, green: f64) -> Vec<Threshold> {
     vec![(None, "red"), (Some(orange), "orange"), (Some(green), "green")]
 }
+
+pub(super) const NO_ANSWER: ValueMapping = (SILENT, "no answer", "dark-red");
 
 pub(super) const YES_OR_NO: [ValueMapping; 2] = [(0, "no", "red"), (1, "yes", "green")];
 
@@ -206,7 +209,7 @@ impl Dashboard {
 
     pub(super) fn row(mut self, mut row: Row) -> Self {
         for query in row.panels.iter_mut().flat_map(|panel| &mut panel.queries) {
-            query.expression = with_scope(&query.expression, self.scope);
+            query.expression = with_scope(&with_live_rates(&query.expression), self.scope);
         }
         self.rows.push(row);
         self
@@ -351,7 +354,7 @@ impl Panel {
     }
 
     pub(super) fn mappings(mut self, mappings: &[ValueMapping]) -> Self {
-        self.mappings = mappings.to_vec();
+        self.mappings.extend(mappings);
         self
     }
 
@@ -415,7 +418,7 @@ impl Query {
     }
 
     pub(super) fn mappings(mut self, mappings: &[ValueMapping]) -> Self {
-        self.mappings = mappings.to_vec();
+        self.mappings.extend(mappings);
         self
     }
 

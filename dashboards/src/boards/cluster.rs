@@ -25,33 +25,34 @@ pub(super) fn dashboard() -> Dashboard {
         "One cluster: health, requests, consensus, storage, and the resources of each validator.",
         SCOPE,
     )
-    .variable("namespace", "Namespace", "label_values(cairn_height, namespace)")
+    // By `up`, so that a cluster can be chosen however long it has been dead.
+    .variable("namespace", "Namespace", r#"label_values(up{cairndb_io_cluster!=""}, namespace)"#)
     .variable(
         "cluster",
         "Cluster",
-        r#"label_values(cairn_height{namespace="$namespace"}, cairndb_io_cluster)"#,
+        r#"label_values(up{namespace="$namespace"}, cairndb_io_cluster)"#,
     )
     .multi_variable(
         "job",
         "Job",
-        r#"label_values(cairn_height{namespace="$namespace",cairndb_io_cluster="$cluster"}, job)"#,
+        r#"label_values(up{namespace="$namespace",cairndb_io_cluster="$cluster"}, job)"#,
     )
     .multi_variable(
         "instance",
         "Instance",
-        r#"label_values(cairn_height{namespace="$namespace",cairndb_io_cluster="$cluster",job=~"$job"}, instance)"#,
+        r#"label_values(up{namespace="$namespace",cairndb_io_cluster="$cluster",job=~"$job"}, instance)"#,
     )
     .annotation(Annotation::at_value(
         "Start",
         "blue",
-        "max by (cairndb_io_validator) (process_start_time_seconds{@}) * 1000",
-        "{{cairndb_io_validator}} started",
+        "process_start_time_seconds{@} * 1000",
+        "{{instance}} started",
     ))
     .annotation(Annotation::while_present(
         "Alert",
         "red",
         r#"ALERTS{alertstate="firing",namespace="$namespace",cairndb_io_cluster="$cluster"}"#,
-        "{{alertname}} {{cairndb_io_validator}}",
+        "{{alertname}}",
     ))
     .row(overview::row().without_observers())
     .row(requests::row())

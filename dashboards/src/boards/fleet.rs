@@ -2,8 +2,8 @@
 
 use super::{
     FLEET, Panel, Query, Row,
-    board::{AFTER_ERRORS, Dashboard, Unit, falling, rising},
-    promql::{BEHIND, only_validators},
+    board::{AFTER_ERRORS, Dashboard, NO_ANSWER, Unit, falling, rising},
+    promql::{BEHIND, UP, only_validators, or_silent},
 };
 
 const SCOPE: &str =
@@ -25,23 +25,23 @@ pub(super) fn dashboard() -> Dashboard {
         "All clusters, to find those with problems.",
         SCOPE,
     )
-    .multi_variable("namespace", "Namespace", "label_values(cairn_height, namespace)")
+    .multi_variable("namespace", "Namespace", r#"label_values(up{cairndb_io_cluster!=""}, namespace)"#)
     .multi_variable(
         "cluster",
         "Cluster",
-        r#"label_values(cairn_height{namespace=~"$namespace"}, cairndb_io_cluster)"#,
+        r#"label_values(up{namespace=~"$namespace"}, cairndb_io_cluster)"#,
     )
     .multi_variable(
         "job",
         "Job",
-        r#"label_values(cairn_height{namespace=~"$namespace",cairndb_io_cluster=~"$cluster"}, job)"#,
+        r#"label_values(up{namespace=~"$namespace",cairndb_io_cluster=~"$cluster"}, job)"#,
     )
     .multi_variable(
         "instance",
         "Instance",
-        r#"label_values(cairn_height{namespace=~"$namespace",cairndb_io_cluster=~"$cluster",job=~"$job"}, instance)"#,
+        r#"label_values(up{namespace=~"$namespace",cairndb_io_cluster=~"$cluster",job=~"$job"}, instance)"#,
     )
-    .row(Row::new("Now", now()))
+    .row(Row::new("Now", now()).without_observers())
     .row(Row::new("Over time", over_time()))
 }
 
@@ -62,35 +62,31 @@ fn quantile(share: &str, histogram: &str) -> String {
     )
 }
 
-/// The number of clusters that fulfil a condition.
-fn clusters_where(holds: &str) -> String {
-    format!("count({holds}) or vector(0)")
-}
-
 fn now() -> Vec<Panel> {
-    let margin = by_cluster("max", "cairn_quorum_margin{@}");
-    let few = by_cluster("sum", &only_validators("cairn_ready{@}"));
+    let up = by_cluster("max", UP);
+    let margin = or_silent(&by_cluster("max", "cairn_quorum_margin{@}"), &up);
+    let few = format!("({} or 0 * {up})", by_cluster("sum", "cairn_ready{@}"));
     let all = by_cluster("max", "cairn_validators{@}");
     vec![
-        Panel::stat("Clusters", Unit::Count, "Clusters with metrics in Prometheus. If one is missing, none of its validators responds or they are not scraped: check the targets of Prometheus.")
+        Panel::stat("Clusters", Unit::Count, "Clusters whose validators are targets of Prometheus, whether they answer or not. If one is missing, it has no running pod or is not scraped: check the targets of Prometheus.")
             .sized(4, 4)
-            .query("clusters", "count(count by (namespace, cairndb_io_cluster) (cairn_height{@}))"),
-        Panel::stat("Without a quorum", Unit::Count, "Clusters that decide nothing at the moment. Open them from the table and restart their validators.")
+            .query("clusters", format!("count({up})")),
+        Panel::stat("Without a quorum", Unit::Count, "Clusters that decide nothing at the moment, or of which no validator answers. Open them from the table and restart their validators.")
             .sized(4, 4)
             .thresholds(vec![(None, "green"), (Some(1.0), "red")])
-            .query("clusters", clusters_where(&format!("{margin} < 0"))),
-        Panel::stat("No fault tolerance", Unit::Count, "Clusters that decide nothing after one more failure: stop none of their validators, and restart the missing ones.")
+            .query("clusters", format!("sum({margin} < bool 0)")),
+        Panel::stat("No fault tolerance", Unit::Count, "Clusters that decide nothing after one more failure, or already now: stop none of their validators, and restart the missing ones.")
             .sized(4, 4)
             .thresholds(vec![(None, "green"), (Some(1.0), "orange")])
-            .query("clusters", clusters_where(&format!("{margin} == 0"))),
+            .query("clusters", format!("sum({margin} <= bool 0)")),
         Panel::stat("Not all ready", Unit::Count, "Clusters with a validator that is not ready or not scraped. The table shows which clusters.")
             .sized(4, 4)
             .thresholds(vec![(None, "green"), (Some(1.0), "orange")])
-            .query("clusters", clusters_where(&format!("{few} < {all}"))),
+            .query("clusters", format!("sum({few} < bool {all} or 1 - {up})")),
         Panel::stat("Committed", Unit::PerSecond, "Committed transactions per second of all clusters. If it falls, the graphs below show which cluster is the cause.")
             .sized(4, 4)
             .query("committed", format!("sum({})", median_rate("cairn_committed_transactions_total"))),
-        Panel::stat("Versions", Unit::Count, "Number of different versions of Cairn. More than one for long: an upgrade is incomplete; the table shows where.")
+        Panel::stat("Versions", Unit::Count, "Number of different versions of Cairn that validators run. More than one for long: an upgrade is incomplete; the table shows where.")
             .sized(4, 4)
             .query("versions", "count(count by (version) (cairn_build_info{@}))"),
         clusters(margin, few, all),
@@ -104,9 +100,9 @@ fn clusters(margin: String, few: String, all: String) -> Panel {
         .key_with_link("cairndb_io_cluster", "Cluster", TO_THE_CLUSTER)
         .add(Query::new("Ready", few))
         .add(Query::new("Of", all))
-        .add(Query::new("Quorum margin", margin).thresholds(falling(0.0, 1.0)).mappings(&[(-1, "no quorum", "red")]))
+        .add(Query::new("Quorum margin", margin).thresholds(falling(0.0, 1.0)).mappings(&[(-1, "no quorum", "red"), NO_ANSWER]))
         .add(Query::new("Height", by_cluster("max", "cairn_height{@}")).unit(Unit::Exact))
-        .add(Query::new("Furthest behind", by_cluster("max", &only_validators(BEHIND))).unit(Unit::Exact).thresholds(rising(10.0, 100.0)))
+        .add(Query::new("Furthest behind", by_cluster("max", BEHIND)).unit(Unit::Exact).thresholds(rising(10.0, 100.0)))
         .add(Query::new("Committed", median_rate("cairn_committed_transactions_total")).unit(Unit::PerSecond))
         .add(Query::new("Commit latency, p99", quantile("0.99", "cairn_commit_latency_seconds")).unit(Unit::Seconds).thresholds(rising(1.0, 5.0)))
         .add(Query::new("Pending", by_cluster("sum", "cairn_pending_transactions{@}")))
@@ -117,9 +113,11 @@ fn clusters(margin: String, few: String, all: String) -> Panel {
 fn over_time() -> Vec<Panel> {
     vec![
         Panel::lines("Committed, by cluster", Unit::PerSecond, "Committed transactions per second of each cluster. If it falls to 0 while *Pending* grows, the cluster decides nothing.")
-            .query(LEGEND, median_rate("cairn_committed_transactions_total")),
+            .query(LEGEND, median_rate("cairn_committed_transactions_total"))
+            .without_observers(),
         Panel::lines("Commit latency, p99, by cluster", Unit::Seconds, "99th percentile of the commit latency. If one cluster is slow, open it. If all are slow at once, check what they share: storage, network, machines.")
-            .query(LEGEND, quantile("0.99", "cairn_commit_latency_seconds")),
+            .query(LEGEND, quantile("0.99", "cairn_commit_latency_seconds"))
+            .without_observers(),
         Panel::lines("Pending, by cluster", Unit::Count, "Transactions that wait for a decision. The number grows when more arrive than are decided.")
             .query(LEGEND, by_cluster("sum", "cairn_pending_transactions{@}")),
         Panel::lines("Quorum margin, by cluster", Unit::Count, "Number of validators of each cluster that may still fail. Below 0 the cluster decides nothing.")

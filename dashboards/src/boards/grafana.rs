@@ -19,8 +19,8 @@ const SCHEMA_VERSION: u32 = 39;
 /// Columns of the grid.
 const COLUMNS: u32 = 24;
 
-/// Shown instead of "No data" where an empty result is normal.
-const NO_VALUE: &str = "none";
+/// Shown instead of "No data" where an empty result is normal. It is also true when nothing is scraped.
+const NO_VALUE: &str = "none reported";
 
 impl Dashboard {
     /// The content of the file: one key per line, in alphabetical order.
@@ -115,21 +115,22 @@ fn annotation(annotation: &Annotation) -> Value {
         "name": annotation.name, "datasource": prometheus(), "enable": true, "hide": false,
         "iconColor": annotation.colour, "expr": annotation.expression, "step": "30s",
         "titleFormat": annotation.name, "textFormat": annotation.text,
-        "useValueForTime": if annotation.value_is_time { "on" } else { "off" },
+        "useValueForTime": annotation.value_is_time,
+        "tagKeys": "cairndb_io_validator,cairndb_io_sink",
     })
 }
 
 fn variables(variables: &[Variable]) -> Vec<Value> {
     let mut list = vec![json!({
         "name": "datasource", "label": "Data source", "type": "datasource", "query": "prometheus",
-        "current": {}, "hide": 0, "includeAll": false, "multi": false, "options": [],
+        "hide": 0, "includeAll": false, "multi": false, "options": [],
         "refresh": 1, "regex": "", "skipUrlSync": false,
     })];
     list.extend(variables.iter().map(|variable| {
         let mut value = json!({
             "name": variable.name, "label": variable.label, "type": "query",
             "datasource": prometheus(), "query": variable.query, "definition": variable.query,
-            "current": {}, "hide": 0, "includeAll": variable.multi, "multi": variable.multi,
+            "hide": 0, "includeAll": variable.multi, "multi": variable.multi,
             // Refreshed when the time range changes; sorted by name.
             "options": [], "refresh": 2, "sort": 1, "regex": "", "skipUrlSync": false,
         });
@@ -180,6 +181,8 @@ fn ref_id(index: usize) -> String {
 
 fn target(panel: &Panel, index: usize, query: &Query) -> Value {
     let table = panel.kind == Kind::Table;
+    // The last value of a range would be that of the last moment at which a process was alive.
+    let instant = table || panel.kind == Kind::Stat;
     let format = match panel.kind {
         Kind::Table => "table",
         Kind::Heatmap => "heatmap",
@@ -187,7 +190,7 @@ fn target(panel: &Panel, index: usize, query: &Query) -> Value {
     };
     json!({
         "refId": ref_id(index), "datasource": prometheus(), "editorMode": "code",
-        "expr": query.expression, "format": format, "instant": table, "range": !table,
+        "expr": query.expression, "format": format, "instant": instant, "range": !instant,
         "legendFormat": if table { "__auto" } else { query.legend },
     })
 }
@@ -198,7 +201,11 @@ fn thresholds(thresholds: &[Threshold]) -> Value {
     json!({ "mode": "absolute", "steps": thresholds })
 }
 
-fn mappings(mappings: &[ValueMapping]) -> Value {
+fn may_be_empty(panel: &Panel) -> bool {
+    panel.queries.iter().all(|query| query.empty_reason.is_some())
+}
+
+fn mappings(panel: &Panel, mappings: &[ValueMapping]) -> Value {
     let options: BTreeMap<_, _> = mappings
         .iter()
         .enumerate()
@@ -206,32 +213,48 @@ fn mappings(mappings: &[ValueMapping]) -> Value {
             (value.to_string(), json!({ "text": text, "color": colour, "index": index }))
         })
         .collect();
-    json!([{ "type": "value", "options": options }])
+    let values = (!options.is_empty()).then(|| json!({ "type": "value", "options": options }));
+    // Grafana gives a missing value and NaN the colour of the lowest threshold, unless they are mapped.
+    let missing = match panel.kind {
+        Kind::Stat if may_be_empty(panel) => Some(NO_VALUE),
+        Kind::Stat => Some("No data"),
+        Kind::Table => Some("–"),
+        Kind::Lines | Kind::Stack | Kind::States | Kind::Heatmap => None,
+    };
+    let missing = missing.map(|text| {
+        let result = json!({ "text": text, "color": "text", "index": mappings.len() });
+        json!({ "type": "special", "options": { "match": "null+nan", "result": result } })
+    });
+    values.into_iter().chain(missing).collect()
 }
 
 fn defaults(panel: &Panel) -> Value {
-    let by_thresholds = !panel.thresholds.is_empty() || panel.kind == Kind::Table;
     let colour = match panel.kind {
-        Kind::Stat if !by_thresholds => json!({ "mode": "fixed", "fixedColor": "blue" }),
-        Kind::Stat | Kind::States | Kind::Table => json!({ "mode": "thresholds" }),
+        Kind::Stat if panel.thresholds.is_empty() => {
+            json!({ "mode": "fixed", "fixedColor": "blue" })
+        }
+        // A timeline that is coloured by thresholds ignores its mappings.
+        Kind::States => json!({ "mode": "fixed", "fixedColor": "text" }),
+        Kind::Stat | Kind::Table => json!({ "mode": "thresholds" }),
         Kind::Lines | Kind::Stack | Kind::Heatmap => json!({ "mode": "palette-classic" }),
     };
-    let plain = vec![(None, if panel.kind == Kind::Table { "text" } else { "green" })];
+    let plain = vec![(None, "text")];
     let mut defaults = json!({
         "unit": panel.unit.id(),
         "color": colour,
         "thresholds": thresholds(if panel.thresholds.is_empty() { &plain } else { &panel.thresholds }),
         "custom": custom(panel.kind),
+        "mappings": mappings(panel, &panel.mappings),
     });
-    if !panel.mappings.is_empty() {
-        defaults["mappings"] = mappings(&panel.mappings);
+    if matches!(panel.kind, Kind::Lines | Kind::Stack) && !panel.thresholds.is_empty() {
+        defaults["custom"]["thresholdsStyle"] = json!({ "mode": "dashed" });
     }
     for (name, bound) in [("min", panel.min), ("max", panel.max)] {
         if let Some(bound) = bound {
             defaults[name] = json!(bound);
         }
     }
-    if panel.queries.iter().all(|query| query.empty_reason.is_some()) {
+    if may_be_empty(panel) {
         defaults["noValue"] = json!(NO_VALUE);
     }
     defaults
@@ -255,8 +278,8 @@ fn options(panel: &Panel) -> Value {
     });
     match panel.kind {
         Kind::Stat => json!({
-            "reduceOptions": { "calcs": ["lastNotNull"], "fields": "", "values": false },
-            "colorMode": "value", "graphMode": "area",
+            "reduceOptions": { "calcs": ["last"], "fields": "", "values": false },
+            "colorMode": "value", "graphMode": "none",
         }),
         Kind::Lines | Kind::Stack => {
             json!({ "legend": legend, "tooltip": { "mode": "multi", "sort": "desc" } })
@@ -283,7 +306,7 @@ fn options(panel: &Panel) -> Value {
 
 /// Settings of single lines and columns.
 fn overrides(panel: &Panel) -> Vec<Value> {
-    let mut overrides: Vec<_> = panel.keys.iter().filter_map(key_override).collect();
+    let mut overrides: Vec<_> = panel.keys.iter().map(key_override).collect();
     for query in &panel.queries {
         let properties = properties(panel, query);
         if !properties.is_empty() {
@@ -308,7 +331,7 @@ fn properties(panel: &Panel, query: &Query) -> Vec<(&'static str, Value)> {
         properties.push(("thresholds", thresholds(&query.thresholds)));
     }
     if !query.mappings.is_empty() {
-        properties.push(("mappings", mappings(&query.mappings)));
+        properties.push(("mappings", mappings(panel, &query.mappings)));
     }
     // Table cells are coloured only where a query has thresholds or mappings.
     if panel.kind == Kind::Table && !(query.thresholds.is_empty() && query.mappings.is_empty()) {
@@ -326,13 +349,14 @@ fn properties(panel: &Panel, query: &Query) -> Vec<(&'static str, Value)> {
     properties
 }
 
-fn key_override(key: &KeyColumn) -> Option<Value> {
-    let (title, url) = key.link?;
-    let links = json!([{ "title": title, "url": url, "targetBlank": false }]);
-    Some(json!({
-        "matcher": { "id": "byName", "options": key.heading },
-        "properties": [{ "id": "links", "value": links }],
-    }))
+fn key_override(key: &KeyColumn) -> Value {
+    // With the unit of the table, the name 2024 would be shown as "2.02 K".
+    let mut properties = vec![json!({ "id": "unit", "value": "string" })];
+    if let Some((title, url)) = key.link {
+        let links = json!([{ "title": title, "url": url, "targetBlank": false }]);
+        properties.push(json!({ "id": "links", "value": links }));
+    }
+    json!({ "matcher": { "id": "byName", "options": key.heading }, "properties": properties })
 }
 
 /// Joins the results of a table's queries by the key columns, with the other columns in the order of the

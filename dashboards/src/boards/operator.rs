@@ -3,7 +3,7 @@
 use super::{
     OPERATOR, Panel, Query, Row,
     board::{AFTER_ERRORS, Annotation, Dashboard, Unit, rising},
-    promql::{mean, quantile, quantile_by, rate_by},
+    promql::{mean, quantile, quantile_by, rate_by, while_up},
 };
 
 const SCOPE: &str = r#"namespace=~"$namespace",job=~"$job",instance=~"$instance""#;
@@ -53,7 +53,7 @@ fn overview() -> Vec<Panel> {
         Panel::stat("Leaders", Unit::Count, "Operator processes that are leader: always one. 0 for more than 15 seconds: none runs, or none gets the Lease; check the operator's pods and log. Validators run without it.")
             .sized(4, 4)
             .thresholds(vec![(None, "red"), (Some(1.0), "green"), (Some(2.0), "red")])
-            .query("leaders", "sum(cairn_operator_leader{@})"),
+            .query("leaders", "sum(cairn_operator_leader{@}) or vector(0)"),
         Panel::stat("Clusters", Unit::Count, "BlockchainClusters in the namespaces that the operator watches.")
             .sized(4, 4)
             .query("clusters", "sum(max by (reason) (cairn_operator_clusters{@}))"),
@@ -90,9 +90,10 @@ fn clusters() -> Vec<Panel> {
 
 fn reconciliations() -> Vec<Panel> {
     let heatmap = |title, outcome: &str, description| {
-        let expression = format!(
-            r#"sum by (le) (increase(cairn_operator_passes_seconds_bucket{{@,outcome{outcome}}}[$__rate_interval]))"#
+        let increase = format!(
+            r#"increase(cairn_operator_passes_seconds_bucket{{@,outcome{outcome}}}[$__rate_interval])"#
         );
+        let expression = format!("sum by (le) {}", while_up(&increase));
         Panel::heatmap(title, Unit::Seconds, description).query("{{le}}", expression)
     };
     vec![

@@ -12,6 +12,41 @@ pub(super) fn with_scope(expression: &str, scope: &str) -> String {
     expression.replace("{@", &format!("{{{scope}"))
 }
 
+/// Keeps the series of those processes that answered the last scrape.
+pub(super) fn while_up(expression: &str) -> String {
+    format!("({expression} and on (job, instance) up{{@}} == 1)")
+}
+
+/// Lets every `rate` of an expression end with its process. Prometheus ends a gauge at the first failed
+/// scrape, but computes a rate for as long as its window has two samples.
+pub(super) fn with_live_rates(expression: &str) -> String {
+    let parts = expression.split_inclusive("[$__rate_interval])");
+    parts
+        .map(|part| match part.rsplit_once("rate(") {
+            Some((before, range)) => before.to_owned() + &while_up(&format!("rate({range}")),
+            None => part.to_owned(),
+        })
+        .collect()
+}
+
+/// The increase of a counter of faults. A fault stays visible after the process has ended, perhaps because
+/// of it, but only a process that answers can report that it had none.
+pub(super) fn faults(counter: &str) -> String {
+    let increase = format!("increase({counter}{{@}}[$__rate_interval])");
+    format!("{increase} > 0 or {}", while_up(&increase))
+}
+
+/// Whether each validator or observer answered the last scrape. Its other series end when it dies.
+pub(super) const UP: &str = r#"up{@,cairndb_io_validator!=""}"#;
+
+/// The value that stands for processes that do not answer. It is below every state and quorum margin.
+pub(super) const SILENT: i32 = -2;
+
+/// A state, or `SILENT` where `up` is 0. Both expressions have the same labels.
+pub(super) fn or_silent(state: &str, up: &str) -> String {
+    format!("({state} or {SILENT} + ({up} == 0))")
+}
+
 /// Leaves out observers, and sinks that are processes of their own.
 pub(super) fn only_validators(expression: &str) -> String {
     with_scope(expression, r#"@,cairndb_io_observer="",cairndb_io_sink="""#)

@@ -8,8 +8,8 @@ use rusty_promql_parser::{LabelMatchOp, LabelMatcher};
 
 use crate::promql;
 
-/// Series that Prometheus creates: firing alerts.
-const PROMETHEUS_SERIES: &[&str] = &["ALERTS"];
+/// Series that Prometheus creates: firing alerts, and whether a scrape succeeded.
+const PROMETHEUS_SERIES: &[&str] = &["ALERTS", "up"];
 
 /// Labels that the scrape configuration adds: docs/guides/monitoring.md.
 const TARGET_LABELS: &[&str] = &[

@@ -3,7 +3,10 @@
 use crate::boards::{
     Panel, Query, Row,
     board::{AFTER_ERRORS, Unit},
-    promql::{VALIDATOR, by_validator, mean, median_rate, quantile, rate_by, rate_by_validator},
+    promql::{
+        VALIDATOR, by_validator, faults, mean, median_rate, quantile, rate_by, rate_by_validator,
+        while_up,
+    },
 };
 
 pub(super) fn row() -> Row {
@@ -46,8 +49,8 @@ fn votes() -> Vec<Panel> {
         Panel::stack("Proposals, by outcome", Unit::PerSecond, "Proposals that validators checked. *missing*: the validator did not have the transactions yet, which only causes a delay. *invalid*: the proposer and this validator computed different results. That is a defect or an attack: keep the logs of both.")
             .query("{{outcome}}", rate_by("outcome", "cairn_proposals_total")),
         Panel::lines("Double signing", Unit::Count, "Conflicting votes or proposals of one validator for one round, signatures that a validator refused because it had signed something else (it then exits), and validators that run twice. Any value above 0 means that a key is used twice: stop that validator.")
-            .add(Query::new("two {{kind}}", "sum by (kind) (increase(cairn_evidence_total{@}[$__rate_interval]))").may_be_empty(AFTER_ERRORS))
-            .query("refused to sign twice", "sum(increase(cairn_double_sign_refusals_total{@}[$__rate_interval]))")
+            .add(Query::new("two {{kind}}", format!("sum by (kind) ({})", faults("cairn_evidence_total"))).may_be_empty(AFTER_ERRORS))
+            .query("refused to sign twice", format!("sum({})", faults("cairn_double_sign_refusals_total")))
             .query("two processes with one key", "sum(cairn_duplicate_identity{@})"),
         Panel::states("Voting", &[(0, "does not vote", "orange"), (1, "votes", "green")], "Whether each validator signs votes. After a start it first catches up. If a validator stays without a vote, its /status has the reason.")
             .query(VALIDATOR, by_validator("cairn_voting")),
@@ -61,10 +64,10 @@ fn paths() -> Vec<Panel> {
         )
     };
     vec![
-        Panel::lines("Batches that came directly", Unit::Ratio, "Share of the batches in blocks that the log had not ordered at each validator, from protocol 3 on. Without a log it is 100 %. With a log, a high share means that it has no leader or is late: see *Leader of the log*. If *Round trip* shows that members are far apart, choose the order `direct`.")
+        Panel::lines("Batches that the log ordered", Unit::Ratio, "Share of the batches in blocks that the log had ordered at each validator, from protocol 3 on. Without a log it is 0. A low share means that the log has no leader (see *Leader of the log*), or takes longer than a proposer waits: `log_wait_ms`, or `spec.logWait` on Kubernetes. If *Round trip* shows that members are far apart, choose the order `direct`.")
             .min(0.0)
             .max(1.0)
-            .query(VALIDATOR, format!("{} / {}", batches(r#",path="direct""#), batches(""))),
+            .query(VALIDATOR, format!("{} / {}", batches(r#",path="log""#), batches(""))),
         Panel::states("Passed over", &[(0, "takes its turns", "green"), (1, "as proposer", "orange"), (2, "as leader", "purple"), (3, "as both", "red")], "Validators that lose their turns as proposer because they failed them, or may not lead the log because they did not serve. After a restart that is normal, and ends within 64 of its turns. If it lasts under load, check its *Round trip*, *fsync* and *CPU*.")
             .query("{{validator}}", "max by (validator) (cairn_proposer_passed_over{@}) + 2 * max by (validator) (cairn_order_deposed{@})"),
         Panel::lines("Bytes in batches", Unit::BytesPerSecond, "Bytes of transactions per second that each validator sends in batches. They are sent to all validators and written to all disks. Near the capacity of disks or network, only fewer or smaller transactions help.")
@@ -77,7 +80,7 @@ fn log() -> Vec<Panel> {
         Panel::states("Leader of the log", &[(0, "no leader known", "orange"), (1, "follower", "blue"), (2, "leader", "green"), (3, "no log", "text")], "Which validator leads the ordered log, and which validators know a leader. Raft needs a majority of the validators. From protocol 3 on, blocks are decided without a leader too; in protocols 1 and 2, clients then cannot write. *no log*: the order is `direct`.")
             .query(VALIDATOR, format!("3 * ({} == 1) or {} + {}", by_validator("cairn_order_absent"), by_validator("cairn_order_leader"), by_validator("cairn_order_has_leader"))),
         Panel::lines("Leader changes of the log", Unit::Count, "Number of leader changes, and the Raft term. Changes without restarts mean that heartbeats of the leader arrive too late: check its CPU, its disk (*raft* in *fsync*) and its network.")
-            .query("changes", "max(increase(cairn_order_leader_changes_total{@}[$__rate_interval]))")
+            .query("changes", format!("max{}", while_up("increase(cairn_order_leader_changes_total{@}[$__rate_interval])")))
             .query("term", "max(cairn_order_term{@})"),
         Panel::lines("Ordered batches not yet in blocks", Unit::Count, "Batches that the log has ordered and that are in no stored block. The number grows when more transactions are ordered than decided: then *Decision* or the CPU of a validator is the bottleneck.")
             .query(VALIDATOR, by_validator("cairn_order_backlog")),

@@ -3,7 +3,7 @@
 use crate::boards::{
     Panel, Query, Row,
     board::Unit,
-    promql::{VALIDATOR, by_validator, rate_by, rate_by_validator},
+    promql::{VALIDATOR, by_validator, rate_by, rate_by_validator, while_up},
 };
 
 /// The legend of a link: the validator that measures, and its peer.
@@ -27,7 +27,7 @@ pub(super) fn row() -> Row {
             Panel::lines("Received bytes", Unit::BytesPerSecond, "Bytes per second that each validator receives from its peers. A validator that receives much more than the others is catching up.")
                 .query(VALIDATOR, rate_by_validator("cairn_mesh_received_bytes_total")),
             Panel::lines("New connections", Unit::Count, "Number of new connections between validators. After a restart each peer opens one. Without restarts, the network drops connections: check the network between the validators.")
-                .query(VALIDATOR, "sum by (cairndb_io_validator) (increase(cairn_mesh_connects_total{@}[$__rate_interval]))"),
+                .query(VALIDATOR, format!("sum by (cairndb_io_validator) {}", while_up("increase(cairn_mesh_connects_total{@}[$__rate_interval])"))),
             Panel::lines("Dropped frames, by reason", Unit::PerSecond, "Frames from peers that were dropped. *queue_full* and *overloaded*: more arrives than this validator can process. *malformed* and *unauthenticated*: the peer runs another version, or is not a validator.")
                 .add(Query::new("{{reason}}", rate_by("reason", "cairn_frames_dropped_total")).may_be_empty("only when frames were dropped")),
             Panel::lines("Send queue", Unit::Bytes, "Bytes queued for peers. The queue grows when a peer or its network is too slow. At the limit, frames are dropped and requested again later.")

@@ -2,8 +2,8 @@
 
 use crate::boards::{
     Panel, Query, Row,
-    board::{AFTER_ERRORS, Unit, YES_OR_NO, rising},
-    promql::{BEHIND, VALIDATOR, by_validator, rate, rate_by, rate_by_validator},
+    board::{AFTER_ERRORS, NO_ANSWER, Unit, YES_OR_NO, rising},
+    promql::{BEHIND, VALIDATOR, by_validator, or_silent, rate, rate_by, rate_by_validator},
 };
 
 const SINK: &str = "{{sink}}";
@@ -24,19 +24,28 @@ fn by_observer(expression: &str) -> String {
 }
 
 fn tables() -> Vec<Panel> {
-    let states = [(0, "running", "green"), (1, "failing", "orange"), (2, "stopped", "red")];
+    let states =
+        [(0, "running", "green"), (1, "failing", "orange"), (2, "stopped", "red"), NO_ANSWER];
+    let sink_state = or_silent(
+        "max by (sink) (2 * cairn_sink_stopped{@} > 0 or cairn_sink_failing{@})",
+        r#"max by (sink) (label_join(up{@,cairndb_io_sink!=""}, "sink", "", "cairndb_io_sink"))"#,
+    );
+    let observer_ready = or_silent(
+        &by_observer("cairn_ready{@}"),
+        r#"max by (cairndb_io_validator) (up{@,cairndb_io_observer!=""})"#,
+    );
     vec![
         Panel::table("Sinks", "The current state of each sink. A failing sink retries by itself, and a stopped one needs a person: /status has the error. Dead letters are events that the receiver of a webhook has rejected.")
             .sized(12, 6)
             .key("sink", "Sink")
-            .add(Query::new("State", "max by (sink) (2 * cairn_sink_stopped{@} > 0 or cairn_sink_failing{@})").mappings(&states))
+            .add(Query::new("State", sink_state).mappings(&states))
             .add(Query::new("Height", by_sink("cairn_sink_height")).unit(Unit::Exact))
             .add(Query::new("Behind", by_sink("cairn_sink_behind_blocks")).unit(Unit::Exact).thresholds(rising(100.0, 1000.0)))
             .add(Query::new("Dead letters", "max by (sink) (cairn_sink_dead_letters{@} or 0 * cairn_sink_stopped{@})").thresholds(rising(1.0, 100.0))),
         Panel::table("Observers", "The current state of each observer that Prometheus scrapes. If one is not ready, /readyz on its admin port has the cause and the remedy.")
             .sized(12, 6)
             .key("cairndb_io_validator", "Observer")
-            .add(Query::new("Ready", by_observer("cairn_ready{@}")).mappings(&YES_OR_NO))
+            .add(Query::new("Ready", observer_ready).mappings(&YES_OR_NO).mappings(&[NO_ANSWER]))
             .add(Query::new("Admitted", by_observer("cairn_observer_admitted{@}")).mappings(&YES_OR_NO))
             .add(Query::new("Height", by_observer("cairn_height{@}")).unit(Unit::Exact))
             .add(Query::new("Behind", by_observer(BEHIND)).unit(Unit::Exact).thresholds(rising(10.0, 100.0))),

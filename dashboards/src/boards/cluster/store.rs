@@ -3,7 +3,7 @@
 use crate::boards::{
     Panel, Query, Row,
     board::{AFTER_ERRORS, Unit, WITH_TIKV, rising},
-    promql::{VALIDATOR, by_validator, quantile, quantile_by, rate_by, rate_by_validator},
+    promql::{VALIDATOR, by_validator, faults, quantile, quantile_by, rate_by, rate_by_validator},
 };
 
 pub(super) fn row() -> Row {
@@ -30,8 +30,8 @@ pub(super) fn row() -> Row {
             Panel::states("Store reachable", &[(0, "unreachable", "red"), (1, "reachable", "green")], "Whether the store of each validator responds. A store on the validator's own disk always does. While TiKV does not respond, no blocks are decided and clients get 503 STORE_UNAVAILABLE.")
                 .query(VALIDATOR, by_validator("cairn_store_reachable")),
             Panel::lines("Repaired", Unit::Count, "Damaged blocks that a validator replaced by those of a peer, damaged files that it made again, and how often it fetched its copy of the ordered log again. Any value above 0: its disk loses or damages data, or older data was restored.")
-                .query("{{cairndb_io_validator}}: records", "sum by (cairndb_io_validator) (increase(cairn_store_repaired_total{@}[$__rate_interval]))")
-                .query("{{cairndb_io_validator}}: log", "sum by (cairndb_io_validator) (increase(cairn_log_recoveries_total{@}[$__rate_interval]))"),
+                .query("{{cairndb_io_validator}}: records", format!("sum by (cairndb_io_validator) ({})", faults("cairn_store_repaired_total")))
+                .query("{{cairndb_io_validator}}: log", format!("sum by (cairndb_io_validator) ({})", faults("cairn_log_recoveries_total"))),
         ],
     )
 }
@@ -73,7 +73,7 @@ pub(super) fn tikv() -> Row {
                 .query(VALIDATOR, rate_by_validator("cairn_store_scrubbed_blocks_total")),
             Panel::lines("Damaged rows", Unit::Count, "Missing or wrong rows and blocks in TiKV. Any value above 0: another program changed the data of the validators in TiKV, or TiKV lost data. docs/guides/tikv.md says what to do.")
                 .sized(12, 7)
-                .add(Query::new(VALIDATOR, "sum by (cairndb_io_validator) (increase(cairn_store_damaged_rows_total{@}[$__rate_interval]))").may_be_empty(AFTER_ERRORS)),
+                .add(Query::new(VALIDATOR, format!("sum by (cairndb_io_validator) ({})", faults("cairn_store_damaged_rows_total"))).may_be_empty(AFTER_ERRORS)),
         ],
     )
 }
