@@ -26,6 +26,7 @@ tikv:
     resources:
       requests: {cpu: 100m, memory: 256Mi}
   tikv:
+    capacity: storage
     resources:
       requests: {cpu: 250m, memory: 1Gi}
       limits: {memory: 2Gi}

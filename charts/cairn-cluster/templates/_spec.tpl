@@ -11,5 +11,9 @@
 {{- $tikv := dict "pdEndpoints" (include "cairn-tikv.pdEndpoints" . | splitList ",") "keyPrefix" ($.Values.name | default $.Release.Name) "plaintext" true }}
 {{- $spec = mergeOverwrite $spec (dict "tikv" $tikv "order" (dict "type" "TiKV") "store" (dict "type" "TiKV")) }}
 {{- end }}
-{{- mergeOverwrite $spec .Values.spec | toYaml }}
+{{- $spec = mergeOverwrite $spec .Values.spec }}
+{{- if and .Subcharts.tikv (ne $spec.order.type "TiKV") (ne $spec.store.type "TiKV") }}
+{{- $spec = omit $spec "tikv" }}
+{{- end }}
+{{- toYaml $spec }}
 {{- end }}

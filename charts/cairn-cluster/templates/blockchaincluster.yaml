@@ -24,12 +24,10 @@
 {{- end }}
 {{- $present := dict }}
 {{- range $ledgers.items }}
-{{- if eq .metadata.name $name }}{{ $present = .spec.template | default .spec }}{{ end }}
+{{- if eq .metadata.name $name }}
+{{- $present = .spec.template | default .spec }}
+{{- include "cairn-cluster.keepTikv" (dict "ledger" . "spec" $present "root" $) }}
 {{- end }}
-{{- $ownPd := printf "%s-pd-0.%s-pd.%s.svc:2379" .Release.Name .Release.Name .Release.Namespace }}
-{{- $usesTikv := has "TiKV" (list ($present.order).type ($present.store).type) }}
-{{- if and $usesTikv (has $ownPd ($present.tikv).pdEndpoints) (not .Subcharts.tikv) (not (has $ownPd ($spec.tikv).pdEndpoints)) }}
-{{- fail "this upgrade would remove the TiKV that the ledger uses: keep tikv.enabled=true, as --reuse-values does, until order and store have left it" }}
 {{- end }}
 {{- include "cairn-cluster.memberKeys" (dict "name" $name "kind" $kind "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
 {{- with .Values.sharding }}
@@ -42,6 +40,9 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+    {{- if .Subcharts.tikv }}
+    cairndb.io/tikv-release: {{ .Release.Name | quote }}
+    {{- end }}
     {{- with .Values.labels }}{{ toYaml . | nindent 4 }}{{ end }}
   {{- with .Values.annotations }}
   annotations: {{- toYaml . | nindent 4 }}

@@ -26,6 +26,7 @@ func parsePod(arguments []string) (storeOptions, error) {
 	flags.StringVar(&options.address, "addr", "", "")
 	flags.StringVar(&options.advertised, "advertise-addr", "", "")
 	flags.StringVar(&options.status, "status-addr", "", "")
+	flags.String("capacity", "", "")
 	config := flags.String("config", "", "")
 	advertisedStatus := flags.String("advertise-status-addr", "", "")
 	positional, err := parseMixed(flags, arguments)

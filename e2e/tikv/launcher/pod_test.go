@@ -12,7 +12,7 @@ var podArguments = []string{
 }
 
 func TestAStoreInAPodTakesTheFlagsOfTiKV(t *testing.T) {
-	options, err := parsePod(podArguments)
+	options, err := parsePod(append(podArguments, "--capacity=5GiB"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,8 @@ tikv:
   # At least three, because TiKV keeps three replicas.
   replicas: 3
   storage: 5Gi
+  # The space that a store may fill, of which it reserves 5 %: a size, or "storage". Default: its whole file system.
+  capacity: ""
   # Each server uses 45 % of its memory limit as block cache.
   resources:
     limits: {memory: 1Gi}

@@ -50,6 +50,9 @@ spec:
             - --config=/etc/tikv/tikv.toml
             - --pd-endpoints={{ include "cairn-tikv.pdEndpoints" . }}
             - --data-dir=/data
+            {{- with .Values.tikv.capacity }}
+            - --capacity={{ ternary $.Values.tikv.storage . (eq . "storage") }}B
+            {{- end }}
             - --addr={{ .Values.listenAddress }}:20160
             - --advertise-addr=$(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc:20160
             - --status-addr={{ .Values.listenAddress }}:20180
