@@ -284,6 +284,30 @@ spec:
   ports:
     - {name: admin, port: 8080, targetPort: admin}
 ---
+# Source: cairn-operator/templates/service.yaml
+# Names each replica in DNS, for the Prometheus of the chart cairn-cluster. The ServiceMonitor does not read its port.
+apiVersion: v1
+kind: Service
+metadata:
+  name: demo-cairn-operator-replicas
+  namespace: charts
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: cairn-operator-0.1.0
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+  ports:
+    - {name: metrics, port: 8080, targetPort: admin}
+---
 # Source: cairn-operator/templates/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment

@@ -36,8 +36,11 @@ metadata:
     helm.sh/chart: cairn-tikv-0.1.0
 spec:
   serviceName: demo-pd
-  # One replica, because this chart is for development.
-  replicas: 1
+  replicas: 3
+  # No PD is ready before two of them run.
+  podManagementPolicy: Parallel
+  # A restart of one of the other two would end their quorum.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels:
       app.kubernetes.io/name: cairn-tikv
@@ -56,9 +59,20 @@ spec:
         runAsNonRoot: true
         seccompProfile:
           type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - podAffinityTerm:
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/component: pd
+                    app.kubernetes.io/instance: demo
+                    app.kubernetes.io/name: cairn-tikv
+                topologyKey: kubernetes.io/hostname
+              weight: 100
       containers:
         - name: pd
-          image: mirror.example:5000/all/pingcap/pd:v8.5.1
+          image: mirror.example:5000/all/pingcap/pd:v8.5.7
           command: [/pd-server]
           args:
             - --name=$(POD_NAME)
@@ -67,6 +81,7 @@ spec:
             - --advertise-client-urls=http://$(POD_NAME).demo-pd.charts.svc:2379
             - --peer-urls=http://[::]:2380
             - --advertise-peer-urls=http://$(POD_NAME).demo-pd.charts.svc:2380
+            - --join=http://demo-pd.charts.svc:2379
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -1,5 +1,6 @@
 //! The generated files of the charts: each README, from its chart's metadata and values, and the fields
-//! of `spec` and `sharding` in the schema of cairn-cluster, from the CRD. `UPDATE_GOLDENFILES=1` writes them.
+//! of `spec` and `sharding` in the schema of cairn-cluster, from the CRD; and the copies that charts
+//! carry. `UPDATE_GOLDENFILES=1` writes them.
 
 use std::{collections::BTreeMap, env, fmt::Write, fs};
 
@@ -26,16 +27,38 @@ fn the_generated_files_of_the_charts_are_up_to_date() {
     schema["properties"]["sharding"]["properties"] = sharding["properties"].take();
     schema.sort_all_objects();
     let readmes = CHARTS.iter().map(|chart| (*chart, "README.md", readme(chart)));
-    for (chart, file, text) in
-        readmes.chain([("cairn-cluster", "values.schema.json", format!("{schema:#}\n"))])
-    {
-        let path = format!("{}/{file}", folder(chart));
+    let generated = readmes
+        .chain([("cairn-cluster", "values.schema.json", format!("{schema:#}\n"))])
+        .map(|(chart, file, text)| (format!("{}/{file}", folder(chart)), text));
+    for (path, text) in generated.chain(copies()) {
         if env::var_os("UPDATE_GOLDENFILES").is_some() {
             fs::write(&path, &text).unwrap();
         }
         stale.extend((fs::read_to_string(&path).unwrap_or_default() != text).then_some(path));
     }
     assert!(stale.is_empty(), "{stale:#?} are stale: UPDATE_GOLDENFILES=1 writes them");
+}
+
+/// Path and text of each file that a chart has from elsewhere. Helm reads nothing outside of a chart,
+/// and warns of symbolic links.
+fn copies() -> Vec<(String, String)> {
+    let (original, copy) = (folder("cairn-tikv"), folder("cairn-cluster/charts/cairn-tikv"));
+    let mut files =
+        Vec::from(["Chart.yaml", "values.yaml", "values.schema.json"].map(String::from));
+    for (chart, part) in [(&original, "files"), (&original, "templates"), (&copy, "templates")] {
+        let entries = fs::read_dir(format!("{chart}/{part}")).unwrap();
+        files.extend(entries.map(|it| format!("{part}/{}", it.unwrap().file_name().display())));
+    }
+    let rules = ["rules/cairn-validators.yaml", "rules/cairn-operator.yaml"].map(|file| {
+        (folder(&format!("../dashboards/{file}")), folder(&format!("cairn-cluster/{file}")))
+    });
+    let pairs = files.iter().map(|file| (format!("{original}/{file}"), format!("{copy}/{file}")));
+    let read = |(from, to): (String, String)| {
+        let text =
+            fs::read_to_string(&from).unwrap_or_else(|_| panic!("{from} is gone: delete {to}"));
+        (to, text)
+    };
+    pairs.chain(rules).map(read).collect()
 }
 
 /// A YAML or JSON file of a chart.

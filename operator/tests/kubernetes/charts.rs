@@ -1,6 +1,9 @@
 //! Tests the charts: lint, golden files, invalid values, and validation of all manifests by a real
 //! API server.
 
+mod releases;
+mod tikv;
+
 use std::{env, fs, path::PathBuf};
 
 use serde_json::Value;
@@ -46,7 +49,7 @@ const RENDERED: &[(&str, &str, &[&str])] = &[
     ("tikv-platform",      "cairn-tikv", &[
         "--set", "imageRegistry=mirror.example:5000/all", "--set", "podSecurityContext.runAsUser=null",
         "--set", "podSecurityContext.runAsGroup=null", "--set", "podSecurityContext.fsGroup=null",
-        "--set", "listenAddress=[::]", "--show-only", "templates/pd.yaml",
+        "--set", "listenAddress=[::]", "--set", "pd.replicas=3,pd.join=true", "--show-only", "templates/pd.yaml",
     ]),
 ];
 
@@ -134,13 +137,15 @@ fn invalid_values_are_rejected_with_a_valid_example() {
         ("cairn-operator", &["--set", "dashboards.namespace=Grafana"], "dashboards.namespace"),
         ("cairn-operator", &["--set", "prometheusRule.enabled=true"], "the CRD PrometheusRule"),
         ("cairn-operator", &["--set", "prometheusRule.label=x"], "label"),
-        ("cairn-cluster",  &["--set", "preset=large"], "\"dev\", \"production\", \"tikv\", \"none\""),
+        ("cairn-cluster",  &["--set", "preset=large"], "\"dev\", \"production\", \"tikv\", \"tikv-small\", \"none\""),
         ("cairn-cluster",  &["--set", "preset=none"], "name at least one"),
         ("cairn-cluster",  &["--set", "preset=tikv"], "set spec.tikv.pdEndpoints"),
         ("cairn-cluster",  &["--set", "name=Demo"], "name"),
         ("cairn-cluster",  &["--set", "spec.storage.data.sise=1Gi"], "sise is not allowed"),
         ("cairn-cluster",  &["--set", "spec.validators[0].name=a,spec.validators[0].weight=2"], "weight is not allowed"),
         ("cairn-tikv",     &["--set", "tikv.replicas=1"], "greater than or equal to 3"),
+        ("cairn-cluster",  &["--set", "tikv.enabled=true,spec.tikv.pdEndpoints={pd:2379}"], "describes another one"),
+        ("cairn-cluster",  &["--set", "tikv.enabled=true,tikv.pd.replicas=2"], "1, 3"),
         ("cairn-tikv",     &["--set", "pd.storage=1GB"], "pd.storage"),
     ];
     for (chart, values, expected) in table {
@@ -181,8 +186,12 @@ fn the_api_server_accepts_every_manifest_of_the_charts() {
         .kubectl_with(&["apply", "--server-side", "--force-conflicts", "-f", "-"], &crds)
         .unwrap();
     servers.wait_for_crds();
-    let dashboards = ("dashboards", "cairn-operator", WITH_DASHBOARDS);
-    for (golden, chart, values) in RENDERED.iter().chain([&dashboards]) {
+    let others: &[(&str, &str, &[&str])] = &[
+        ("dashboards", "cairn-operator", WITH_DASHBOARDS),
+        ("prometheus", "cairn-cluster", &["--set=prometheus.enabled=true,sharding.shards=2"]),
+        ("own TiKV", "cairn-cluster", &[tikv::WITH_TIKV, "--set=tikv.antiAffinity=Required"]),
+    ];
+    for (golden, chart, values) in RENDERED.iter().chain(others) {
         // Its kind is the Prometheus operator's, which is not here.
         if *golden == "operator-monitored" {
             continue;

@@ -1,0 +1,80 @@
+//! What the charts must render for TiKV 8.5 and its PD to work.
+
+use cairn_operator::quantity;
+use serde_json::{Value, json};
+
+use super::render;
+use crate::servers::shared;
+
+pub(super) const WITH_TIKV: &str = "--set=preset=tikv-small,tikv.enabled=true";
+
+fn objects(chart: &str, values: &[&str]) -> Vec<Value> {
+    serde_saphyr::from_multiple(&render(shared(), chart, values).unwrap()).unwrap()
+}
+
+fn find<'a>(objects: &'a [Value], kind: &str, name: &str) -> &'a Value {
+    let found = objects.iter().find(|it| it["kind"] == kind && it["metadata"]["name"] == name);
+    found.unwrap_or_else(|| panic!("there is no {kind} {name}"))
+}
+
+/// A size of Kubernetes or of TiKV.
+fn bytes(size: &Value) -> u64 {
+    quantity::bytes(size.as_str().unwrap().trim_end_matches('B')).unwrap()
+}
+
+#[test]
+fn a_store_fits_its_volume_its_memory_and_a_usual_limit_of_open_files() {
+    let objects = objects("cairn-tikv", &[]);
+    let config = find(&objects, "ConfigMap", "demo-tikv")["data"]["tikv.toml"].as_str().unwrap();
+    let config: Value = toml::from_str(config).unwrap();
+    let (set, rocksdb) = (&find(&objects, "StatefulSet", "demo-tikv")["spec"], &config["rocksdb"]);
+
+    let volume = &set["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"];
+    // A placeholder file takes a fifth of the reserve once more.
+    let overhead = bytes(&config["storage"]["reserve-space"]) * 6 / 5
+        + bytes(&config["raft-engine"]["purge-threshold"])
+        + bytes(&rocksdb["max-total-wal-size"]);
+    assert!(overhead < bytes(volume) / 2);
+
+    let memory = bytes(&set["template"]["spec"]["containers"][0]["resources"]["limits"]["memory"]);
+    let families = ["defaultcf", "writecf", "lockcf", "raftcf"];
+    let buffers: u64 = families.iter().map(|it| 5 * bytes(&rocksdb[it]["write-buffer-size"])).sum();
+    // TiKV gives 45 % to its block cache, and plans to use 75 %.
+    assert!(buffers < memory * 30 / 100);
+
+    let files = |database: &str| config[database]["max-open-files"].as_u64().unwrap();
+    assert!(1000 + 2 * files("rocksdb") + files("raftdb") <= 16384);
+}
+
+#[test]
+fn three_pds_start_together_and_validators_know_all_of_them() {
+    let objects = objects("cairn-cluster", &[WITH_TIKV]);
+    let pd = &find(&objects, "StatefulSet", "demo-pd")["spec"];
+    assert_eq!((&pd["replicas"], &pd["podManagementPolicy"]), (&json!(3), &json!("Parallel")));
+    assert_eq!(find(&objects, "Service", "demo-pd")["spec"]["publishNotReadyAddresses"], true);
+    let arguments = pd["template"]["spec"]["containers"][0]["args"].to_string();
+    let ledger = &find(&objects, "BlockchainCluster", "demo")["spec"];
+    for number in 0..3 {
+        let host = format!("demo-pd-{number}.demo-pd.charts.svc");
+        assert!(arguments.contains(&format!("demo-pd-{number}=http://{host}:2380")), "{arguments}");
+        assert_eq!(ledger["tikv"]["pdEndpoints"][number], format!("{host}:2379"));
+    }
+}
+
+#[test]
+fn pds_and_stores_are_spread_evicted_one_at_a_time_and_closed_to_other_pods() {
+    let objects = objects("cairn-cluster", &[WITH_TIKV]);
+    let policy = &find(&objects, "NetworkPolicy", "demo-tikv")["spec"];
+    assert!(policy["ingress"].as_array().unwrap().iter().all(|rule| rule["from"][0].is_object()));
+    for name in ["demo-pd", "demo-tikv"] {
+        let set = &find(&objects, "StatefulSet", name)["spec"];
+        let budget = &find(&objects, "PodDisruptionBudget", name)["spec"];
+        assert_eq!(*budget, json!({ "maxUnavailable": 1, "selector": set["selector"] }));
+        let apart = &set["template"]["spec"]["affinity"]["podAntiAffinity"];
+        let term = &apart["preferredDuringSchedulingIgnoredDuringExecution"][0]["podAffinityTerm"];
+        assert_eq!(term["labelSelector"], set["selector"]);
+        for (label, value) in policy["podSelector"]["matchLabels"].as_object().unwrap() {
+            assert_eq!(set["template"]["metadata"]["labels"][label], *value);
+        }
+    }
+}
