@@ -9,7 +9,6 @@
 # AT_ONCE=3         runs this many in parallel, if they do not disturb each other
 # REPORT=FILE       writes the results as a Markdown table
 # KEEP=1            keeps the cluster running afterwards
-# MEANWHILE=...     a command that runs beside them at the lowest priority, and must succeed too
 # CLUSTER=existing  uses the cluster of the current kubeconfig; scenarios that break nodes are skipped there
 # NODES, PROFILE, REGISTRY as for `make cluster` (install.sh)
 #
@@ -22,7 +21,6 @@ profile=${PROFILE:-release}
 begun=$SECONDS
 work=$(mktemp -d)
 scenarios=
-meanwhile=
 started=
 
 finish() {
@@ -32,10 +30,6 @@ finish() {
   if [ -n "$scenarios" ]; then
     kill -TERM "$scenarios" 2>/dev/null || true
     wait "$scenarios" 2>/dev/null || true
-  fi
-  if [ -n "$meanwhile" ]; then
-    kill -TERM -- "-$meanwhile" 2>/dev/null || true
-    wait "$meanwhile" 2>/dev/null || true
   fi
   if [ -n "$started" ] && [ -n "${KEEP:-}" ]; then
     echo "the cluster keeps running: \`make cluster-down\` removes it"
@@ -122,21 +116,10 @@ if [ "$cluster" = own ]; then
 fi
 load_images
 
-if [ -n "${MEANWHILE:-}" ]; then
-  # In a session of its own: where Linux shares the cores between sessions, the priority of that counts.
-  # shellcheck disable=SC2016 # expanded by the inner shell
-  setsid bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 bash -c "$0"' "$MEANWHILE" >"$work/meanwhile" 2>&1 &
-  meanwhile=$!
-fi
 # shellcheck disable=SC2086 # several names, separated by spaces
 "${CARGO_TARGET_DIR:-target}/$profile/cairn-scenarios" ${SCENARIO:-${STORY:-}} --times "${TIMES:-1}" --at-once "${AT_ONCE:-1}" ${REPORT:+--report "$REPORT"} &
 scenarios=$!
 status=0
 wait "$scenarios" || status=$?
 scenarios=
-if [ -n "$meanwhile" ] && [ "$status" = 0 ]; then
-  wait "$meanwhile" || status=$?
-  meanwhile=
-  cat "$work/meanwhile"
-fi
 exit "$status"

@@ -131,8 +131,8 @@ pub(crate) const ALL: &[Definition] = &[
     },
     Definition {
         name: "tikv",
-        title: "log and state in TiKV: a store killed, PD killed, all of it gone for a minute",
-        alone: false,
+        title: "the guide to TiKV, up to its loss and a restore; each PD is stopped, and the leading store is killed",
+        alone: true,
         run: tikv::run,
     },
     Definition {

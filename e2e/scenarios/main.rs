@@ -10,6 +10,7 @@ mod checker;
 mod client;
 mod cluster;
 mod federation;
+mod guide;
 mod nodes;
 mod plugin;
 mod report;

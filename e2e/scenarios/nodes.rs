@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use cairn_ledger::ids::TransactionId;
 use serde_json::{Value, json};
 
@@ -86,6 +86,28 @@ pub(crate) fn cut_links<'a>(
     );
     let repair = format!("delete table {table}");
     break_node(scenario, &["exec", &node, "nft", &cut], &["exec", &node, "nft", &repair])
+}
+
+/// Sends a signal to a program in the pod of this name, on its node.
+pub(crate) fn signal(
+    scenario: &Scenario,
+    name: &str,
+    program: &str,
+    signal: &str,
+) -> anyhow::Result<()> {
+    let pod = scenario.object("pod", name)?;
+    let (node, uid) = (text(&pod["spec"]["nodeName"])?, text(&pod["metadata"]["uid"])?);
+    scenario.print(format!("kill -{signal} the process of {name} on {node}"));
+    // The name of the pod's cgroup contains its uid.
+    let script = format!(
+        "for p in /proc/[0-9]*; do \
+           if grep -q {uid} $p/cgroup && [ \"$(cat $p/comm)\" = {program} ]; then kill -{signal} ${{p#/proc/}} && echo done; fi; \
+         done 2>/dev/null"
+    );
+    let done = scenario.cluster.node(&["exec", &node, "sh", "-c", &script]);
+    let done = done.with_context(|| format!("looking for the process of {name}"))?;
+    ensure!(done.trim() == "done", "no process of {name} was found on {node}");
+    Ok(())
 }
 
 fn act(scenario: &Scenario, words: &[String]) -> anyhow::Result<()> {

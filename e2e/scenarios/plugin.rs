@@ -1,6 +1,6 @@
 //! Runs `kubectl cairn`, which was built beside this program.
 
-use std::{env, process::Command};
+use std::{env, path::PathBuf, process::Command};
 
 use anyhow::{Context, ensure};
 
@@ -8,6 +8,16 @@ use crate::{
     federation::Federation,
     scenario::{Scenario, run_program},
 };
+
+/// The folder of this program, `cairn` and the plugin.
+fn programs() -> anyhow::Result<PathBuf> {
+    Ok(env::current_exe()?.parent().context("a program is in a folder")?.to_owned())
+}
+
+/// A `PATH` on which those programs come first.
+pub(crate) fn search_path() -> anyhow::Result<String> {
+    Ok(format!("{}:{}", programs()?.display(), env::var("PATH")?))
+}
 
 impl Scenario<'_> {
     /// Runs a command of the plugin that has to succeed, and prints its output.
@@ -19,13 +29,10 @@ impl Scenario<'_> {
     }
 
     fn plugin_command(&self, arguments: &[&str]) -> anyhow::Result<Command> {
-        let program = env::current_exe()?;
-        let folder = program.parent().context("a program is in a folder")?;
-        let path = format!("{}:{}", folder.display(), env::var("PATH")?);
         let mut command = Command::new("kubectl");
         command.arg("cairn").args(arguments).args(["--namespace", &self.namespace]);
         // Files that it writes stay among the build's.
-        command.env("PATH", path).current_dir(folder);
+        command.env("PATH", search_path()?).current_dir(programs()?);
         Ok(command)
     }
 }

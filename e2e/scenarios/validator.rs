@@ -6,7 +6,7 @@ use anyhow::{Context, bail, ensure};
 use cairn_ledger::ids::TransactionId;
 use serde_json::Value;
 
-use crate::{federation::Federation, scenario::Scenario};
+use crate::{federation::Federation, nodes, scenario::Scenario};
 
 /// What must stay the same when a validator's pod is replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,19 +154,7 @@ impl Federation {
         validator: &str,
         signal: &str,
     ) -> anyhow::Result<()> {
-        let pod = scenario.object("pod", &self.pod(validator))?;
-        let (node, uid) = (text(&pod["spec"]["nodeName"])?, text(&pod["metadata"]["uid"])?);
-        scenario.print(format!("kill -{signal} the process of {validator} on {node}"));
-        // The name of the pod's cgroup contains its uid.
-        let script = format!(
-            "for p in /proc/[0-9]*; do \
-               if grep -q {uid} $p/cgroup && [ \"$(cat $p/comm)\" = cairn ]; then kill -{signal} ${{p#/proc/}} && echo done; fi; \
-             done 2>/dev/null"
-        );
-        let done = scenario.cluster.node(&["exec", &node, "sh", "-c", &script]);
-        let done = done.with_context(|| format!("looking for the process of {validator}"))?;
-        ensure!(done.trim() == "done", "no process of {validator} was found on {node}");
-        Ok(())
+        nodes::signal(scenario, &self.pod(validator), "cairn", signal)
     }
 }
 

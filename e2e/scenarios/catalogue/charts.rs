@@ -108,6 +108,8 @@ impl<'a> Charts<'a> {
         let get = ["get", "values", "cairn-operator", "--output", "json"];
         let values: Value = serde_json::from_str(&cluster.helm(&[&get[..], &SYSTEM].concat())?)?;
         let values = values.as_object().into_iter().flatten();
+        // The scenario `tikv` turns the dashboards on, which the earlier chart does not have.
+        let values = values.filter(|(name, _)| *name != "dashboards");
         let values = values.map(|(name, value)| format!("--set-json={name}={value}")).collect();
         Ok(Self { cluster, values })
     }

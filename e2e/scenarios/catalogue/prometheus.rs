@@ -78,7 +78,10 @@ fn job(scenario: &Scenario, monitor: &Value) -> anyhow::Result<Value> {
             let name = service["metadata"]["name"].as_str().context("a Service has a name")?;
             let of_service = format!("kubernetes.io/service-name={name}");
             for slice in list(scenario, namespace, "endpointslices", &of_service)? {
-                targets.push(target_of_slice(&slice, &endpoint["port"]));
+                // Prometheus drops the endpoints of other ports.
+                if named(&slice["ports"], &endpoint["port"], "port").is_ok() {
+                    targets.push(target_of_slice(&slice, &endpoint["port"]));
+                }
             }
         }
         (endpoint, targets)

@@ -1,0 +1,143 @@
+//! Runs the commands of a guide as its reader would, and compares their output with the guide's.
+
+use std::{collections::VecDeque, env, fs, os::unix, path::PathBuf, process::Command};
+
+use anyhow::{Context, ensure};
+
+use crate::{
+    plugin::search_path,
+    scenario::{Scenario, run_program},
+};
+
+/// Commands that only look, which a reader repeats until they show what the guide does.
+const REPEATABLE: [&str; 2] = ["kubectl get ", "kubectl exec "];
+
+/// A command of a `console` block.
+#[derive(Debug, PartialEq)]
+struct Step {
+    section: String,
+    command: String,
+    output: Vec<String>,
+}
+
+/// The commands of a guide that have not run yet.
+pub(crate) struct Guide {
+    steps: VecDeque<Step>,
+    /// Stands for the root of the repository, and takes the files that the commands write.
+    folder: PathBuf,
+}
+
+impl Guide {
+    /// Reads a guide, whose commands will run in the scenario's namespace.
+    pub(crate) fn open(scenario: &Scenario, path: &str) -> anyhow::Result<Self> {
+        let steps = steps(&fs::read_to_string(path).with_context(|| format!("reading {path}"))?);
+        let folder = run_program(Command::new("mktemp").arg("--directory"), None)?.trim().into();
+        let guide = Self { steps: steps.into(), folder };
+        for name in ["charts", "examples"] {
+            unix::fs::symlink(env::current_dir()?.join(name), guide.folder.join(name))?;
+        }
+        let kubeconfig = ["config", "view", "--minify", "--flatten"];
+        fs::write(guide.folder.join("kubeconfig"), scenario.cluster.kubectl(&kubeconfig, None)?)?;
+        fs::write(guide.folder.join("variables"), "")?;
+        let namespace = &scenario.namespace;
+        guide.shell(&format!("kubectl config set-context --current --namespace {namespace}"))?;
+        Ok(guide)
+    }
+
+    /// Runs the commands of a section, which must be the next one that has any.
+    pub(crate) fn follow(&mut self, scenario: &Scenario, section: &str) -> anyhow::Result<()> {
+        let next = self.steps.front().map(|step| step.section.as_str());
+        ensure!(next == Some(section), "the guide continues with {next:?}, not with {section:?}");
+        scenario.print(format!("--- {section}"));
+        while let Some(step) = self.steps.pop_front_if(|step| step.section == section) {
+            scenario.print(format!("$ {}", step.command));
+            let output = if REPEATABLE.iter().any(|it| step.command.starts_with(it)) {
+                scenario.until("it prints what the guide shows", || self.run(&step))?
+            } else {
+                self.run(&step)?
+            };
+            output.lines().for_each(|line| scenario.print(format!("  {line}")));
+        }
+        Ok(())
+    }
+
+    /// Fails if the guide has further commands.
+    pub(crate) fn finish(self) -> anyhow::Result<()> {
+        ensure!(self.steps.is_empty(), "these commands have not run: {:?}", self.steps);
+        Ok(())
+    }
+
+    fn run(&self, step: &Step) -> anyhow::Result<String> {
+        let output = self.shell(&step.command)?;
+        let (command, shown) = (&step.command, step.output.join("\n"));
+        ensure!(shows(&shown, &output), "{command} prints\n{output}but the guide shows\n{shown}");
+        Ok(output)
+    }
+
+    /// Runs a command with the shell variables that the earlier ones have set.
+    fn shell(&self, command: &str) -> anyhow::Result<String> {
+        let script = format!("set -aeuo pipefail; . ./variables\n{command}\nexport -p >variables");
+        let mut bash = Command::new("bash");
+        bash.args(["-c", &script]).current_dir(&self.folder).env("PATH", search_path()?);
+        run_program(bash.env("KUBECONFIG", self.folder.join("kubeconfig")), None)
+    }
+}
+
+impl Drop for Guide {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.folder);
+    }
+}
+
+fn steps(page: &str) -> Vec<Step> {
+    let (mut steps, mut section, mut is_console) = (Vec::new(), "", false);
+    for line in page.replace("\\\n", "").lines() {
+        if line.starts_with("```") {
+            is_console = line == "```console";
+        } else if !is_console {
+            section = line.strip_prefix("## ").unwrap_or(section);
+        } else if let Some(command) = line.strip_prefix("$ ") {
+            steps.push(Step { section: section.into(), command: command.into(), output: vec![] });
+        } else if let Some(step) = steps.last_mut() {
+            step.output.push(line.into());
+        }
+    }
+    steps
+}
+
+/// Whether the output has the words that are shown. `…` stands for any number of words. Heights, times
+/// and ids differ between runs, so a word with a digit stands for any other with a digit, or for a key.
+fn shows(shown: &str, output: &str) -> bool {
+    fn fits(shown: &[&str], output: &[&str]) -> bool {
+        let varies = |word: &str| word.contains(|c: char| c.is_ascii_digit()) || word.len() >= 43;
+        match (shown, output) {
+            (["…", rest @ ..], _) => (0..=output.len()).any(|at| fits(rest, &output[at..])),
+            ([one, shown @ ..], [other, output @ ..]) => {
+                (one == other || varies(one) && varies(other)) && fits(shown, output)
+            }
+            _ => shown.is_empty() && output.is_empty(),
+        }
+    }
+    let [shown, output] = [shown, output].map(|it| Vec::from_iter(it.split_whitespace()));
+    fits(&shown, &output)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_console_blocks_have_steps() {
+        let page = "## One\n```sh\nmake\n```\n## Two\n```console\n$ a \\\n b\nc\n```\ntext\n";
+        let step = Step { section: "Two".into(), command: "a  b".into(), output: vec!["c".into()] };
+        assert_eq!(steps(page), [step]);
+    }
+
+    #[test]
+    fn output_may_differ_only_in_numbers_and_where_it_is_left_out() {
+        assert!(shows("…\nheight 12\n…", "a b\nheight   7"));
+        for other in ["height null", "height", "height 7 failed", "width 12", ""] {
+            assert!(!shows("height 12", other), "{other}");
+        }
+    }
+}
