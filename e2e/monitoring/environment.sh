@@ -91,8 +91,16 @@ start_operators() {
 }
 
 start_prometheus() { # PORT JOBS
+  # The project's alerts wait for minutes. This one gives the dashboards something to mark at once.
+  cat >"$work/alert.yml" <<END
+groups:
+  - name: marks
+    interval: 1s
+    rules: [{alert: QuorumLost, expr: 'max by (namespace, cairndb_io_cluster) (cairn_quorum_margin) < 0'}]
+END
   cat >"$work/prometheus.yml" <<END
 global: {scrape_interval: 1s, scrape_timeout: 1s}
+rule_files: [alert.yml]
 scrape_configs:
 $2
   - job_name: cairn-operator
