@@ -17,3 +17,4 @@ spec:
   backup:
     cluster: bikes
     to: {claimName: backups}
+    resources: {requests: {cpu: 250m, memory: 128Mi}} # without a request, a busy node gives it almost no time

@@ -193,6 +193,7 @@ spec:
             - {name: peer, containerPort: 2380}
           readinessProbe:
             httpGet: {path: /health, port: client}
+            timeoutSeconds: 5
           resources:
             {}
           securityContext:

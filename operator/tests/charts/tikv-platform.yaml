@@ -90,6 +90,7 @@ spec:
             - {name: peer, containerPort: 2380}
           readinessProbe:
             httpGet: {path: /health, port: client}
+            timeoutSeconds: 5
           resources:
             {}
           securityContext:

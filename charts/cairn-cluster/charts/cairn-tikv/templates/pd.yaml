@@ -75,6 +75,7 @@ spec:
             - {name: peer, containerPort: 2380}
           readinessProbe:
             httpGet: {path: /health, port: client}
+            timeoutSeconds: 5
           resources: {{- toYaml .Values.pd.resources | nindent 12 }}
           securityContext:
             allowPrivilegeEscalation: false
