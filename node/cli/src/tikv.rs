@@ -8,7 +8,7 @@ use cairn_server::{
     config::{Config, Overrides, TikvConfig, TikvTls},
     store_failure,
 };
-use cairn_store::tikv::TikvStore;
+use cairn_store::{embedded::Embedded, tikv::TikvStore};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -21,7 +21,7 @@ pub(super) enum Command {
         after_help = "Examples:\n  cairn tikv list --config cairn.toml\n  cairn tikv list gold --pd pd:2379"
     )]
     List {
-        /// A prefix, or a path below it [default: the prefix of --config]
+        /// A prefix, or a path below it [default: the prefix of --config; with --pd, the names of all prefixes]
         path: Option<KeyPath>,
         #[command(flatten)]
         cluster: Cluster,
@@ -115,16 +115,19 @@ impl Cluster {
     }
 
     fn open(self, path: Option<&KeyPath>) -> Result<TikvKeys, Failure> {
-        let usage = |why: &str| Failure::new(ExitCode::Usage, why);
-        let configured = self.node()?.and_then(|node| node.tikv);
-        let prefix =
-            path.map(|it| &it.prefix).or(configured.as_ref().map(|it| &it.prefix)).cloned();
-        let prefix = prefix
-            .ok_or_else(|| usage("name the prefix, as in `cairn tikv list cairn --pd pd:2379`"));
+        let config = self.config()?;
+        TikvKeys::open(&TikvConfig {
+            prefix: path.map_or(config.prefix, |it| it.prefix.clone()),
+            ..config
+        })
+    }
+
+    /// With `--pd` the prefix is empty.
+    fn config(self) -> Result<TikvConfig, Failure> {
         if self.pd.is_empty() {
-            let configured =
-                configured.ok_or_else(|| usage("the configuration has no [tikv]: add --pd"))?;
-            return TikvKeys::open(&TikvConfig { prefix: prefix?, ..configured });
+            let missing =
+                Failure::new(ExitCode::Usage, "the configuration has no [tikv]: add --pd");
+            return self.node()?.and_then(|node| node.tikv).ok_or(missing);
         }
         let tls = match (self.ca_file, self.certificate_file, self.key_file) {
             (Some(ca_file), Some(certificate_file), Some(key_file)) => {
@@ -132,19 +135,25 @@ impl Cluster {
             }
             _ => None,
         };
-        TikvKeys::open(&TikvConfig {
-            tls,
-            keyspace: self.keyspace,
-            ..TikvConfig::new(self.pd, prefix?)
-        })
+        Ok(TikvConfig { tls, keyspace: self.keyspace, ..TikvConfig::new(self.pd, String::new()) })
     }
 }
 
 pub(super) fn run(command: Command) -> Result<Printed, Failure> {
     match command {
+        Command::List { path: None, cluster } if !cluster.pd.is_empty() => {
+            let prefixes = TikvKeys::prefixes(&cluster.config()?)?;
+            let rows: Vec<_> = prefixes.iter().map(|it| ("prefix", it.clone())).collect();
+            Ok(Printed::fields(&rows, json!({ "prefixes": prefixes })))
+        }
         Command::List { path, cluster } => {
             let keys = cluster.open(path.as_ref())?;
             let ranges = keys.list(path.and_then(|it| it.part).as_deref())?;
+            if ranges.is_empty() {
+                note!(
+                    "this prefix is claimed, and has no log or store: if you expect some, check the prefix and the keyspace"
+                );
+            }
             let json = |range: &KeyRange| {
                 json!({
                     "path": range.path,
@@ -167,7 +176,7 @@ pub(super) fn run(command: Command) -> Result<Printed, Failure> {
                     ranges.iter().find(|it| it.unused_for.is_none() && !assume_stopped)
                 {
                     return Err(Failure::general(format!(
-                        "a node of an earlier version may still use {}, so nothing was deleted: if it has stopped, add --assume-stopped",
+                        "the last use of {} is unknown, so nothing was deleted: if neither a restore nor a node of an earlier version uses it, add --assume-stopped",
                         range.path
                     )));
                 }
@@ -187,15 +196,16 @@ pub(super) fn run(command: Command) -> Result<Printed, Failure> {
 
 /// Refuses the store that belongs to the data directory of a node, even if that node is stopped.
 fn spare_store_of(node: &Config, ranges: &[KeyRange]) -> Result<(), Failure> {
-    std::fs::read_dir(&node.data).map_err(|error| {
-        Failure::general(format!(
-            "{} cannot be read, so nothing was deleted: {error}",
-            node.data.display()
-        ))
-        .advise("name the node's data directory with --data, or give --pd in place of --config")
-    })?;
+    if !TikvStore::is_in(&node.data) && !Embedded::is_in(&node.data) {
+        let why = format!("{} has no readable store, so nothing was deleted", node.data.display());
+        return Err(Failure::general(why).advise(
+            "name the node's data directory with --data, or give --pd in place of --config",
+        ));
+    }
     let own = TikvStore::path_in_tikv(&node.data, &node.name).map_err(store_failure)?;
-    match own.and_then(|own| ranges.iter().find(|it| it.path.ends_with(&format!("/{own}/")))) {
+    // The node may have had another name, so only the volume counts.
+    let volume = own.and_then(|own| Some(format!("/{}/", own.rsplit_once('/')?.1)));
+    match volume.and_then(|volume| ranges.iter().find(|it| it.path.ends_with(&volume))) {
         Some(range) => Err(Failure::general(format!(
             "{} has the blocks of {}, so nothing was deleted: if that node is retired, give --pd in place of --config",
             range.path,

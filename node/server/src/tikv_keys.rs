@@ -46,14 +46,25 @@ impl KeyRange {
     }
 }
 
+fn client_of(config: &TikvConfig) -> Result<Client, Failure> {
+    Client::open(config.settings()).map_err(|error| Failure::new(ExitCode::Config, error))
+}
+
 impl TikvKeys {
+    /// The prefixes of all ledgers in the cluster and keyspace of a configuration.
+    ///
+    /// # Errors
+    /// When TiKV does not answer.
+    pub fn prefixes(config: &TikvConfig) -> Result<Vec<String>, Failure> {
+        client_of(config)?.wait(Space::claimed_names).map_err(|error| claim_failure(&error.into()))
+    }
+
     /// Opens the prefix of a configuration, and writes nothing.
     ///
     /// # Errors
     /// When TiKV does not answer, or no chain has the prefix.
     pub fn open(config: &TikvConfig) -> Result<Self, Failure> {
-        let client = Client::open(config.settings())
-            .map_err(|error| Failure::new(ExitCode::Config, error))?;
+        let client = client_of(config)?;
         let (prefix, name) = (config.prefix.clone(), config.prefix.clone());
         let found = client.wait(|client| async move { Space::inspect(client, &name).await });
         let (space, chain) = found.map_err(|error| claim_failure(&error))?.ok_or_else(|| {

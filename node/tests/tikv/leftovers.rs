@@ -52,9 +52,20 @@ fn only_unused_keys_are_deleted_and_their_loss_names_a_restore() {
     for node in &federation.nodes {
         admin.remove([&admin.state_prefix(&node.name), &b"0tip"[..]].concat());
     }
-    run(node, 1, &format!("{} --config cairn.toml --data elsewhere", delete(&own)));
+    run(node, 1, &format!("{} --config cairn.toml --data .", delete(&own)));
+    let config = std::fs::read_to_string(node.config()).unwrap();
+    std::fs::write(node.directory.join("renamed.toml"), config.replacen(&node.name, "renamed", 1))
+        .unwrap();
+    run(node, 0, "tikv list --config renamed.toml");
+    run(node, 1, &format!("{} --config renamed.toml", delete(&own)));
     run(node, 1, &format!("{} --config cairn.toml", delete(&own)));
+    let is_listed = || {
+        let listed = run(node, 0, &format!("tikv list --pd {}", admin.pd));
+        String::from_utf8_lossy(&listed).split_whitespace().any(|it| it == prefix)
+    };
+    assert!(is_listed());
     run(node, 0, &delete(prefix));
+    assert!(!is_listed());
     assert_eq!(admin.scan(format!("{prefix}/").into()..format!("{prefix}0").into(), 1, false), []);
 
     federation.nodes.iter_mut().for_each(Node::start);

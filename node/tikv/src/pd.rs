@@ -95,7 +95,7 @@ impl Pd {
             }
             Ok(_) => format!("the keyspace {name:?} is not enabled in PD"),
             Err(failure) if failure.is_final() => format!(
-                "PD has no keyspace {name:?}: correct tikv.keyspace, or run `pd-ctl keyspace create {name}`"
+                "PD has no keyspace {name:?}: correct tikv.keyspace, which is case-sensitive, or run `pd-ctl keyspace create {name}`"
             ),
             Err(failure) => return Err(failure),
         };
@@ -165,7 +165,7 @@ async fn connect(url: String, settings: &Settings) -> Result<Member, AttemptErro
         // A PD that rejects the client only closes the connection, after the client's handshake has ended.
         let members = send(channel.clone(), messages::GetMembers {}).await.map_err(|mut failure| {
             failure.message += match (failure.action, &settings.tls) {
-                (RetryAction::Reconnect, None) => " (if PD requires TLS, set [tikv.tls])",
+                (RetryAction::Reconnect, None) => " (if PD requires TLS, set [tikv.tls] or --ca-file)",
                 (RetryAction::Reconnect, Some(_)) => {
                     " (if this lasts, check that PD trusts certificate_file, and that its cert-allowed-cn has that name)"
                 }

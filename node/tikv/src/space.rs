@@ -13,12 +13,16 @@ const FORMAT: u8 = 3;
 const CLAIM: &[u8] = b"chain";
 /// The number of keys that one transaction deletes.
 const DELETED_AT_ONCE: u32 = 256;
+/// The number of keys that a search for prefixes looks at.
+const SEARCH_STEPS_MAX: usize = 2000;
 
 /// Why a prefix cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClaimError {
     /// The prefix belongs to another chain.
-    #[error("the TiKV prefix {0:?} belongs to another chain: use another prefix")]
+    #[error(
+        "the TiKV prefix {0:?} belongs to another chain: use another prefix, or see what it has with `cairn tikv list`"
+    )]
     Foreign(String),
     /// A newer version wrote the keys.
     #[error(
@@ -85,6 +89,30 @@ impl Space {
         check_format(name, &claim)?;
         let chain = claim.get(1..).and_then(|chain| chain.try_into().ok());
         Ok(Some((space, chain.ok_or_else(|| ClaimError::Foreign(name.to_owned()))?)))
+    }
+
+    /// The prefixes that chains have claimed.
+    ///
+    /// # Errors
+    /// [`CallError::Refused`] when other programs have too many keys that begin like a prefix;
+    /// [`CallError::Unreachable`].
+    pub async fn claimed_names(client: Client) -> Result<Vec<String>, CallError> {
+        let (mut names, mut from) = (vec![], b"-".to_vec());
+        for _ in 0..SEARCH_STEPS_MAX {
+            let Some(key) = client.scan_keys(from..b"{".to_vec(), 1).await?.pop() else {
+                return Ok(names);
+            };
+            let (name, rest) = key.split_at(key.iter().take_while(|it| is_plain(**it)).count());
+            if rest.starts_with(b"/") && client.get([name, b"/", CLAIM].concat()).await?.is_some() {
+                names.push(String::from_utf8_lossy(name).into_owned());
+            }
+            // No other prefix begins with this name and the byte after it.
+            let next = rest.first().and_then(|byte| byte.checked_add(1));
+            from = next.map_or_else(|| after(&key), |next| [name, &[next]].concat());
+        }
+        Err(CallError::Refused(
+            "other programs have too many keys to search for ledgers: name the prefix".to_owned(),
+        ))
     }
 
     fn named(client: Client, name: &str) -> Result<Self, ClaimError> {
@@ -173,9 +201,12 @@ fn check_format(name: &str, claim: &[u8]) -> Result<(), ClaimError> {
     }
 }
 
+fn is_plain(byte: u8) -> bool {
+    byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-'
+}
+
 fn check_name(name: &str) -> Result<(), ClaimError> {
-    let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    if (1..=63).contains(&name.len()) && name.bytes().all(plain) {
+    if (1..=63).contains(&name.len()) && name.bytes().all(is_plain) {
         Ok(())
     } else {
         Err(ClaimError::Name(name.to_owned()))

@@ -101,6 +101,7 @@ fn root_cause(mut error: &dyn std::error::Error) -> String {
         ("UnknownIssuer", "ca_file lacks the authority of the server's certificate"),
         ("BadSignature", "ca_file has another authority of the same name"),
         ("NotValidForName", "the server's certificate does not have this host name"),
+        ("DecryptError", "key_file does not belong to certificate_file"),
         ("InvalidContentType", "the server does not speak TLS"),
         ("tls handshake eof", "the server may not speak TLS"),
     ];
