@@ -3,7 +3,7 @@
 # dev: four small validators for evaluation. production: resource requests, anti-affinity, monitoring,
 # supervised updates. tikv: like production, with log and state in an existing TiKV cluster.
 # tikv-small: four small validators with log and state in TiKV. none: only `spec`.
-# With production, tikv and tikv-small, each new validator gets its member key in a Secret, which a restore needs.
+# With production, tikv, tikv-small or tikv.enabled, each new validator gets its member key in a Secret, for restores.
 preset: dev
 
 # The name of the object. Default: the name of the release.

@@ -8,7 +8,7 @@ A validator that exists never gets another key. So nothing is made where Helm ca
 */}}
 {{- define "cairn-cluster.memberKeys" -}}
 {{- $namespace := .root.Release.Namespace }}
-{{- $isWanted := has .root.Values.preset (list "production" "tikv" "tikv-small") }}
+{{- $isWanted := or .root.Subcharts.tikv (has .root.Values.preset (list "production" "tikv" "tikv-small")) }}
 {{- $present := dict }}
 {{- range .presentSpec.validators }}{{ $_ := set $present .name . }}{{ end }}
 {{- $namesKeys := false }}

@@ -145,6 +145,7 @@ fn invalid_values_are_rejected_with_a_valid_example() {
         ("cairn-cluster",  &["--set", "spec.validators[0].name=a,spec.validators[0].weight=2"], "weight is not allowed"),
         ("cairn-tikv",     &["--set", "tikv.replicas=1"], "greater than or equal to 3"),
         ("cairn-cluster",  &["--set", "tikv.enabled=true,spec.tikv.pdEndpoints={pd:2379}"], "describes another one"),
+        ("cairn-cluster",  &["--set", "tikv.enabled=true,spec.tikv.keyspace=a"], "has no keyspaces"),
         ("cairn-cluster",  &["--set", "tikv.enabled=true,tikv.pd.replicas=2"], "1, 3"),
         ("cairn-tikv",     &["--set", "pd.storage=1GB"], "pd.storage"),
     ];

@@ -123,7 +123,8 @@ fn a_released_tikv_is_upgraded_and_keeps_its_one_pd_and_its_clients() {
 #[test]
 fn an_upgrade_does_not_remove_the_tikv_that_a_ledger_uses() {
     let (release, chart) = (Release("own-tikv"), folder("cairn-cluster"));
-    release.apply(&chart, WITH_TIKV).unwrap();
+    release.apply(&chart, "--set=tikv.enabled=true").unwrap();
+    assert_eq!(release.keys("bcc/demo").len(), 4);
     let refusal = release.apply(&chart, "--set=spec.retention.age=30d").unwrap_err();
     assert!(refusal.contains("keep tikv.enabled=true"), "{refusal}");
 
