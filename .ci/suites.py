@@ -107,7 +107,7 @@ def plan(
 
     turns.shuffle(ranked)
     ranked.sort(key=lambda it: it[0], reverse=True)
-    return [scenarios(["tikv"], 8), *(suite for _, suite in ranked)]
+    return [scenarios(["tikv"], 9), *(suite for _, suite in ranked)]
 
 
 def schedule(
