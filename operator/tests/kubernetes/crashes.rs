@@ -129,7 +129,7 @@ async fn at_every_write(scenario: Scenario) {
         both.into_iter()
             .filter(move |(k, verdict)| all || (k % 2 == 0) == (*verdict == RequestFault::DieAfter))
     });
-    let deaths = stream::iter(points).map(|(k, verdict)| dies(scenario, k, verdict, &expected));
+    let deaths = stream::iter(points).map(|(k, verdict)| reaches(scenario, k, verdict, &expected));
     let died: Vec<bool> = deaths.buffer_unordered(AT_ONCE).collect().await;
     let covered = died.iter().filter(|died| **died).count();
     // Written past the test's capture, so that the coverage is always shown.
@@ -154,6 +154,21 @@ async fn undisturbed(scenario: Scenario) -> (u64, BTreeMap<String, Value>) {
     scenario.ends(&environment).await;
     nothing_bad_happened(&environment, scenario);
     (operator.faults.writes(), state(&environment).await)
+}
+
+/// Repeats a run that ended before the write: how often the status is written depends on timing.
+async fn reaches(
+    scenario: Scenario,
+    at: u64,
+    how: RequestFault,
+    expected: &BTreeMap<String, Value>,
+) -> bool {
+    for _ in 0..3 {
+        if dies(scenario, at, how, expected).await {
+            return true;
+        }
+    }
+    false
 }
 
 /// Runs a crash at one write. Returns whether that write was reached.
